@@ -9,12 +9,14 @@ import pyarrow as pa
 from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
+from pbio_spark.formats.arrow.claims import mark_as_untouched
 from pbio_spark.options.options import Options
 from pbio_spark.spark.adapter.guards import refusal
 from pbio_spark.spark.adapter.metrics import report_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
+from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.tables.write.sink import StagedBatch, commit_batch, discard_batch, plan_batch, stage_batch
 
 
@@ -30,7 +32,7 @@ class _Writer:
         if overwrite:
             raise refusal("OutputMode").at(file=path)
         self._path, self._schema, self._fail_on_loss = path, schema, options.fail_on_data_loss
-        self._job = plan_batch(path, options, schema)
+        self._job = plan_batch(path, options, mark_as_untouched(schema, may_be_stream=True))
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> BatchMessage:
         context = TaskContext.get()
@@ -38,6 +40,7 @@ class _Writer:
         query, number = map(context.getLocalProperty, ("sql.streaming.queryId", "streaming.sql.batchId"))
         assert query is not None
         assert number is not None
+        refuse_unless_restarted(self._job.placement.unless_restarted, self._path)
         batches = (receive_batch(batch, self._schema) for batch in iterator)
         staged = stage_batch(self._job, batches, query, int(number), context.partitionId(), context.taskAttemptId())
         files = staged.receipt.files

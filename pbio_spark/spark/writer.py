@@ -9,12 +9,14 @@ import pyarrow as pa
 from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
+from pbio_spark.formats.arrow.claims import mark_as_untouched
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import Predicate
 from pbio_spark.spark.adapter.metrics import report_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.overwrite_guard import files_read
+from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.write.job import RowOrigin, TaskOutput, WriteJob
 
@@ -40,12 +42,14 @@ class PbioWriter(DataSourceArrowWriter):
         *,
         reads: Sequence[ReadListing] = (),
     ) -> None:
-        self.job = WriteJob(path, options, schema, overwrite, replaced, origin=RowOrigin(reads=reads))
+        columns = mark_as_untouched(schema, may_be_stream=True)
+        self.job = WriteJob(path, options, columns, overwrite, replaced, origin=RowOrigin(reads=reads))
         self._schema = schema
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> TaskMessage:
         context = TaskContext.get()
         assert context is not None
+        refuse_unless_restarted(self.job.placement.unless_restarted, self.job.path)
         batches = (receive_batch(batch, self._schema) for batch in iterator)
         files = self.job.write(batches, context.partitionId(), context.taskAttemptId())
         report_written((file.records for file in files), (file.size for file in files))

@@ -180,7 +180,8 @@ def test_the_history_reaches_a_target_without_the_version(trips, v2, tmp_path):
 def test_some_of_the_columns_are_another_type(trips, v2, caplog):
     save(trips, frame(trips, readerFormat="latest").select(["cm"]), overwrite=True)
     assert labels(trips) == ["record@1"]
-    assert v2.id.hex() in caplog.text
+    assert "[PBIO_HISTORY_LOST]" in caplog.text
+    assert "trip@2" in caplog.text
 
 
 def test_each_column_of_a_history_claims_its_version(trips, v2):

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Unpack, overload
 import pyarrow as pa
 
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.claims import list_claims
+from pbio_spark.formats.arrow.claims import list_claims, mark_as_untouched
 from pbio_spark.formats.arrow.written import plain_schema
 from pbio_spark.options.from_python import options_of, options_to_strings
 from pbio_spark.options.options import Options, Scope
@@ -77,6 +77,8 @@ def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int
         raise PbioError("PBIO_PATH_EXISTS", "the path already exists", file=path, hint=hint)
     reader, reads = _frame_to_batches(frame, path)
     schema, batches = plain_schema(reader.schema), _cut(reader)
+    if isinstance(frame, LazyTable):
+        schema = mark_as_untouched(schema)
     if isinstance(frame, LazyTable) and isinstance(source := frame._query.table.snapshot, FileScan):
         is_new = entry is None or mode == "overwrite"
         if is_new and not (options.partition_columns or names_file(path, entry)):

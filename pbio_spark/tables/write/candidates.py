@@ -1,18 +1,20 @@
-"""`Candidates`: which versions of a history some columns can be, and in which type each would store them."""
+"""`Candidates`: the columns of a write among the versions of a folder.
+
+`choose_version` says which versions they can be. This class adds what only a folder does: it casts the columns to a
+version, or makes them an extension of it.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, KeysView, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import lru_cache
-from typing import NamedTuple
 
 import pyarrow as pa
 
 from ecode.types import Record
 from morph.twins import count_nullable, without_nulls
-from morph.units import NO_UNITS, Path, record_to_fields, record_to_leaves
+from morph.units import NO_UNITS, Path, record_to_fields
 from morph.versions import Version
 from pbio_spark.columns import format_to_encode_plan
 from pbio_spark.errors import PbioError
@@ -24,15 +26,9 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import extends, find_wider, merge
 from pbio_spark.tables.write.casts import cast_column, cast_schema
 from pbio_spark.tables.write.placement import Placement, has_type
+from pbio_spark.versioning.choice import Ambiguity, VersionList, choose_version, find_ambiguity, find_tag_conflict
+from pbio_spark.versioning.evidence import list_columns, read_as, record_to_evidence
 from pbio_spark.versioning.history import KnownVersions
-
-
-class Dispute(NamedTuple):
-    """A column has two meanings in two versions."""
-
-    path: Path
-    first: Version
-    second: Version
 
 
 class Candidates:
@@ -49,24 +45,27 @@ class Candidates:
     def __init__(self, schema: pa.Schema, name: str, known: KnownVersions, claimable: Mapping[bytes, Format]) -> None:
         self.schema, self.known, self._history = schema, known, known.history
         self.record = columns_to_record(schema, name)
-        self.paths, self._units = record_to_fields(self.record).keys(), NO_UNITS.stated_by(self.record)
+        self.paths = record_to_fields(self.record).keys()
+        self._units = NO_UNITS.stated_by(self.record)
         claimed = ((path, claimable.get(bytes.fromhex(key))) for path, key in list_claims(schema))
         self.claims = {path: form for path, form in claimed if form and path in record_to_fields(form.record)}
         self.claimed = {path: self._history.version_of(form.id.hex()) for path, form in self.claims.items()}
         named = [version for version in self._history.versions if version.name == self.record.name]
         self.versions = [version for version in named if version in self._history.linked] or named
+        self._evidence = record_to_evidence(self.record, self.claims)
+        extensions = [self._format_of(version) for version in self.versions if version.base is not None]
+        self._choices = VersionList(tuple(map(self._format_of, self.versions)), known.list_redefined, extensions)
 
     def list_fitting(self) -> list[Version]:
-        """The versions whose fields the columns all have, and that no claim or unit contradicts; exact names first."""
-        filled = [version for version in self.versions if self.list_paths(version) <= self.paths]
-        return self.list_exact(filter(self._is_allowed, filter(self.has_names, filled))) or list(
-            filter(self._is_allowed, filled)
-        )
+        """The versions that `choose_version` leaves."""
+        return list(map(self.known.locate, choose_version(self._evidence, self._choices).fitting))
 
     def list_paths(self, version: Version) -> KeysView[Path]:
         """The columns of a version, with their parts."""
-        record = self._record_of(version)
-        return record_to_fields(read_as(record) or record).keys()
+        return list_columns(self._record_of(version))
+
+    def _format_of(self, version: Version) -> Format:
+        return self.known.formats_of(version)[0]
 
     def _record_of(self, version: Version) -> Record:
         return self._history.graph.known(version.key)
@@ -84,30 +83,15 @@ class Candidates:
         exact = list(filter(self.has_names, versions))
         return exact if any(version.base is None for version in exact) else []
 
-    def _is_allowed(self, version: Version) -> bool:
-        return not (self._units.conflict(version.shape) or self.find_contradiction(version))
+    def find_tag_conflict(self, version: Version) -> Ambiguity | None:
+        """Columns that were read as a version in which they mean something else."""
+        return find_tag_conflict(self._evidence, self._choices, self._format_of(version))
 
-    def find_contradiction(self, version: Version) -> Dispute | None:
-        """A column that was read as a version in which it means something else."""
-        for claimed in dict.fromkeys(self.claimed.values()):
-            paths = (path for path in record_to_leaves(claimed.shape) if self.claimed.get(path[:1]) is claimed)
-            if path := self.known.find_redefined(claimed, version, paths):
-                return Dispute(path, claimed, version)
-        return None
-
-    def find_dispute(self, versions: Iterable[Version]) -> Dispute | None:
-        """A column on whose meaning some versions disagree, apart from those that a unit contradicts.
-
-        A column with a claim has said what it means.
-        """
-        allowed = [version for version in dict.fromkeys(versions) if not self._units.conflict(version.shape)]
-        paths = [path for path in self.paths if path[:1] not in self.claims]
-        for number, first in enumerate(allowed):
-            for second in allowed[number + 1 :] if paths else ():
-                if path := self.known.find_redefined(first, second, paths):
-                    return Dispute(path, first, second)
-            paths = [path for path in paths if path not in record_to_fields(first.shape)]
-        return None
+    def find_ambiguity(self, versions: Iterable[Version]) -> Ambiguity | None:
+        """Untagged columns on whose meaning some versions disagree, apart from those that a unit contradicts."""
+        formats = (self._format_of(version) for version in dict.fromkeys(versions))
+        allowed = [form for form in formats if not self._evidence.has_other_unit(form.record)]
+        return find_ambiguity(self._evidence.untagged, self._choices, allowed)
 
     def has_types(self, version: Version) -> bool:
         """Whether the columns that are fields of a version have the types that a read of it gives."""
@@ -216,12 +200,3 @@ def close_gaps(schema: pa.Schema, gaps: Mapping[str, pa.Array], records: Iterabl
         return column
 
     return pa.schema(map(retype, schema))
-
-
-@lru_cache(maxsize=1 << 10)
-def read_as(record: Record) -> Record | None:
-    """The type of the columns that a read gives; None if options decide them, as for a recursive type."""
-    try:
-        return columns_to_record(record_to_arrow(record), record.name)
-    except PbioError:
-        return None

@@ -1,8 +1,8 @@
-"""What a write would do to the meaning of its rows and of its target. A finding is a sentence, or empty."""
+"""What a write would do to the meaning of its rows and of its target. Each finding is a `Doubt`."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from morph.effects import Copy
@@ -11,28 +11,36 @@ from morph.planning.planner import FormatPlanner
 from morph.planning.reader import ReaderSpec
 from morph.units import Path, record_to_fields, record_to_leaves
 from morph.versions import Version
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.claims import are_stored, had_steps, list_claims
+from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.merge import extends
-from pbio_spark.formats.spellings import DEFAULT_NAME
+from pbio_spark.formats.spellings import DEFAULT_NAME, with_name
 from pbio_spark.reading.version_names import LATEST, OLDEST, find_end
-from pbio_spark.tables.write.candidates import Candidates, Dispute, read_as
+from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.target import WriteMode, WriteTarget
+from pbio_spark.versioning.choice import Ambiguity
+from pbio_spark.versioning.evidence import read_as
 from pbio_spark.versioning.history import KnownVersions
 
 _READ_AS_ONE = "read the rows, or create the table, as one version, such as with readerFormat=latest"
 
 
-def describe_dispute(dispute: Dispute | None, columns: Candidates) -> str:
-    if dispute is None:
-        return ""
-    first, second = (columns.known.history.label(version.stem) for version in dispute[1:])
-    return (
-        f"the column {'.'.join(dispute.path)!r} has one meaning in {first} and another in {second}, and readers may "
-        f"fail or take the wrong one; say which the rows have, with {_suggest(dispute.first, columns)} or "
-        f"{_suggest(dispute.second, columns)}"
+def ambiguity_to_doubt(
+    ambiguity: Ambiguity | None, columns: Candidates, code: str = "PBIO_AMBIGUOUS_VERSION"
+) -> Doubt | None:
+    if ambiguity is None:
+        return None
+    column, formats = ".".join(ambiguity.paths[0]), (ambiguity.first, ambiguity.second)
+    first, second = map(columns.known.label, formats)
+    reason = (
+        f"the column {column!r} has one meaning in {first} and another in {second}, and readers may fail or take the "
+        "wrong one"
     )
+    remedies = " or ".join(_suggest(columns.known.locate(form), columns) for form in formats)
+    return Doubt(code, reason, f"say which the rows have, with {remedies}", column, (first, second))
 
 
 def _suggest(version: Version, columns: Candidates) -> str:
@@ -44,14 +52,14 @@ def _suggest(version: Version, columns: Candidates) -> str:
     return f'transforms=[{{"to": "{label}", "changes": {changes}}}]'
 
 
-def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> str:
+def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> Doubt | None:
     """The columns of a read without `readerFormat` may have the names of one version and the meanings of others.
 
     Raises PBIO_CANNOT_MERGE if their claims prove that, unless the history goes with the replaced files.
     """
     known = KnownVersions((*target.described, form))
     if not known.has_steps:
-        return ""
+        return None
 
     def find_changed(paths: Sequence[Path], reader: ReaderSpec) -> Path | None:
         sources = FormatPlanner(known.history, reader).plan(form.id.hex()).plan.foreign if paths else {}
@@ -67,7 +75,8 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> s
             "the columns are a version that gives it another"
         )
         if target.mode not in (WriteMode.APPEND, WriteMode.REPLACE_SOME):
-            return f"{reason}, which it takes if files of that version come again; {_READ_AS_ONE}"
+            reason += ", which it takes if files of that version come again"
+            return Doubt("PBIO_TAG_CONFLICT", reason, _READ_AS_ONE, ".".join(path))
         raise PbioError("PBIO_CANNOT_MERGE", reason, format=form.name, field=f"$.{'.'.join(path)}", hint=_READ_AS_ONE)
     unstated = [path for path, field in fields.items() if path[:1] not in columns.claims and not field.notes.units]
     if path := find_changed(
@@ -75,12 +84,11 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> s
     ):
         version = known.find_joined(form.id.hex())
         remedy = _suggest(version, Candidates(columns.schema, form.name, known, {}))
-        return (
-            f"the column {'.'.join(path)!r} is written as {known.history.label(version.stem)}, but has another meaning "
-            f"in a read without readerFormat. If its values come from such a read, {_READ_AS_ONE}; otherwise confirm "
-            f"the version with {remedy}"
-        )
-    return ""
+        column, label = ".".join(path), known.history.label(version.stem)
+        reason = f"the column {column!r} is written as {label}, but has another meaning in a read without readerFormat"
+        hint = f"if its values come from such a read, {_READ_AS_ONE}; otherwise confirm the version with {remedy}"
+        return Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, column, (label,))
+    return None
 
 
 def check_stored(columns: Candidates, target: WriteTarget) -> None:
@@ -88,12 +96,14 @@ def check_stored(columns: Candidates, target: WriteTarget) -> None:
 
     Raises PBIO_CANNOT_MERGE if the target's history has two meanings for one of them.
     """
-    if target.remaining and are_stored(columns.schema) and (dispute := columns.find_dispute(columns.versions)):
-        hint = "or give a stream with schemaLocation a folder of its own"
-        raise PbioError("PBIO_CANNOT_MERGE", describe_dispute(dispute, columns), file=target.path, hint=hint)
+    if not (target.remaining and are_stored(columns.schema)):
+        return
+    if doubt := ambiguity_to_doubt(columns.find_ambiguity(columns.versions), columns):
+        hint = f"{doubt.hint}; or give a stream with schemaLocation a folder of its own"
+        raise PbioError("PBIO_CANNOT_MERGE", doubt.reason, file=target.path, hint=hint)
 
 
-def find_loss(columns: Candidates, target: WriteTarget) -> str:
+def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
     """For rows that are written as no version: the history or the unit that they had, or that they replace."""
     history = columns.known.history
     held = {history.version_of(form.id.hex()) for form in target.described}
@@ -107,37 +117,44 @@ def find_loss(columns: Candidates, target: WriteTarget) -> str:
     for version in sorted(dict.fromkeys((*claimed, *replaced)), key=columns.has_names, reverse=True):
         units = [f"the unit {unit} of {'.'.join(path)!r}" for path, unit in sorted(columns.list_unstated(version))]
         if lost := ["the history"] * (version in history.linked) + units[:1]:
-            return (
-                f"the rows are written without {' and '.join(lost)} of {history.label(version.stem)} ({version.key}); "
-                f"to keep that, read them as one version with readerFormat, and name the same one in the write: for "
-                f"rows of {history.label(version.stem)}, give {_suggest(version, columns)}"
+            label = history.label(version.stem)
+            hint = (
+                "to keep that, read them as one version with readerFormat, and name the same one in the write: for "
+                f"rows of {label}, give {_suggest(version, columns)}"
             )
+            reason = f"the rows are written without {' and '.join(lost)} of {label}"
+            return Doubt("PBIO_HISTORY_LOST", reason, hint, versions=(label,))
     if had_steps(columns.schema) and not columns.claims:
-        return (
-            "the rows are written without the history that they were read with, which their columns do not hold; to "
-            "keep it, give a formatStore that has it, or a file of their version as writeFormat"
-        )
-    return ""
+        reason = "the rows are written without the history that they were read with, which their columns do not hold"
+        hint = "to keep it, give a formatStore that has it, or a file of their version as writeFormat"
+        return Doubt("PBIO_HISTORY_LOST", reason, hint)
+    return None
 
 
-def find_disturbance(form: Format, target: WriteTarget) -> str:
-    """How the history of a format would change the meaning of stored rows, of `oldest`, or of a number."""
+def find_disturbance(form: Format, target: WriteTarget, sources: Mapping[str, Format] | None = None) -> str:
+    """How the history of a format would change the meaning of stored rows, of `oldest`, or of a number.
+
+    Args:
+        sources: for columns of the stored plain records, the formats that they were copied from; by default those of
+            the target's origin.
+    """
     staying = target.described if target.may_stay else target.remaining
     before, after = KnownVersions(staying), KnownVersions((*staying, form))
     old, new = before.history, after.history
     if len(new.versions) == len(old.versions) or not after.has_steps:
         return ""
-    family = new.find_family([new.version_of(form.id.hex())])
+    family = new.find_family([after.locate(form)])
     root = next(version for version in family if not version.parents)
+    if sources is None:
+        sources = target.origin.columns if target.origin and target.origin.name == form.name else {}
+    origins = {column: _locate_source(source, form.name, after) for column, source in sources.items()}
     for version in (version for version in old.versions if version.name == form.name):
         label, joined = old.label(version), after.find_joined(version.key)
         if version in old.fixed_numbers and new.fixed_numbers.get(joined) != old.fixed_numbers[version]:
             return f"{label} would mean another version"
         if version not in old.linked and (joined in family or not old.linked):
             meant = new.version_of(before.find_joined(version.key).key) if old.linked else root
-            paths = record_to_leaves(version.shape)
-            meanings = new.equals_of(joined)
-            if joined not in family or any(after.find_redefined(meant, other, paths) for other in meanings):
+            if joined not in family or not _keeps_meaning(version, meant, joined, origins, after):
                 return f"the stored rows of {label} would fit two meanings"
             stored, wanted = (read_as(new.graph.known(other.key)) for other in (version, joined))
             if version in old.fixed_numbers and not (stored and wanted and extends(wanted, stored)):
@@ -145,7 +162,29 @@ def find_disturbance(form: Format, target: WriteTarget) -> str:
     return ""
 
 
-def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> str:
+def _locate_source(source: Format, name: str, known: KnownVersions) -> Version | None:
+    """The version of a copy's source in a history. A source without steps is the earliest version of its type."""
+    if source.id in known.by_id:
+        return known.locate(source)
+    return None if prior_ids(source) else known.history.find_version(with_name(source.record, name))
+
+
+def _keeps_meaning(
+    stored: Version, meant: Version, joined: Version, origins: Mapping[str, Version | None], known: KnownVersions
+) -> bool:
+    """Whether plain records keep their meaning if readers take them as `joined`.
+
+    A column must mean there what it does in its origin. Without one, each version of that type must agree with `meant`.
+    """
+    for path in record_to_leaves(stored.shape):
+        origin = origins.get(path[0])
+        pairs = [(origin, joined)] if origin else [(meant, other) for other in known.history.equals_of(joined)]
+        if any(known.find_redefined(first, second, [path]) for first, second in pairs):
+            return False
+    return True
+
+
+def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> Doubt | None:
     """The rows bring a type that the readers of the target's versions, or their next steps, may not be able to follow.
 
     Records that have neither a name nor a history are frames, whose columns may vary as in Parquet.
@@ -157,12 +196,14 @@ def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> str:
         fields = record_to_fields(form.record)
         for path, field in record_to_fields(own.base.shape).items():
             if path in fields and (field_to_kind(field)[0], field_to_kind(fields[path])[0]) == ("whole", "float"):
-                return (
-                    f"the column {'.'.join(path)!r} has floats where the stored rows have integers, so a read fails if "
-                    f"its type cannot hold a value; to cast it, give writeFormat={after.history.label(own.stem)}"
+                column, label = ".".join(path), after.history.label(own.stem)
+                reason = (
+                    f"the column {column!r} has floats where the stored rows have integers, so a read fails if its "
+                    "type cannot hold a value"
                 )
+                return Doubt("PBIO_HISTORY_CHANGED", reason, f"to cast it, give writeFormat={label}", column, (label,))
     if own.base is not None or own in after.history.linked or not is_new:
-        return ""
+        return None
     related = [
         version
         for version in map(columns.known.version_of, reversed(target.stored))
@@ -170,18 +211,18 @@ def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> str:
     ]
     for version in related:
         if version.name != DEFAULT_NAME or version in columns.known.history.linked:
-            return (
-                f"the rows are not {columns.known.history.label(version.stem)} but a type of their own, which later "
-                f"versions may leave behind; to link them, give {_suggest(version, columns)}"
-            )
-    return ""
+            label = columns.known.history.label(version.stem)
+            reason = f"the rows are not {label} but a type of their own, which later versions may leave behind"
+            hint = f"to link them, give {_suggest(version, columns)}"
+            return Doubt("PBIO_HISTORY_LOST", reason, hint, versions=(label,))
+    return None
 
 
-def find_lost_end(form: Format, target: WriteTarget) -> str:
+def find_lost_end(form: Format, target: WriteTarget) -> Doubt | None:
     """`latest` or `oldest` resolves in the target, and no longer would."""
     keys = [stored.id.hex() for stored in target.stored if stored.name == form.name]
     if not (keys and target.remaining) or form in target.remaining:
-        return ""
+        return None
     before, after = KnownVersions(target.remaining).history, KnownVersions((*target.remaining, form)).history
     for word in (LATEST, OLDEST):
         with suppress(PbioError):  # it fails already
@@ -189,8 +230,11 @@ def find_lost_end(form: Format, target: WriteTarget) -> str:
             try:
                 find_end(word, after, after, [*keys, form.id.hex()])
             except PbioError:
-                return (
-                    f"readerFormat={word} no longer resolves, since nothing orders the type of these rows and {label}; "
+                reason = (
+                    f"readerFormat={word} no longer resolves, since nothing orders the type of these rows and {label}"
+                )
+                hint = (
                     'write all columns of the latest version, or give transforms=[{"to": "latest", "changes": {...}}]'
                 )
-    return ""
+                return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,))
+    return None

@@ -28,7 +28,7 @@ class OutputFile:
     """A file of records of one format. The suffix of `path` says how it is compressed.
 
     With `indexed` it interleaves FFS's index. With `ranged`, the kernel for ranges of values, it gets a file index,
-    which has checksums if it is `summed`.
+    which has checksums if it is `summed`. It begins with the `comment`, if there is one.
 
     Attributes:
         path: relative to the folder that it is written to, and to the one that it will be moved to.
@@ -44,6 +44,7 @@ class OutputFile:
         indexed: bool,
         summed: bool,
         ranged: Kernel | LazyKernel | None = None,
+        comment: bytes = b"",
     ) -> None:
         full = f"{folder}/{path}"
         with translated(full, fs):
@@ -57,6 +58,8 @@ class OutputFile:
         self._sampler = Sampler(self._file)
         stored = self._file if ranged is None else cast(BinaryIO, self._sampler)
         self._items = ItemWriter(stored, codec.name if codec else None, indexed=indexed, collect=self._collect)
+        if comment:
+            self._items.comment(comment)
         self._items.describe(form)
 
     def add(self, encoded: Encoded) -> None:

@@ -20,8 +20,9 @@ from typing import TYPE_CHECKING, NamedTuple
 import pyarrow as pa
 
 from pbio_spark.columns import Encoded
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.formats.arrow.mapping import NOTHING
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options
@@ -39,6 +40,7 @@ from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.files.splits import gather
 from pbio_spark.tables.files.unfinished import read_write
 from pbio_spark.tables.write.commit import commit_files
+from pbio_spark.tables.write.copies import read_origin
 from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.file import OutputFile
 from pbio_spark.tables.write.folders import FolderColumns
@@ -53,6 +55,7 @@ from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.staging import StagedFile
 from pbio_spark.tables.write.target import WriteMode, files_there, read_target, refuse_other_types, several_there
+from pbio_spark.tables.write.write_format import find_label
 from pbio_spark.wire.hints.sidecar import sidecar_path
 from pbio_spark.wire.writer import codec_to_write
 
@@ -159,8 +162,11 @@ class WriteJob:
         target = read_target(replacing if overwrite else WriteMode.APPEND, path, files, options, self.folders.rest)
         is_up_to_session = bool(self.folders.names) and (options.partition_overwrite_mode, replaced) == (None, None)
         target = replace(target, may_stay=is_up_to_session, continues_stream=earlier is not None)
+        if (target.remaining or target.may_stay) and (list_claims(self.folders.rest) or find_label(options)):
+            target = replace(target, origin=read_origin(files))
         self.placement = place_rows(options, self.folders.rest, target, gaps)
-        self.encoder = PlacedEncoder(self.placement, options)
+        self._comment = self.placement.origin.to_comment() if self.placement.origin else b""
+        self.encoder = self._make_encoder()
         self.format = self.encoder.format
         if not overwrite and options.write_format is None:
             refuse_other_types(target, self.format)
@@ -168,6 +174,15 @@ class WriteJob:
         self.id = uuid.uuid4().hex
         self.staging = f"_staging-{self.id}"
         self.prefix = "part"
+
+    def _make_encoder(self) -> PlacedEncoder:
+        try:
+            return PlacedEncoder(self.placement, self.options)
+        except PbioError as error:
+            for name in (name for name in self.folders.names if error.field == path_to_text((name,))):
+                error.reason = "the version of writeFormat has this field, but a partition column is not stored"
+                error.hint = f"add a copy of the column, such as {name}_partition, and partition by the copy"
+            raise
 
     @property
     def _may_replace_all(self) -> bool:
@@ -305,7 +320,9 @@ class WriteJob:
     def output(self, fs: AbstractFileSystem, folder: str, path: str, form: Format) -> OutputFile:
         """A new file for records of a format; it also describes the targets of its transforms."""
         indexed, summed = self.options.index == "ffs", self.options.checksums
-        return OutputFile(fs, folder, path, form, indexed=indexed, summed=summed, ranged=self.ranges)
+        return OutputFile(
+            fs, folder, path, form, indexed=indexed, summed=summed, ranged=self.ranges, comment=self._comment
+        )
 
 
 class _Task:

@@ -1,4 +1,15 @@
-"""`Placement`: the version that the rows of a write are, and its formats. `rules.place_rows` decides it."""
+"""`Placement`: the answer of `place_rows`, and the formats in which its rows are stored.
+
+A version has several formats: one for each machine, and for each way to store nulls. A placement names the version,
+and `to_format` makes the format that a task needs:
+
+1. The record type is that of the columns, or the version's own where columns cannot show it, as for unsigned numbers.
+2. Each step that the writer declared is added with `evolve`.
+3. If the type is that of `model`, the format inherits its steps. If it has further or wider fields, it extends `model`.
+
+For example, rows of `trip@2` are written without masks. At the first null, the task asks for `to_format("mask", ...)`.
+That format has another ID, and the same step to `trip@1`, so it is still `trip@2`.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +27,7 @@ from morph.shortform.numbers import is_moment_and_number
 from morph.twins import is_nullable, with_null_bit, with_null_elements
 from morph.units import Path, field_at, record_to_fields, struct_at
 from morph.versions import record_to_shape
+from pbio_spark.doubts import Doubt, report_doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.formats.arrow.written import columns_to_record
@@ -24,13 +36,14 @@ from pbio_spark.formats.evolve import evolve, with_base
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.versioning.origins import Origin
 
 log = logging.getLogger("pbio_spark.source.write")
 
 
 @dataclass(frozen=True, slots=True)
 class Placement:
-    """It is decided once, and pickles: the twin that a task starts at its first null is the same version.
+    """It is decided once, on the driver, and pickles.
 
     Attributes:
         schema: the columns, in the types to which the rows are cast.
@@ -40,7 +53,10 @@ class Placement:
         relatives: the formats of the model's history.
         steps: the declared parents, each with the changes from it.
         exact: the format itself, if the writer gave its file, ID or type.
-        warning: what the caller must hear, if anything.
+        doubt: what the caller must hear, if anything.
+        unless_restarted: that doubt, if it must be an error unless the rows come from a stream that may have restarted.
+        origin: what each file notes for later writes.
+        strict: whether a doubt about the expressions of `steps` is an error.
     """
 
     schema: pa.Schema
@@ -50,7 +66,10 @@ class Placement:
     relatives: tuple[Format, ...] = ()
     steps: tuple[tuple[Format, TransformText], ...] = ()
     exact: Format | None = None
-    warning: str = ""
+    doubt: Doubt | None = None
+    unless_restarted: Doubt | None = None
+    origin: Origin | None = None
+    strict: bool | None = False
 
     def to_format(self, nulls: Nulls, machine: str) -> Format:
         """The format with its history. Raises what `columns_to_record`, `record_to_format` and `evolve` raise."""
@@ -58,19 +77,21 @@ class Placement:
             return self.exact
         record = self._spell(nulls)
         if self.record is not None and not is_same_type(self.record, record):
-            record = _with_masks(self.record) if nulls == "mask" else self.record
-        form, known = record_to_format(record, machine), KnownVersions(self.relatives)
+            record = with_masks(self.record) if nulls == "mask" else self.record
+        form = record_to_format(record, machine)
         for parent, text in self.steps:
-            form = evolve(parent, form, text.ecode, changes=text.changes, upgrade=text.upgrade)
+            form = evolve(parent, form, text.ecode, changes=text.changes, upgrade=text.upgrade, strict=self.strict)
         if self.model is None:
             return form
+        known = KnownVersions(self.relatives)
         if is_same_type(self.model.record, record):
             return known.inherit(form, self.model)
         return extend(form, known.with_ancestors(self.model))
 
     def warn(self, place: str) -> None:
-        if self.warning:
-            log.warning("%s: %s", place, self.warning)
+        """Report the doubt of a write that has succeeded. A strict one has failed in `place_rows`."""
+        if self.doubt is not None:
+            report_doubt(self.doubt, strict=False, place=place, log=log)
 
     def widen(self) -> Placement:
         """The placement in the columns' own type, which holds all their values; itself if it has that type."""
@@ -84,7 +105,7 @@ class Placement:
 
 
 def extend(form: Format, base: Format) -> Format:
-    """A format as an extension of another. If no program can copy its fields, it stays bare: they match by name."""
+    """A format as an extension of another. If no program can copy its fields, it stays as it is: they match by name."""
     own, fields = record_to_fields(form.record), record_to_fields(base.record)
     empty = (path for path in fields if VOID in (fields[path].notes.logical, own.get(path, fields[path]).notes.logical))
     try:
@@ -128,8 +149,8 @@ def _is_same_sort(column: Field, field: Field) -> bool:
     return not (becomes_text or is_moment_and_number(column.notes, field.notes))
 
 
-def _with_masks(record: Record) -> Record:
-    """The twin of a record type in which all visible fields may be null."""
+def with_masks(record: Record) -> Record:
+    """The variant of a record type in which all visible fields may be null."""
     for path in record_to_fields(record):
         field = field_at(record, path)
         if field is not None and not (is_nullable(field) or field.type == STRING or isinstance(field.type, Pointer)):

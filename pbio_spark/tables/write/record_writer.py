@@ -126,6 +126,8 @@ def write_file(
     encoder, rows, written_units = PlacedEncoder(placement, options), 0, dict[units.Path, str]()
     file = open_items(path, options.compression, is_hidden=True)
     try:
+        if placement.origin is not None:
+            file.comment(placement.origin.to_comment())
         for batch in batches:
             check_written_units(batch.schema, encoder.format.record, written_units)
             encoded = encoder.encode(batch)

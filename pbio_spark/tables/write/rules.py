@@ -1,50 +1,45 @@
-"""`place_rows`: which version the rows of a write are. Every entry asks here, and the first that can say decides:
+"""`place_rows`: the version of a write to a folder, a file or a store. Every entry asks here.
 
-1. the writer, by `writeFormat`;
-2. the writer, by a step in `transforms`;
-3. the rows, by the version that their columns were read as;
-4. the target of an append, by the names of the columns;
-5. nobody: the rows have the type of their columns.
+`precedence` gives a placement, from the options, the target and those tags that decide how a copy is stored. This
+module then holds it against all version tags, including those of a channel that was read without a number or ID:
 
-No rule chooses between two meanings. The fifth applies instead, with a warning.
+1. If the folder notes the origin of its plain records, and the rows mean something else, `copies` joins the two.
+2. If the folder has a history, and the placement means something else than a tag, rows whose values cannot have been
+   touched are stored as the version of their tags. For other rows that is a doubt.
+3. A placement without a history notes its origin, for later writes.
+
+For example, a `scan` of a channel in percentages, `node@2`, is appended to a folder that has `node@1` and `node@2`. By
+their names the columns fit both, so `precedence` finds an ambiguity. The tags settle it, and the rows are `node@2`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import replace
-from functools import cached_property
 
 import pyarrow as pa
 
-from morph.units import NO_UNITS
-from morph.versions import Version
-from pbio_spark.errors import PbioError, path_to_text
+from pbio_spark.doubts import is_strict
+from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import are_columns_of, find_claim, list_carried, list_claims
+from pbio_spark.formats.arrow.claims import Trust, without_plain_tags
 from pbio_spark.formats.arrow.mapping import NOTHING
-from pbio_spark.formats.arrow.written import columns_to_record
-from pbio_spark.formats.history import are_one_history, base_id
-from pbio_spark.formats.spellings import DEFAULT_NAME
-from pbio_spark.options.options import Options, machine_of, name_of, nulls_of
-from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.version_names import LATEST, is_end
-from pbio_spark.tables.query.request import options_to_catalogue, store_of
-from pbio_spark.tables.write.candidates import Candidates, close_gaps
-from pbio_spark.tables.write.doubts import (
-    check_read_back,
-    check_stored,
-    describe_dispute,
-    find_disturbance,
-    find_loss,
-    find_lost_end,
-    find_stray,
+from pbio_spark.formats.formats_to_graph import carries_transforms
+from pbio_spark.options.options import Options, machine_of, nulls_of
+from pbio_spark.reading.version_names import is_end
+from pbio_spark.tables.write.copies import (
+    find_unknown_origin,
+    join_origin,
+    suggest_origin,
+    tags_to_origin,
 )
-from pbio_spark.tables.write.placement import Placement, is_same_type
-from pbio_spark.tables.write.steps import place_steps
-from pbio_spark.tables.write.target import WriteMode, WriteTarget, several_there
-from pbio_spark.tables.write.write_format import find_exact_format, find_label
+from pbio_spark.tables.write.placement import Placement
+from pbio_spark.tables.write.precedence import apply_rules
+from pbio_spark.tables.write.target import WriteTarget
+from pbio_spark.tables.write.write_format import find_label
 from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.versioning.origins import Origin
+from pbio_spark.versioning.tags import ColumnTags, TagConflict
 
 
 def place_rows(
@@ -54,237 +49,140 @@ def place_rows(
     Args:
         gaps: the values of the columns that may be floats only because pandas has no other type with nulls.
 
-    Raises:
-        PbioError: PBIO_CANNOT_MERGE if a column would change its meaning; PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS and
-            PBIO_NO_SCHEMA for a version that is not found; PBIO_BAD_OPTION; what `find_exact_format`, `place_steps` and
-            `Placement.to_format` raise.
+    Raises PBIO_TAG_CONFLICT if rows cannot be converted; under `strict`, any doubt; and what `apply_rules` raises.
     """
-    write = _Write(options, schema, target, gaps)
-    if label := find_label(options):
-        return write.place_by_label(label)
-    if options.write_format is not None:
-        form = find_exact_format(options, target.path, target.described if target.mode is WriteMode.APPEND else ())
-        return Placement(close_gaps(schema, gaps, [form.record]), form.name, exact=form)
-    if options.transforms:
-        return write.place_by_steps(target.find_name(options, schema) or name_of(options))
-    return write.place_by_columns()
+    write = _TaggedWrite(options, schema, target, gaps)
+    is_named = options.write_format is not None or bool(options.transforms)
+    placement = write.place_as_named() if is_named else write.place_by_columns()
+    if placement.doubt is not None and is_strict(options.strict):
+        raise placement.doubt.to_error(target.path)
+    return replace(placement, origin=write.find_origin(placement))
 
 
-class _Write:
+class _TaggedWrite:
     def __init__(self, options: Options, schema: pa.Schema, target: WriteTarget, gaps: Mapping[str, pa.Array]) -> None:
-        self._options, self._schema, self._target, self._gaps = options, schema, target, gaps
+        self._options = options
+        self._schema = schema
+        self._target = target
+        self._gaps = gaps
+        self._tags = ColumnTags(schema, (*options.format_bodies, *target.described))
+        self._deciding = without_plain_tags(schema)
+        self._has_plain_tags = not self._deciding.equals(schema, check_metadata=True)
 
-    @cached_property
-    def _given(self) -> KnownVersions:
-        """The formats of the target and of the options."""
-        return KnownVersions(options_to_catalogue(self._options, self._target.described).with_stored())
-
-    @cached_property
-    def _brought(self) -> KnownVersions:
-        """The versions that the columns were read as, with their histories."""
-        ids = dict.fromkeys(bytes.fromhex(key) for _, key in list_claims(self._schema))
-        carried = list_carried(self._schema)
-        known = KnownVersions((*self._given.formats, *carried) if ids else ())
-        return KnownVersions((*(known.with_ancestors(known.by_id[id_]) for id_ in ids if id_ in known.by_id), *carried))
-
-    def _meet(self, name: str, formats: Sequence[Format]) -> Candidates:
-        """The columns among some formats and those that they bring, which take the name of the records."""
-        brought = self._brought
-        names = {form.name for form in brought.formats}
-        is_named = name in names and (
-            names <= {name, *(form.name for form in formats)} or brought.formats[0].name == name
-        )
-        claimable = brought.by_id if is_named else brought.rename(name)
-        return Candidates(self._schema, name, KnownVersions((*formats, *claimable.values())), claimable)
+    def _apply_rules(self, schema: pa.Schema) -> Placement:
+        return apply_rules(self._options, schema, self._target, self._gaps)
 
     def _to_format(self, placement: Placement) -> Format:
         return placement.to_format(nulls_of(self._options), machine_of(self._options))
 
-    # The writer says
-
-    def place_by_label(self, label: str) -> Placement:
-        options, name = self._options, self._find_labelled_name(label)
-        if options.transforms:
-            return self._confirm_steps(label, name)
-        lasting = KnownVersions((*self._target.described, *(store_of(options) or ())))
-        columns = self._meet(name, lasting.formats)
-        names = sorted({form.name for form in self._target.stored}) if self._target.remaining else []
-        if names and not (
-            options.format_name or name in names or are_one_history([*names, name], columns.known.formats)
-        ):
-            error = several_there(self._target.path, [*names, name])
-            error.hint = f"name a version of {names[0]} in writeFormat, or confirm the new name with formatName={name}"
-            raise error
-        form, warning = self._look_up(label, name, lasting, columns.known)
-        version = columns.known.history.version_of(form.id.hex())
-        if dispute := columns.find_contradiction(version):
-            read_as = columns.known.history.label(dispute.first.stem)
-            reason = f"the column was read as {read_as}, and has another meaning in {label}"
-            hint = "name the same version in readerFormat and writeFormat"
-            raise PbioError("PBIO_CANNOT_MERGE", reason, field=path_to_text(dispute.path), hint=hint)
-        for path in sorted(columns.paths - columns.list_paths(version))[:1]:
-            step = f'transforms=[{{"to": "{label}", "changes": {{}}}}]'
-            hint = f"drop it; or give {step} in place of writeFormat, and let senders evolve from the new version"
-            raise PbioError("PBIO_UNKNOWN_COLUMN", f"{label} has no such field", field=path_to_text(path), hint=hint)
-        placement = columns.place_as(version)
-        if options.nulls == "pointer" and placement.widen() is not placement:
-            raise PbioError("PBIO_BAD_OPTION", f"{label} cannot be written with nulls=pointer", hint="use nulls=mask")
-        if form.id not in lasting.by_id and (change := find_disturbance(self._to_format(placement), self._target)):
-            reason = f"the target does not have {label}, and with its history {change}"
-            raise PbioError("PBIO_CANNOT_MERGE", reason, file=self._target.path, hint=_suggest_step(name, self._target))
-        if label.lower() == LATEST:
-            warning = describe_dispute(columns.find_dispute([*columns.list_fitting(), version]), columns)
-        return replace(placement, warning=warning)
-
-    def _find_labelled_name(self, label: str) -> str:
-        options = self._options
-        if not is_end(label):
-            name = label.rpartition("@")[0]
-            if options.format_name and name != name_of(options):
-                reason = f"option 'formatName' contradicts writeFormat={label}"
-                raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
-            return name
-        formats = self._target.described or self._given.formats or self._brought.formats
-        return name_of(options) if options.format_name else Catalogue(formats).find(label, self._target.stored).name
-
-    def _look_up(self, label: str, name: str, lasting: KnownVersions, every: KnownVersions) -> tuple[Format, str]:
-        """A format of a version, and a warning if its number may move. What the rows bring counts last."""
-        for known in (lasting, every):
-            named = [form for form in known.formats if form.name == name]
-            if is_end(label) and named:
-                stored = [form for form in self._target.stored if form.name == name]
-                return Catalogue(known.formats).find(label, stored or named), ""
-            for version in known.history.fixed_numbers:
-                if known.history.label(version) == label:
-                    return known.formats_of(version)[-1], ""
-        if not (every.formats or is_end(label)):
-            hint = f"give a file of {label} or its format as writeFormat, or a formatStore that has it"
-            raise PbioError("PBIO_UNKNOWN_FORMAT", f"neither the target nor the rows describe {label}", hint=hint)
-        catalogue = Catalogue(form for form in lasting.formats if form.name == name or not is_end(label))
-        return catalogue.find(label), "".join(f"{one.reason}; {one.hint}" for one in catalogue.warnings.values())
-
-    def _confirm_steps(self, label: str, name: str) -> Placement:
-        """With both options, the version must be the result of the steps."""
-        placement = self.place_by_steps(name)
-        form = self._to_format(placement)
-        known = KnownVersions((*self._given.formats, form))
-        version = known.history.version_of(form.id.hex())
-        if version not in known.history.fixed_numbers or known.history.label(version) != label:
-            reason = f"these columns and the option 'transforms' do not make the version {label} of writeFormat"
-            raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
-        return placement
-
-    def place_by_steps(self, name: str) -> Placement:
-        options, known, schema = self._options, self._given, self._schema
-        if not any(form.name == name for form in known.formats):
-            known = KnownVersions((*known.formats, *self._meet(name, ()).known.formats))
-        placement = place_steps(options, Candidates(schema, name, known, {}), self._target.described, self._gaps)
-        return replace(placement, warning=placement.warning or find_lost_end(self._to_format(placement), self._target))
-
-    # The rows or the target say, or nobody
+    def place_as_named(self) -> Placement:
+        """The writer's word outranks the tags, whose history may still be needed to understand it."""
+        try:
+            placement = self._apply_rules(self._deciding)
+        except PbioError as error:
+            if error.code != "PBIO_UNKNOWN_FORMAT" or not self._has_plain_tags:
+                raise
+            return self._apply_rules(self._schema)
+        if self._options.transforms or placement.doubt or not self._tags.are_untouched:
+            return placement
+        conflict = self._find_conflict(placement)
+        if conflict is None or not conflict.is_certain:
+            return placement
+        return replace(placement, doubt=conflict.to_doubt("name the same version in readerFormat and writeFormat"))
 
     def place_by_columns(self) -> Placement:
-        target = self._target
-        name = target.find_name(self._options, self._schema)
-        columns = self._meet(name or self._find_given_name() or DEFAULT_NAME, target.described)
-        check_stored(columns, target)
-        if target.continues_stream and (continued := self._continue_stream(columns)):
-            return continued
-        decided, warning = self._decide(columns)
-        placement = decided or self._place_by_type(name or DEFAULT_NAME)
-        form = self._to_format(placement)
-        is_bare = decided is None or not (base_id(form) or _is_model(decided, form))
-        if is_bare or not _was_read_as(placement, columns):
-            mixed = check_read_back(columns, form, target)
-            warning = warning or mixed
-        if is_bare:
-            warning = warning or self._find_ambiguity(form.name) or find_loss(columns, target)
-        return replace(placement, warning=warning or find_lost_end(form, target) or find_stray(columns, form, target))
+        tags, target = self._tags, self._target
+        is_held = not self._has_plain_tags and all(form in target.described for form in tags.formats.values())
+        if tags.formats and target.origin is not None and (placement := self._follow_origin(target.origin, is_held)):
+            return placement
+        placement = self._apply_rules(self._deciding)
+        if not (self._has_plain_tags and target.remaining):
+            return placement
+        if any(map(carries_transforms, target.remaining)):
+            return self._heed_history(placement)
+        return replace(
+            placement, doubt=placement.doubt or find_unknown_origin(tags, self._to_format(placement), target)
+        )
 
-    def _continue_stream(self, columns: Candidates) -> Placement | None:
-        """Spark infers columns without the checkpoint. After a restart, they may claim a new version of their type,
-        while the rows keep their meaning."""
-        held = set(map(columns.known.version_of, self._target.described))
-        alike = [form for form in self._target.stored if are_columns_of(self._schema, form.record)]
-        version = columns.known.version_of(alike[-1]) if alike else None
-        if version is None or (dispute := columns.find_contradiction(version)) is None or dispute.first in held:
+    def _follow_origin(self, origin: Origin, is_held: bool) -> Placement | None:
+        """None if the origin has nothing to say.
+
+        Args:
+            is_held: whether the folder has the very formats that the tags name, so that the rules can place the rows.
+        """
+        options, target = self._options, self._target
+        if options.format_name and options.format_name[0] != origin.name:
             return None
-        return replace(columns.place_as(version), warning=describe_dispute(dispute, columns))
+        has_steps = any(map(carries_transforms, target.remaining))
+        conflict = self._tags.find_conflict_with(origin.columns, origin.history)
+        if (is_held and has_steps) or (conflict is None and not has_steps):
+            return None
+        if conflict is not None and not self._is_binding(conflict):
+            return _with_conflict(self._apply_rules(self._deciding), conflict, suggest_origin(conflict, origin))
+        joined = join_origin(self._schema, self._tags, target, machine_of(options), must_be_joined=conflict is None)
+        if joined is None and conflict is not None:
+            raise conflict.to_doubt(suggest_origin(conflict, origin)).to_error(target.path)
+        return joined.widen() if joined and options.nulls == "pointer" else joined
 
-    def _find_given_name(self) -> str | None:
-        """Rows keep the name of their version where the target or the options know it."""
-        claimed = (self._given.by_id.get(bytes.fromhex(key)) for _, key in list_claims(self._schema))
-        names = {form.name for form in claimed if form}
-        return names.pop() if len(names) == 1 else None
+    def _is_binding(self, conflict: TagConflict) -> bool:
+        """Whether the tags are true, and the rows will certainly lie beside the stored ones."""
+        return conflict.is_certain and conflict.trust is not Trust.MAY_BE_OUTDATED and bool(self._target.remaining)
 
-    def _decide(self, columns: Candidates) -> tuple[Placement | None, str]:
-        """The placement by the rows or the target, if they leave one meaning; and a warning about the target."""
-        history, target = columns.known.history, self._target
-        held = {history.version_of(form.id.hex()) for form in target.described}
-        open_ = held if target.mode is WriteMode.APPEND else set()
-        if not (columns.claims or open_) or not (fitting := columns.list_fitting()):
-            return None, ""
-        renamed = [v for v in history.find_family(fitting) if v.name != columns.record.name and columns.has_names(v)]
-        others = columns.claimed.values() if columns.claims or self._options.format_name else renamed
-        if dispute := columns.find_dispute([*fitting, *others]):
-            return None, describe_dispute(dispute, columns) if target.remaining else ""
-        if self._gaps and open_:
-            columns = Candidates(columns.close_gaps(self._gaps, fitting), columns.record.name, columns.known, {})
-        family = history.find_family(columns.claimed.values())
-        claimed = [version for version in fitting if version in family and self._follows_claims(columns, version, held)]
-        placement = columns.place_in([version for version in fitting if version in open_ or version in claimed])
-        if placement is None:
-            return None, ""
-        is_given = (claim := find_claim(self._schema)) and self._given.by_id.get(claim) == placement.model
-        is_kept = is_given and self._brought.has_steps
-        if self._options.nulls == "pointer" or not (target.takes_twins or is_kept):
-            placement = placement.widen()
-        if not (change := find_disturbance(self._to_format(placement), target)):
-            return placement, ""
-        remedy = _suggest_step(placement.name, target)
-        if is_kept:
-            return placement, f"the rows bring their history, with which {change}; if that is wrong, {remedy}"
-        return None, f"the rows are written without their history, with which {change}; {remedy}"
+    def _heed_history(self, placement: Placement) -> Placement:
+        """For tags that the rules have not seen, in a folder with steps."""
+        conflict = self._find_conflict(placement)
+        if conflict is None:
+            doubt = placement.doubt
+            is_settled = doubt and doubt.code == "PBIO_AMBIGUOUS_VERSION" and self._settles(doubt.column, placement)
+            return replace(placement, doubt=None) if is_settled else placement
+        hint = (
+            f"give writeFormat={self._tags.known.name(conflict.tag)} if the values are as they were read, or read them "
+            f"with readerFormat={conflict.stored_as}"
+        )
+        if conflict.trust is not Trust.UNTOUCHED or not conflict.is_certain:
+            return _with_conflict(placement, conflict, hint)
+        tagged = self._apply_rules(self._schema)
+        if tagged.doubt is not None or self._find_conflict(tagged) is not None:
+            raise conflict.to_doubt(hint).to_error(self._target.path)
+        return tagged
 
-    def _follows_claims(self, columns: Candidates, version: Version, held: set[Version]) -> bool:
-        """Whether the rows alone make a version theirs. Their values may have changed, so nothing is cast."""
-        if version not in held:
-            has_name = any(form.name == version.name for form in self._target.remaining)
-            is_alone = version not in columns.known.history.linked
-            if not self._target.keeps_formats or (is_alone and (has_name or not columns.has_names(version))):
-                return False
-        units = {unit for other in held for unit in NO_UNITS.stated_by(other.shape).wanted}
-        return columns.has_types(version) and columns.list_unstated(version) <= units
+    def _settles(self, column: str, placement: Placement) -> bool:
+        is_tagged = (column.partition(".")[0],) in self._tags.formats
+        return is_tagged and self._tags.is_related(*self._find_stored_version(placement))
 
-    def _place_by_type(self, name: str) -> Placement:
-        """A bare type is the earliest version that has it, whose history an append carries on."""
-        if self._target.mode is not WriteMode.APPEND:
-            return Placement(self._schema, name)
-        own = Candidates(self._schema, name, KnownVersions(self._target.described), {})
-        version = own.known.history.find_version(columns_to_record(self._schema, name, nulls_of(self._options)))
-        if version is not None and version.parents:
-            return own.place_as(version)
-        gaps = NOTHING if self._gaps and own.find_dispute(own.versions) else self._gaps
-        return Placement(own.close_gaps(gaps, own.versions), name)
+    def _find_conflict(self, placement: Placement) -> TagConflict | None:
+        return self._tags.find_conflict(*self._find_stored_version(placement)) if self._tags.formats else None
 
-    def _find_ambiguity(self, name: str) -> str:
-        """A bare type does not say what its columns were read as."""
-        bare = Candidates(self._schema, name, KnownVersions(self._target.remaining), {})
-        return describe_dispute(bare.find_dispute(bare.list_exact(bare.versions) or bare.versions), bare)
+    def _find_stored_version(self, placement: Placement) -> tuple[Format, tuple[Format, ...]]:
+        """A format of the version as which readers will take the rows, and all formats that these readers know."""
+        form = self._to_format(placement)
+        known = KnownVersions((*self._target.remaining, form))
+        return known.formats_of(known.find_joined(form.id.hex()))[0], known.formats
 
+    def find_origin(self, placement: Placement) -> Origin | None:
+        """What the new files note: the origin of the stored rows, and that of the new columns if it is certain."""
+        stored = self._target.origin if self._target.remaining else None
+        if stored is not None and stored.name != placement.name:
+            stored = None
+        new = self._find_new_origin(placement)
+        return new if stored is None else stored.adding(new)
 
-def _suggest_step(name: str, target: WriteTarget) -> str:
-    history = KnownVersions(target.described).history
-    number = max((number for version, number in history.fixed_numbers.items() if version.name == name), default=1)
-    step = f'{{"to": "{name}@{number}", "changes": {{...}}}}'
-    return f"say how the stored fields follow from these columns, with transforms=[{step}]"
+    def _find_new_origin(self, placement: Placement) -> Origin | None:
+        label = find_label(self._options)
+        is_numbered = label is not None and not is_end(label)
+        if not (self._tags.formats or is_numbered) or placement.exact is not None:
+            return None
+        form = self._to_format(placement)
+        is_doubtful = placement.doubt is not None and placement.doubt.code != "PBIO_HISTORY_LOST"
+        if any(map(carries_transforms, (form, *form.history))) or (is_doubtful and self._target.remaining):
+            return None
+        conflict = self._find_conflict(placement) if is_numbered else None
+        if is_numbered and (not self._tags.formats or (conflict is not None and conflict.is_certain)):
+            return Origin(placement.name, dict.fromkeys(placement.schema.names, form))
+        return tags_to_origin(self._tags, placement.name)
 
 
-def _is_model(placement: Placement, form: Format) -> bool:
-    return placement.model is not None and is_same_type(placement.model.record, form.record)
-
-
-def _was_read_as(placement: Placement, columns: Candidates) -> bool:
-    """Whether the claims are all of the version that is written, so that computed columns follow them."""
-    version = columns.known.version_of(placement.model) if placement.model else None
-    return version is not None and {claimed.stem for claimed in columns.claimed.values()} == {version.stem}
+def _with_conflict(placement: Placement, conflict: TagConflict, hint: str) -> Placement:
+    is_outdated = conflict.is_certain and conflict.trust is Trust.MAY_BE_OUTDATED
+    doubt = conflict.to_doubt(hint)
+    return replace(placement, doubt=doubt, unless_restarted=doubt if is_outdated else None)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -22,6 +21,7 @@ from morph.shortform.writer import ProgramDraft
 from morph.twins import count_nullable
 from morph.units import NO_UNITS, Path, record_to_fields
 from morph.versions import Version
+from pbio_spark.doubts import Doubt, report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.written import columns_to_record
@@ -34,8 +34,6 @@ from pbio_spark.reading.version_names import LATEST
 from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.placement import Placement, extend, has_type, is_same_type, with_units
 from pbio_spark.versioning.history import KnownVersions
-
-log = logging.getLogger("pbio_spark.source")
 
 
 def place_steps(
@@ -53,7 +51,7 @@ def place_steps(
     record = columns_to_record(schema, name, nulls_of(options))
     read = [form for form in held or known.formats if form.name == name] or held
     try:
-        steps = tuple((find_parent(text, record, known, read), text) for text in options.transforms)
+        steps = tuple((find_parent(text, record, known, read, options.strict), text) for text in options.transforms)
     except PbioError as error:
         if error.code in ("PBIO_NO_SCHEMA", "PBIO_SEVERAL_FORMATS"):
             error.hint = 'in the option transforms, let "to" be the number, the ID or the record type of the parent'
@@ -108,12 +106,12 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: 
     except MorphError:
         return take(known.with_ancestors(prior), result)
     earlier, label = history.labels[prior.id.hex()], history.label(version)
-    warning = (
+    reason = (
         f"these changes already lead from {history.label(result.stem)} to {earlier}, and now apply once more, since "
-        f'the columns or their types are new. In the option transforms, let "to" be {earlier} to apply them once, or '
-        f"{label} to confirm this"
+        "the columns or their types are new"
     )
-    return replace(take(parent, None), warning=warning)
+    hint = f'in the option transforms, let "to" be {earlier} to apply them once, or {label} to confirm this'
+    return replace(take(parent, None), doubt=Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, versions=(earlier, label)))
 
 
 def _list_copies(text: TransformText, record: Record, parent: Record) -> dict[Path, Field]:
@@ -157,7 +155,9 @@ def _has_other_changes(latest: Version, history: History) -> MorphError:
     return MorphError("MORPH_BAD_CHANGES", reason, latest.name, hint)
 
 
-def find_parent(text: TransformText, record: Record, known: KnownVersions, read: Sequence[Format]) -> Format:
+def find_parent(
+    text: TransformText, record: Record, known: KnownVersions, read: Sequence[Format], strict: bool | None
+) -> Format:
     """The older format of a step from a record type, with its whole history.
 
     A write moves `latest`, and makes a plain name ambiguous. So if the step has been taken before, they mean what they
@@ -174,7 +174,7 @@ def find_parent(text: TransformText, record: Record, known: KnownVersions, read:
         catalogue = Catalogue(known.formats)
         parent = catalogue.find(text.target, read)
         for doubt in catalogue.warnings.values():
-            log.warning("%s; %s", doubt.reason, doubt.hint)
+            report_doubt(doubt, strict)
     if text.ecode is None and not text.is_spelled_out and text.target.lower() != parent.id.hex():
         # Neither a program nor a type says how the parent stores nulls.
         parent = _choose_twin(known.history.version_of(parent.id.hex()), known)

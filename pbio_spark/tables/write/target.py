@@ -23,6 +23,7 @@ from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.query.schema import check_names, formats_with_records, infer_schema
 from pbio_spark.tables.write.write_format import find_label, is_there
 from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.versioning.origins import Origin
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -46,6 +47,7 @@ class WriteTarget:
         keeps_formats: whether readers get the format from it.
         may_stay: whether Spark's session may yet limit an overwrite of all files to some partitions.
         continues_stream: whether the rows are a batch of a stream, and a stream has written there before.
+        origin: of its plain records, if its files note one and the write needs it.
     """
 
     mode: WriteMode
@@ -56,6 +58,7 @@ class WriteTarget:
     keeps_formats: bool = True
     may_stay: bool = False
     continues_stream: bool = False
+    origin: Origin | None = None
 
     @property
     def remaining(self) -> tuple[Format, ...]:

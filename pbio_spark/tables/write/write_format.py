@@ -53,7 +53,7 @@ def find_exact_format(options: Options, folder: str | None, held: Sequence[Forma
 def _given(options: Options, said: str | Record, target: str | None) -> Format:
     is_type = isinstance(said, Record)
     decided: dict[str, object] = {"format_name": options.format_name, "transforms": options.transforms}
-    decided["nulls"] = options.nulls in ("pointer", "mask")
+    decided["nulls"] = options.nulls == "pointer"
     if not is_type:
         decided |= {"byte_order": options.byte_order, "pointer_size": options.pointer_size}
         decided["machine"] = options.machine != "native"

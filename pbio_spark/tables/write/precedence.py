@@ -1,0 +1,323 @@
+"""`apply_rules`: which version the rows of a write to a folder are. The first that can say decides:
+
+1. The writer names a version with `writeFormat`. The columns are cast to it.
+2. The writer declares a step in `transforms`. The rows are its result.
+3. The columns carry version tags. They are that version, and bring its history unless that disturbs the stored rows.
+4. The target of an append has versions whose fields the columns all have. `choose_version` finds them.
+5. Nobody says. The rows have the plain type of their columns.
+
+No rule chooses between two meanings: the fifth applies instead, with a doubt.
+
+For example, a folder has `trip@1` with `length` in km, and `trip@2` with `length` in metres. A table that was read as
+`trip@2` is appended as that version, by rule 3. The same rows from pandas have neither tags nor units. They fit both
+versions, so rule 4 finds an ambiguity, and rule 5 stores them with the doubt PBIO_AMBIGUOUS_VERSION.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from functools import cached_property
+
+import pyarrow as pa
+
+from morph.units import NO_UNITS
+from morph.versions import Version
+from pbio_spark.doubts import Doubt
+from pbio_spark.errors import PbioError, path_to_text
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.claims import are_columns_of, find_claim, list_carried, list_claims
+from pbio_spark.formats.arrow.mapping import NOTHING
+from pbio_spark.formats.arrow.written import columns_to_record
+from pbio_spark.formats.history import are_one_history, base_id
+from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.spellings import DEFAULT_NAME, is_label
+from pbio_spark.options.options import Options, machine_of, name_of, nulls_of
+from pbio_spark.reading.catalogue import Catalogue
+from pbio_spark.reading.version_names import LATEST, is_end
+from pbio_spark.tables.query.request import options_to_catalogue, store_of
+from pbio_spark.tables.write.candidates import Candidates, close_gaps
+from pbio_spark.tables.write.doubts import (
+    ambiguity_to_doubt,
+    check_read_back,
+    check_stored,
+    find_disturbance,
+    find_loss,
+    find_lost_end,
+    find_stray,
+)
+from pbio_spark.tables.write.placement import Placement, is_same_type, with_masks
+from pbio_spark.tables.write.steps import place_steps
+from pbio_spark.tables.write.target import WriteMode, WriteTarget, several_there
+from pbio_spark.tables.write.write_format import find_exact_format, find_label
+from pbio_spark.versioning.history import KnownVersions
+
+
+def apply_rules(options: Options, schema: pa.Schema, target: WriteTarget, gaps: Mapping[str, pa.Array]) -> Placement:
+    """`place_rows` has the arguments.
+
+    Raises:
+        PbioError: PBIO_CANNOT_MERGE if a column would change its meaning; PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS and
+            PBIO_NO_SCHEMA for a version that is not found; PBIO_BAD_OPTION; what `find_exact_format`, `place_steps` and
+            `Placement.to_format` raise.
+    """
+    write = _Write(options, schema, target, gaps)
+    if label := find_label(options):
+        return write.place_by_label(label)
+    if options.write_format is not None:
+        return write.place_exactly()
+    if options.transforms:
+        return write.place_by_steps(target.find_name(options, schema) or write.find_parent_name())
+    return write.place_by_columns()
+
+
+class _Write:
+    def __init__(self, options: Options, schema: pa.Schema, target: WriteTarget, gaps: Mapping[str, pa.Array]) -> None:
+        self._options = options
+        self._schema = schema
+        self._target = target
+        self._gaps = gaps
+
+    @cached_property
+    def _given(self) -> KnownVersions:
+        """The formats of the target and of the options."""
+        return KnownVersions(options_to_catalogue(self._options, self._target.described).with_stored())
+
+    @cached_property
+    def _brought(self) -> KnownVersions:
+        """The versions that the columns were read as, with their histories."""
+        ids = dict.fromkeys(bytes.fromhex(key) for _, key in list_claims(self._schema))
+        carried = list_carried(self._schema)
+        known = KnownVersions((*self._given.formats, *carried) if ids else ())
+        return KnownVersions((*(known.with_ancestors(known.by_id[id_]) for id_ in ids if id_ in known.by_id), *carried))
+
+    def _meet(self, name: str, formats: Sequence[Format]) -> Candidates:
+        """The columns among some formats and those that they bring, which take the name of the records."""
+        brought = self._brought
+        names = {form.name for form in brought.formats}
+        is_named = name in names and (
+            names <= {name, *(form.name for form in formats)} or brought.formats[0].name == name
+        )
+        claimable = brought.by_id if is_named else brought.rename(name)
+        return Candidates(self._schema, name, KnownVersions((*formats, *claimable.values())), claimable)
+
+    def _to_format(self, placement: Placement) -> Format:
+        return placement.to_format(nulls_of(self._options), machine_of(self._options))
+
+    # The writer says
+
+    def place_exactly(self) -> Placement:
+        """In the format of a file, an ID or a type; with `nulls=mask`, in its variant that holds nulls."""
+        options, target = self._options, self._target
+        form = find_exact_format(options, target.path, target.described if target.mode is WriteMode.APPEND else ())
+        schema = close_gaps(self._schema, self._gaps, [form.record])
+        if options.nulls == "mask" and (nullable := with_masks(form.record)) != form.record:
+            form = KnownVersions([form]).inherit(record_to_format(nullable, form.machine or "native"), form)
+        return Placement(schema, form.name, exact=form)
+
+    def place_by_label(self, label: str) -> Placement:
+        options, name = self._options, self._find_labelled_name(label)
+        if options.transforms:
+            return self._confirm_steps(label, name)
+        lasting = KnownVersions((*self._target.described, *(store_of(options) or ())))
+        columns = self._meet(name, lasting.formats)
+        names = sorted({form.name for form in self._target.stored}) if self._target.remaining else []
+        if names and not (
+            options.format_name or name in names or are_one_history([*names, name], columns.known.formats)
+        ):
+            error = several_there(self._target.path, [*names, name])
+            error.hint = f"name a version of {names[0]} in writeFormat, or confirm the new name with formatName={name}"
+            raise error
+        form, doubt = self._look_up(label, name, lasting, columns.known)
+        version = columns.known.history.version_of(form.id.hex())
+        if conflict := columns.find_tag_conflict(version):
+            read_as = columns.known.label(conflict.first)
+            reason = f"the column was read as {read_as}, and has another meaning in {label}"
+            hint = "name the same version in readerFormat and writeFormat"
+            raise PbioError("PBIO_CANNOT_MERGE", reason, field=path_to_text(conflict.paths[0]), hint=hint)
+        for path in sorted(columns.paths - columns.list_paths(version))[:1]:
+            step = f'transforms=[{{"to": "{label}", "changes": {{}}}}]'
+            hint = f"drop it; or give {step} in place of writeFormat, and let senders evolve from the new version"
+            raise PbioError("PBIO_UNKNOWN_COLUMN", f"{label} has no such field", field=path_to_text(path), hint=hint)
+        placement = columns.place_as(version)
+        if options.nulls == "pointer" and placement.widen() is not placement:
+            raise PbioError("PBIO_BAD_OPTION", f"{label} cannot be written with nulls=pointer", hint="use nulls=mask")
+        if form.id not in lasting.by_id and (change := find_disturbance(self._to_format(placement), self._target)):
+            reason = f"the target does not have {label}, and with its history {change}"
+            raise PbioError("PBIO_CANNOT_MERGE", reason, file=self._target.path, hint=_suggest_step(name, self._target))
+        if label.lower() == LATEST:
+            doubt = ambiguity_to_doubt(columns.find_ambiguity([*columns.list_fitting(), version]), columns)
+        return replace(placement, doubt=doubt)
+
+    def _find_labelled_name(self, label: str) -> str:
+        options = self._options
+        if not is_end(label):
+            name = label.rpartition("@")[0]
+            if options.format_name and name != name_of(options):
+                reason = f"option 'formatName' contradicts writeFormat={label}"
+                raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
+            return name
+        formats = self._target.described or self._given.formats or self._brought.formats
+        return name_of(options) if options.format_name else Catalogue(formats).find(label, self._target.stored).name
+
+    def _look_up(
+        self, label: str, name: str, lasting: KnownVersions, every: KnownVersions
+    ) -> tuple[Format, Doubt | None]:
+        """A format of a version, and a doubt if its number may move. What the rows bring counts last."""
+        for known in (lasting, every):
+            named = [form for form in known.formats if form.name == name]
+            if is_end(label) and named:
+                stored = [form for form in self._target.stored if form.name == name]
+                return Catalogue(known.formats).find(label, stored or named), None
+            for version in known.history.fixed_numbers:
+                if known.history.label(version) == label:
+                    return known.formats_of(version)[-1], None
+        if not (every.formats or is_end(label)):
+            hint = f"give a file of {label} or its format as writeFormat, or a formatStore that has it"
+            raise PbioError("PBIO_UNKNOWN_FORMAT", f"neither the target nor the rows describe {label}", hint=hint)
+        catalogue = Catalogue(form for form in lasting.formats if form.name == name or not is_end(label))
+        return catalogue.find(label), next(iter(catalogue.warnings.values()), None)
+
+    def _confirm_steps(self, label: str, name: str) -> Placement:
+        """With both options, the version must be the result of the steps."""
+        placement = self.place_by_steps(name)
+        form = self._to_format(placement)
+        known = KnownVersions((*self._given.formats, form))
+        version = known.history.version_of(form.id.hex())
+        if version not in known.history.fixed_numbers or known.history.label(version) != label:
+            reason = f"these columns and the option 'transforms' do not make the version {label} of writeFormat"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
+        return placement
+
+    def find_parent_name(self) -> str:
+        """The name of records in a new folder: that of a parent which only the rows describe, or else the default."""
+        labels = [text.target for text in self._options.transforms if is_label(text.target)]
+        given = {form.name for form in self._given.formats}
+        brought = (form.name for form in self._brought.formats if form.name not in given)
+        named = {name for name in brought for label in labels if label.rpartition("@")[0] == name}
+        return named.pop() if len(named) == 1 else DEFAULT_NAME
+
+    def place_by_steps(self, name: str) -> Placement:
+        options, known, schema = self._options, self._given, self._schema
+        if not any(form.name == name for form in known.formats):
+            known = KnownVersions((*known.formats, *self._meet(name, ()).known.formats))
+        placement = place_steps(options, Candidates(schema, name, known, {}), self._target.described, self._gaps)
+        form = self._to_format(replace(placement, strict=options.strict))
+        return replace(placement, doubt=placement.doubt or find_lost_end(form, self._target))
+
+    # The rows or the target say, or nobody
+
+    def place_by_columns(self) -> Placement:
+        target = self._target
+        name = target.find_name(self._options, self._schema)
+        columns = self._meet(name or self._find_given_name() or DEFAULT_NAME, target.described)
+        check_stored(columns, target)
+        if target.continues_stream and (continued := self._continue_stream(columns)):
+            return continued
+        decided, doubt = self._decide(columns)
+        placement = decided or self._place_by_type(name or DEFAULT_NAME)
+        form = self._to_format(placement)
+        is_plain = decided is None or not (base_id(form) or _is_model(decided, form))
+        if is_plain or not _was_read_as(placement, columns):
+            mixed = check_read_back(columns, form, target)
+            doubt = doubt or mixed
+        if is_plain:
+            doubt = doubt or self._find_ambiguity(form.name) or find_loss(columns, target)
+        return replace(placement, doubt=doubt or find_lost_end(form, target) or find_stray(columns, form, target))
+
+    def _continue_stream(self, columns: Candidates) -> Placement | None:
+        """Spark infers columns without the checkpoint. After a restart, they may be tagged with a new version of their
+        type, while the rows keep their meaning. So they stay the version that the stream has written so far."""
+        held = set(map(columns.known.version_of, self._target.described))
+        alike = [form for form in self._target.stored if are_columns_of(self._schema, form.record)]
+        version = columns.known.version_of(alike[-1]) if alike else None
+        conflict = None if version is None else columns.find_tag_conflict(version)
+        if version is None or conflict is None or columns.known.locate(conflict.first) in held:
+            return None
+        return replace(columns.place_as(version), doubt=ambiguity_to_doubt(conflict, columns, "PBIO_TAG_CONFLICT"))
+
+    def _find_given_name(self) -> str | None:
+        """Rows keep the name of their version where the target or the options know it."""
+        claimed = (self._given.by_id.get(bytes.fromhex(key)) for _, key in list_claims(self._schema))
+        names = {form.name for form in claimed if form}
+        return names.pop() if len(names) == 1 else None
+
+    def _decide(self, columns: Candidates) -> tuple[Placement | None, Doubt | None]:
+        """Rules 3 and 4: the placement, if the tags and the target leave one meaning."""
+        history, target = columns.known.history, self._target
+        held = set(map(columns.known.locate, target.described))
+        appendable = held if target.mode is WriteMode.APPEND else set()
+        if not (columns.claims or appendable) or not (fitting := columns.list_fitting()):
+            return None, None
+        # A step may have renamed the records, and changed a meaning at the same time.
+        renamed = [v for v in history.find_family(fitting) if v.name != columns.record.name and columns.has_names(v)]
+        rivals = columns.claimed.values() if columns.claims or self._options.format_name else renamed
+        if ambiguity := columns.find_ambiguity([*fitting, *rivals]):
+            return None, ambiguity_to_doubt(ambiguity, columns) if target.remaining else None
+        if self._gaps and appendable:
+            columns = Candidates(columns.close_gaps(self._gaps, fitting), columns.record.name, columns.known, {})
+        family = history.find_family(columns.claimed.values())
+        tagged = [version for version in fitting if version in family and self._follows_claims(columns, version, held)]
+        placement = columns.place_in([version for version in fitting if version in appendable or version in tagged])
+        return (None, None) if placement is None else self._bring_history(placement)
+
+    def _bring_history(self, placement: Placement) -> tuple[Placement | None, Doubt | None]:
+        """A history that would disturb the stored rows goes along only if the options describe it, as for a scan."""
+        tag_id = find_claim(self._schema)
+        is_given = tag_id is not None and self._given.by_id.get(tag_id) == placement.model
+        keeps_history = is_given and self._brought.has_steps
+        if self._options.nulls == "pointer" or not (self._target.takes_twins or keeps_history):
+            placement = placement.widen()
+        change = find_disturbance(self._to_format(placement), self._target)
+        if not change:
+            return placement, None
+        remedy = _suggest_step(placement.name, self._target)
+        if keeps_history:
+            reason = f"the rows bring their history, with which {change}"
+            return placement, Doubt("PBIO_HISTORY_CHANGED", reason, f"if that is wrong, {remedy}")
+        return None, Doubt(
+            "PBIO_HISTORY_CHANGED", f"the rows are written without their history, with which {change}", remedy
+        )
+
+    def _follows_claims(self, columns: Candidates, version: Version, held: set[Version]) -> bool:
+        """Whether the rows alone make a version theirs. Their values may have changed, so nothing is cast."""
+        if version not in held:
+            has_name = any(form.name == version.name for form in self._target.remaining)
+            is_alone = version not in columns.known.history.linked
+            if not self._target.keeps_formats or (is_alone and (has_name or not columns.has_names(version))):
+                return False
+        units = {unit for other in held for unit in NO_UNITS.stated_by(other.shape).wanted}
+        return columns.has_types(version) and columns.list_unstated(version) <= units
+
+    def _place_by_type(self, name: str) -> Placement:
+        """Rule 5. A type without a history is the earliest version that has it, whose history an append carries on."""
+        if self._target.mode is not WriteMode.APPEND:
+            return Placement(self._schema, name)
+        own = Candidates(self._schema, name, KnownVersions(self._target.described), {})
+        version = own.known.history.find_version(columns_to_record(self._schema, name, nulls_of(self._options)))
+        if version is not None and version.parents:
+            return own.place_as(version)
+        gaps = NOTHING if self._gaps and own.find_ambiguity(own.versions) else self._gaps
+        return Placement(own.close_gaps(gaps, own.versions), name)
+
+    def _find_ambiguity(self, name: str) -> Doubt | None:
+        """A type without a history does not say what its columns were read as."""
+        plain = Candidates(self._schema, name, KnownVersions(self._target.remaining), {})
+        return ambiguity_to_doubt(plain.find_ambiguity(plain.list_exact(plain.versions) or plain.versions), plain)
+
+
+def _suggest_step(name: str, target: WriteTarget) -> str:
+    history = KnownVersions(target.described).history
+    number = max((number for version, number in history.fixed_numbers.items() if version.name == name), default=1)
+    step = f'{{"to": "{name}@{number}", "changes": {{...}}}}'
+    return f"say how the stored fields follow from these columns, with transforms=[{step}]"
+
+
+def _is_model(placement: Placement, form: Format) -> bool:
+    return placement.model is not None and is_same_type(placement.model.record, form.record)
+
+
+def _was_read_as(placement: Placement, columns: Candidates) -> bool:
+    """Whether the claims are all of the version that is written, so that computed columns follow them."""
+    version = columns.known.version_of(placement.model) if placement.model else None
+    return version is not None and {claimed.stem for claimed in columns.claimed.values()} == {version.stem}

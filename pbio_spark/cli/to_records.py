@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import combinations
 from typing import TYPE_CHECKING, Any
 
+from morph.units import units_differ
 from pbio_spark.cli.console import progress_bar
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import for_reading, is_local, locate
 
 if TYPE_CHECKING:
+    import pyarrow as pa
+
     from pbio_spark.tables.api import TableQuery
 
 
@@ -38,6 +42,8 @@ def parquet_to_records(paths: Sequence[str], output: str, name: str | None) -> i
     import pyarrow as pa
     import pyarrow.dataset as ds
 
+    from pbio_spark.formats.arrow.claims import mark_as_untouched
+
     def open_all(schema: pa.Schema | None) -> Iterator[ds.Dataset]:
         for fs, path in map(locate, map(for_reading, paths)):
             with translated(path, fs):
@@ -46,9 +52,11 @@ def parquet_to_records(paths: Sequence[str], output: str, name: str | None) -> i
 
     try:
         datasets = list(open_all(None))
-        stored = [file.physical_schema for dataset in datasets for file in dataset.get_fragments()]
+        by_path = {file.path: file.physical_schema for dataset in datasets for file in dataset.get_fragments()}
+        stored = list(by_path.values())
         schema = pa.unify_schemas([*stored, *(dataset.schema for dataset in datasets)], promote_options="permissive")
         schema = pa.schema(field.with_nullable(True) for field in schema)  # some files may lack a column
+        schema = mark_as_untouched(_unify_meanings(schema, by_path))
         partitioning = [name for name in schema.names if not any(name in own.names for own in stored)]
         with progress_bar() as bar:
             files = bar.track([file for dataset in open_all(schema) for file in dataset.get_fragments()])
@@ -57,6 +65,46 @@ def parquet_to_records(paths: Sequence[str], output: str, name: str | None) -> i
     except pa.ArrowException as error:
         hint = "name sound Parquet files whose columns agree"
         raise PbioError("PBIO_BAD_VALUE", f"cannot read Parquet: {error}", file=", ".join(paths), hint=hint) from None
+
+
+def _unify_meanings(columns: pa.Schema, files: Mapping[str, pa.Schema]) -> pa.Schema:
+    """The columns of some files, each with the first unit or version tag that a file gives it.
+
+    Raises PBIO_CANNOT_MERGE if another file gives it another meaning.
+    """
+    import pyarrow as pa
+
+    from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
+    from pbio_spark.versioning.tags import ColumnTags
+
+    distinct = {schema_key(schema): path for path, schema in reversed(files.items())}
+    paths = sorted(distinct.values(), key=list(files).index)
+    tags = {path: ColumnTags(files[path]) for path in paths}
+    units = {path: dict(schema_to_units(files[path]).wanted) for path in paths}
+    for first, second in combinations(paths, 2):
+        for field, unit in units[second].items():
+            if units_differ(units[first].get(field), unit):
+                difference = f"is in {units[first][field]} in {first}, and in {unit} in this file"
+                raise _cannot_merge(field, difference, second)
+        conflict = tags[second].find_difference(tags[first])
+        if conflict is not None and conflict.is_certain:
+            difference = f"means {conflict.stored_as} in {first}, and {conflict.read_as} in this file"
+            raise _cannot_merge(conflict.path, difference, second)
+
+    def describe(column: pa.Field) -> pa.Field:
+        stating = (path for path in paths if (column.name,) in tags[path].formats or (column.name,) in units[path])
+        source = next(stating, None)
+        return column if source is None else column.with_metadata(files[source].field(column.name).metadata)
+
+    return pa.schema(map(describe, columns))
+
+
+def _cannot_merge(field: Sequence[str], difference: str, file: str) -> PbioError:
+    hint = (
+        "export all files as one version, with --reader-format; or append them one by one, the oldest first, with "
+        'pbio.write(pyarrow.parquet.read_table(file), folder, mode="append")'
+    )
+    return PbioError("PBIO_CANNOT_MERGE", f"the column {difference}", file=file, field=path_to_text(field), hint=hint)
 
 
 def _write(frame: Any, output: str, partitioning: Sequence[str] = (), **options: Any) -> int:

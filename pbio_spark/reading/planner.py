@@ -319,7 +319,7 @@ class ReadPlanner:
                 report_doubts(plan, find_name_doubts(name, self.catalogue, summary.formats, summary.files))
         schema = plan.selection.schema
         needed = schema if request.pushdown is None else request.pushdown.needed(schema)
-        check_meanings(plan, summary.formats, needed, summary.files)
+        check_meanings(with_router(plan), summary.formats, needed, summary.files)
         compiled.checked = inputs
 
     def _plan_channel_type(self, channel: Format) -> ReadPlan:
@@ -358,7 +358,7 @@ def plan_in_task(
         shared = shared or plan_to_shared(plan)
         plan = with_units(plan, [form])
         converter = compile_converter(plan, form, shared, fused=False)
-        check_meanings(replace(plan, converters={form.id: converter}), [form], selection.schema)
+        check_meanings(with_router(replace(plan, converters={form.id: converter})), [form], selection.schema)
         return plan, converter, shared
 
 

@@ -99,8 +99,14 @@ def find_called(name: str, history: History) -> list[Version]:
     return [version for version in history.versions if name in (version.name, valid_text(version.name))]
 
 
-def find_numbered(label: str, history: History, formats: Collection[Format]) -> tuple[Key, Doubt | None]:
-    """A format of a labelled version, and a doubt if the label may have meant another. Raises PBIO_UNKNOWN_FORMAT."""
+def find_numbered(label: str, history: History, formats: Collection[Format] = ()) -> tuple[Key, Doubt | None]:
+    """A format of a labelled version, and a doubt if the label may have meant another.
+
+    Args:
+        formats: those of the history. They may show that no release up to 1.1.0 has numbered it.
+
+    Raises PBIO_UNKNOWN_FORMAT.
+    """
     labelled = {valid_text(history.label(version)): version for version in history.versions}
     positions = {valid_text(f"{name}@{number}"): key for (name, number), key in history.positions.items()}
     label = valid_text(label)

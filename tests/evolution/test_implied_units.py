@@ -36,24 +36,30 @@ def folder(tmp_path):
 
 
 def conversions(caplog):
-    return [message.partition(", a unit")[0] for message in caplog.messages if "is converted" in message]
+    prefix = "[PBIO_TWO_MEANINGS] "
+    doubts = (message.removeprefix(prefix) for message in caplog.messages if message.startswith(prefix))
+    return [doubt.partition(", a")[0] for doubt in doubts]
+
+
+TWO_UNITS = "the column 'dist' is in km in trip@1 and in m in trip@2"
 
 
 @pytest.mark.parametrize(
-    ("fields", "options", "values", "units"),
+    ("fields", "options", "values", "is_in_doubt"),
     [
-        ([ID, DIST], {}, [2.0, 0.5], "'m' to 'km'"),
-        ([ID, DIST, STOPS], {}, [2000.0, 500.0], "'km' to 'm'"),
-        ([ID, DIST, DRV], {}, [2.0, 0.5], None),
-        ([ID, pa.field(*DIST, metadata={"units": "km"}), STOPS], {}, [2.0, 0.5], None),
-        ([ID, DIST], {"readerFormat": "latest"}, [2000.0, 500.0], None),
-        (None, {}, [2.0, 0.5], None),
+        ([ID, DIST], {}, [2.0, 0.5], True),
+        ([ID, DIST, STOPS], {}, [2000.0, 500.0], True),
+        ([ID, DIST, DRV], {}, [2.0, 0.5], True),
+        ([ID, pa.field(*DIST, metadata={"units": "km"}), STOPS], {}, [2.0, 0.5], False),
+        ([ID, DIST], {"readerFormat": "latest"}, [2000.0, 500.0], True),
+        ([ID, DIST], {"readerFormat": "trip@2"}, [2000.0, 500.0], False),
+        (None, {}, [2.0, 0.5], True),
     ],
 )
-def test_only_a_unit_that_nobody_chose_is_named(folder, caplog, fields, options, values, units):
+def test_only_a_unit_that_nobody_chose_is_named(folder, caplog, fields, options, values, is_in_doubt):
     table = pbio.read_arrow(folder, schema=fields and pa.schema(fields), **options)
     assert table["dist"].to_pylist() == values
-    assert conversions(caplog) == ([f"the column 'dist' is converted from {units}"] if units else [])
+    assert conversions(caplog) == [TWO_UNITS] * is_in_doubt
 
 
 def test_a_stream_is_told_once(folder, caplog):
@@ -74,11 +80,11 @@ def test_a_restart_keeps_the_unit_and_names_it_again(folder, caplog):
     assert conversions(caplog) == ["the column 'dist' is converted from 'm' to 'km'"]
 
 
-def test_each_converted_unit_is_named(folder, caplog):
+def test_a_column_with_three_units_is_one_doubt(folder, caplog):
     write(folder / "3.ffs", V3, ROW3)
     assert pbio.read_arrow(folder, schema=pa.schema([ID, DIST]))["dist"].to_pylist() == [2.0, 0.5, 0.25]
-    assert conversions(caplog) == [f"the column 'dist' is converted from '{unit}' to 'km'" for unit in ("m", "cm")]
-    assert "put {'units': 'km'} in the column's metadata" in caplog.text
+    assert conversions(caplog) == [TWO_UNITS]
+    assert '{"units": "km"}' in caplog.text
 
 
 def test_the_columns_of_a_version_keep_its_unit_when_only_its_history_remains(tmp_path, caplog):
@@ -86,7 +92,7 @@ def test_the_columns_of_a_version_keep_its_unit_when_only_its_history_remains(tm
     of_v2 = pa.schema([ID, ("driver", pa.string()), DIST, STOPS])
     assert pbio.read_arrow(tmp_path, schema=of_v2).to_pylist() == [{**ROW2, "id": 3, "dist": 250.0}]
     assert pbio.read_arrow(tmp_path, schema=pa.schema([ID, DIST]))["dist"].to_pylist() == [25000.0]
-    assert conversions(caplog) == []
+    assert len(conversions(caplog)) == 2
 
 
 def test_the_unit_of_a_channel_is_named(tmp_path, caplog):
@@ -94,7 +100,7 @@ def test_the_unit_of_a_channel_is_named(tmp_path, caplog):
     space.create_channel("trips", V1).submit(ROW1)
     space.evolve_channel("trips", V2)
     assert pbio.read_arrow(tmp_path, channel="trips", schema=pa.schema([ID, DIST]))["dist"].to_pylist() == [2000.0]
-    assert conversions(caplog) == ["the column 'dist' is converted from 'km' to 'm'"]
+    assert conversions(caplog) == [TWO_UNITS]
 
 
 @pytest.mark.parametrize("change", [{"schema": IN_METRES}, {"schema": columns(ID, DIST), "readerFormat": "latest"}])

@@ -47,7 +47,7 @@ LENGTHS = (METRES, {"x": 1.0, "a": 0}), (CENTIMETRES, {"x": 200.0, "b": 0})
 def test_no_twin_moves_a_number(tmp_path, caplog, other):
     fill(tmp_path, LENGTHS[0], (other, {"x": 3.0, "a": 0}), LENGTHS[1])
     assert column(tmp_path, "x", readerFormat="m@2", predicate="x > 0") == [100, 300, 200]
-    assert caplog.text.count(f"meant the format {pbio.Format.of(other).id.hex()}") == 1
+    assert caplog.text.count(f"name the ID {pbio.Format.of(other).id.hex()}") == 1
     assert column(tmp_path, "x", readerFormat="m@3") == [100, 300, 200]
     assert f"name the ID {CENTIMETRES.id.hex()}" in caplog.text
 
@@ -112,17 +112,16 @@ def test_the_step_of_a_rollback_fills_what_no_inverse_can(tmp_path):
 def test_each_format_keeps_its_own_program(tmp_path, caplog, factor):
     mistaken = pbio.evolve(METRES, CENTIMETRES.record, changes={"x": f"x / {factor}", "a": "b"})
     fill(tmp_path, *LENGTHS, (mistaken, {"x": 3.0 * factor, "b": 0}))
-    assert column(tmp_path, "x", readerFormat="oldest") == [1, 2, 3]
     assert [column(tmp_path, "x", readerFormat=form)[0] for form in (CENTIMETRES, mistaken)] == [100, factor]
     assert not caplog.text
-    read(tmp_path, readerFormat="latest")
+    assert column(tmp_path, "x", readerFormat="oldest") == [1, 2, 3]
     assert all(text in caplog.text for text in ("MORPH_TRANSFORMS_DISAGREE", CENTIMETRES.id.hex(), mistaken.id.hex()))
 
 
 def test_another_spelling_of_a_program_is_no_dispute(tmp_path, caplog):
     respelled = pbio.evolve(METRES, CENTIMETRES.record, "old.x = 0.01 * new.x; old.a = new.b; old.id = new.id;")
     fill(tmp_path, *LENGTHS, (respelled, {"x": 300.0, "b": 0}))
-    assert (column(tmp_path, "x", readerFormat="latest"), caplog.text) == ([100, 200, 300], "")
+    assert (column(tmp_path, "x", readerFormat="m@2"), caplog.text) == ([100, 200, 300], "")
 
 
 @pytest.mark.parametrize("options", [{}, {"readerFormat": METRES}])

@@ -33,9 +33,10 @@ SHOWN = 4
 
 
 class _Change(NamedTuple):
-    """A column's meaning is that of `before` up to that version, and another in `after`."""
+    """A column's meaning is that of `before` up to that version, and another in `after`. It is read as `bound`."""
 
     column: Path
+    bound: Version
     before: Version
     after: Version
 
@@ -100,9 +101,9 @@ def _find_changes(query: ReadQuery, version: Version, paths: Sequence[Path]) -> 
         if newer:
             same = [other for other in others if other not in of_path and other in newer[0].ancestors]
             same = [other for other in same if version in other.ancestors and path in record_to_leaves(other.shape)]
-            yield _Change(path, (version, *same)[-1], newer[0])
+            yield _Change(path, version, (version, *same)[-1], newer[0])
         else:
-            yield _Change(path, of_path[-1], version)
+            yield _Change(path, version, of_path[-1], version)
 
 
 def _find_stated(query: ReadQuery) -> set[Path]:
@@ -134,7 +135,7 @@ def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path]) -> Doubt:
         reason = f"the column {column!r} is in {unit} in {labels[0]} and in {later_unit} in {labels[1]}"
     else:
         reason = f"the column {column!r} has one meaning in {labels[0]} and another in {labels[1]}"
-    reason += ", and the read names neither version"
+    reason += f", and the read names neither. It is read as {query.label(change.bound.key)}"
     if more:
         names = ", ".join(repr(".".join(path)) for path in more[:SHOWN])
         reason += f" (also changed: {names}{' and more' * (len(more) > SHOWN)})"

@@ -19,7 +19,6 @@ from pbio_spark.reading.doubts.names import NO_FILES, FileHistories
 from pbio_spark.reading.doubts.query import ReadQuery, is_among, list_columns
 from pbio_spark.reading.doubts.steps import find_step_doubts
 from pbio_spark.reading.plan import ReadPlan
-from pbio_spark.reading.planning.compile import find_router
 from pbio_spark.reading.planning.implied_units import find_implied_conversions
 
 _of_source, _of_columns = logging.getLogger("pbio_spark.source"), logging.getLogger("pbio_spark.columns")
@@ -35,7 +34,7 @@ def report_doubts(plan: ReadPlan, doubts: Iterable[Doubt], log: logging.Logger =
 def check_meanings(
     plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema, files: FileHistories = NO_FILES
 ) -> None:
-    """Report the doubts about the needed columns of some formats, whose converters the plan has.
+    """Report the doubts about the needed columns of some formats, whose converters and router the plan has.
 
     Raises the first doubt if the query is strict.
     """
@@ -43,7 +42,7 @@ def check_meanings(
     if plan.strict == "silent" or not formats:
         return
     request, in_doubt = plan.selection.request, list[Path]()
-    planner = None if request is None else find_router(plan).planner_for(formats)
+    planner = None if plan.router is None else plan.router.planner_for(formats)
     if request is not None and planner is not None:
         query = ReadQuery(plan, request, planner, needed, formats, files)
         report_doubts(plan, _skip_repeated(plan, find_step_doubts(query)))

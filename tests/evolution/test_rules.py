@@ -137,7 +137,7 @@ def test_a_type_between_two_meanings_gets_a_warning(tmp_path, caplog):
     assert caplog.text.count("It is read as m@1") == 1
     fill(tmp_path, (typed(x="float64"), {"x": 5.0}))
     assert column(tmp_path, "x", readerFormat=CENTIMETRES) == [100, 200, 5]
-    assert "its fields match by name until" in caplog.text
+    assert "so its fields match by name" in caplog.text
 
 
 def test_a_name_that_comes_back_is_another_field(tmp_path, caplog):

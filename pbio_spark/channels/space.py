@@ -100,7 +100,7 @@ class ChannelSpace:
         self.formats = formats
         self.folder = folder
         self.history = CommitHistory(FolderLog(folder), space)
-        self.preparer = Preparer(formats)
+        self.preparer = Preparer(formats, strict=strict)
         self.source = source or Source()
         self._deriver = Deriver(formats, self.source)
         self._control = Control(self.history, formats, self._deriver, self._info, strict)

@@ -10,7 +10,6 @@ Each function returns the doubt or None. Its caller reports it before anything i
 
 from __future__ import annotations
 
-from morph.history import History
 from morph.namesakes import find_original
 from morph.units import record_to_leaves
 from pbio_spark.channels.commits.derivation import Derivation
@@ -18,15 +17,14 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.types import stored_format
 from pbio_spark.channels.versions import find_redefined, load_versions
 from pbio_spark.doubts import Doubt
-from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.names import is_mentioned
 
 
 def name_versions(info: ChannelInfo, store: FormatStore, *format_ids: str) -> tuple[str, ...]:
     """Some versions of a channel, each as `name@N`."""
-    history = _load_history(info, store)
-    return tuple(history.labels[format_id] for format_id in format_ids)
+    versions = load_versions(info.lineage, store)
+    return tuple(versions.name(stored_format(format_id, store)) for format_id in format_ids)
 
 
 def spell_handle(info: ChannelInfo, format_id: str) -> str:
@@ -110,7 +108,7 @@ def _list_converted(seen: ChannelInfo, earlier: str, store: FormatStore) -> list
     """The fields of an earlier version that the seen one lacks, and has not merely renamed."""
     if not (lost := list_lost(seen, earlier, store)):
         return []
-    history = _load_history(seen, store)
+    history = load_versions(seen.lineage, store).known.history
     route = history.find_routes(seen.format).get(history.version_of(earlier), ())
     fields = record_to_leaves(history.graph.known(seen.format))
     return [field for field in lost if find_original(history.graph, route, tuple(field.split(".")), fields) is None]
@@ -119,8 +117,3 @@ def _list_converted(seen: ChannelInfo, earlier: str, store: FormatStore) -> list
 def _mentions(code: Derivation, field: str) -> bool:
     text = " ".join(filter(None, (code.filter, code.transform, code.dequeue)))
     return is_mentioned(text, field.rpartition(".")[2])
-
-
-def _load_history(info: ChannelInfo, store: FormatStore) -> History:
-    versions = load_versions(info.lineage, store)
-    return formats_to_history(tuple(dict.fromkeys((*versions.describe(has_steps=True), *versions.formats))))

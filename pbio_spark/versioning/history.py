@@ -20,7 +20,7 @@ from ecode.types import Record
 from morph import MorphError, compile_transform
 from morph.effects import Computed, programs_to_effects
 from morph.history import History
-from morph.namesakes import Kinship, find_kinships
+from morph.namesakes import Kinship, find_kinships, means_same
 from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.transforms import Route, record_to_meaning
@@ -33,6 +33,7 @@ from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_h
 from pbio_spark.formats.history import base_id, prior_ids, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import with_name
+from pbio_spark.versioning.schema_names import are_aliases
 
 
 class KnownVersions:
@@ -166,11 +167,21 @@ class KnownVersions:
                 version = self.locate(form)
                 if version is root:
                     renamed[form.id] = record_to_format(with_name(form.record, name))
+                elif (alias := self._find_alias(form)) and alias.id in renamed:
+                    renamed[form.id] = renamed[alias.id]
                 elif root is None or root in version.ancestors:
                     renamed[form.id] = _rename_format(form, name, renamed, may_skip_steps=root is not None)
         except (PbioError, MorphError, KeyError):
             return {}
         return renamed if all(form.name == name for form in renamed.values()) else {}
+
+    def _find_alias(self, form: Format) -> Format | None:
+        """The parent of a format, if their step only leads from one name of a schema to the other."""
+        parent = self.by_id.get(form.transforms[0].prior) if len(form.transforms) == 1 else None
+        if parent is None or not are_aliases(form, parent):
+            return None
+        route = self.history.find_routes(form.id.hex()).get(self.locate(parent), ())
+        return parent if means_same(self.history.graph, route) else None
 
     def _is_told_by(self, record: Record, version: Version | None) -> bool:
         """Whether a bare type means a version, in whichever order readers meet the files."""

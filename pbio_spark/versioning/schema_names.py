@@ -16,19 +16,27 @@ from typing import Any
 
 from ecode.types import Notes, Record
 from morph.comparison.convertible import TypeShape, shape
+from morph.versions import record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import NOTE_KEYS, notes_to_metadata
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.history import prior_ids
-from pbio_spark.formats.spellings import DEFAULT_NAME, type_to_format
+from pbio_spark.formats.spellings import DEFAULT_NAME, type_to_format, with_name
 
 EVENT_NAME = "event"
 
 
 def are_one_name(first: str, second: str) -> bool:
     return first == second or {first, second} == {DEFAULT_NAME, EVENT_NAME}
+
+
+def are_aliases(first: Format, second: Format) -> bool:
+    """Whether two formats are one type under the two names of a schema."""
+    if first.name == second.name or not are_one_name(first.name, second.name):
+        return False
+    return record_to_shape(with_name(first.record, second.name)) == record_to_shape(second.record)
 
 
 def has_type(form: Format, channel_type: Format) -> bool:

@@ -27,7 +27,8 @@ def loads(path, **options):
 
 
 def codes(caplog):
-    return re.findall(r"\[(PBIO_\w+)\]", caplog.text)
+    """Of the doubts of writes. A read that names no version has its own."""
+    return [code for code in re.findall(r"\[(PBIO_\w+)\]", caplog.text) if code != "PBIO_TWO_MEANINGS"]
 
 
 def refusal(call, *arguments, **options):

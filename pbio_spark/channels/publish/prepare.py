@@ -298,10 +298,12 @@ class Preparer:
 
     def _write_as(self, version: Format, fields: pa.Schema, versions: ChannelVersions) -> Format:
         """The format in which some columns are a version. Unless the channel has adopted that, it holds nulls."""
-        form = self._made_format(fields, version, None if version in versions.formats else "mask")
+        is_adopted = version in versions.formats
+        form = self._made_format(fields, version, None if is_adopted else "mask")
         if form == version:
             return version
-        if record_to_shape(form.record) == record_to_shape(version.record):
+        # Readers know the type of an adopted version. They find any other only by a step that leads to it.
+        if is_adopted and record_to_shape(form.record) == record_to_shape(version.record):
             return KnownVersions([version]).inherit(form, version)
         if missing := list_missing(version, fields):
             return evolve(version, form, changes=dict.fromkeys(missing))

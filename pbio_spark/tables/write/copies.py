@@ -56,12 +56,12 @@ def tags_to_origin(tags: ColumnTags, name: str) -> Origin | None:
 
 
 def join_origin(
-    schema: pa.Schema, tags: ColumnTags, target: WriteTarget, machine: str, *, must_be_joined: bool
+    schema: pa.Schema, tags: ColumnTags, target: WriteTarget, machine: str, conflict: TagConflict | None
 ) -> Placement | None:
     """Tagged columns as a later version of the folder's plain records; None if they cannot be one.
 
     Args:
-        must_be_joined: whether the folder must have a part of that history already.
+        conflict: the one that the steps must resolve. Without one, the folder must have a part of that history already.
     """
     origin = target.origin
     if origin is None or tags.version is None:
@@ -71,11 +71,15 @@ def join_origin(
     renamed = known.rename(origin.name, root)
     if not renamed.keys() >= {form.id for form in (*origin.columns.values(), *tags.formats.values())}:
         return None
-    if must_be_joined and not any(carries_transforms(form) and form in target.described for form in renamed.values()):
+    if conflict is None and not any(carries_transforms(form) and form in target.described for form in renamed.values()):
         return None
     columns = Candidates(schema, origin.name, KnownVersions((*target.described, *renamed.values())), renamed)
     version = columns.known.locate(renamed[tags.version.id])
     meanings = {column: renamed[form.id] for column, form in origin.columns.items()}
+    if conflict and not columns.known.list_redefined(
+        renamed[conflict.tag.id], meanings[conflict.path[0]], [conflict.path]
+    ):
+        return None  # under one name, the history no longer tells the two versions apart
     has_computed_doubt = columns.find_ambiguity([version, *map(columns.known.locate, meanings.values())])
     if has_computed_doubt or not (columns.list_paths(version) <= columns.paths and columns.has_types(version)):
         return None

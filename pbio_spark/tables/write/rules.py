@@ -119,7 +119,7 @@ class _TaggedWrite:
             return None
         if conflict is not None and not self._is_binding(conflict):
             return _with_conflict(self._apply_rules(self._deciding), conflict, suggest_origin(conflict, origin))
-        joined = join_origin(self._schema, self._tags, target, machine_of(options), must_be_joined=conflict is None)
+        joined = join_origin(self._schema, self._tags, target, machine_of(options), conflict)
         if joined is None and conflict is not None:
             raise conflict.to_doubt(suggest_origin(conflict, origin)).to_error(target.path)
         return joined.widen() if joined and options.nulls == "pointer" else joined

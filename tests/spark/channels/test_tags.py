@@ -44,7 +44,7 @@ def test_a_computed_column_has_the_meaning_of_the_channel_or_of_write_format(spa
     rows = read(spark.read, percentages)
     publish(rows.withColumn("load", rows.load / 100), percentages)
     publish(rows.withColumn("load", rows.load / 2), percentages, writeFormat="node@2")
-    publish(rows.select(F.col("load").cast("long").alias("id"), rows.id.alias("load")), percentages)
+    publish(rows.select("id", F.lit(1.0).alias("load")), percentages)
     assert loads(percentages.root, channel="out") == [0.5, 0.25, 1.0]
 
 

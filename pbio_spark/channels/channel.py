@@ -26,7 +26,13 @@ from pbio_spark.channels.publish.publisher import Published
 from pbio_spark.channels.publish.row_versions import RowVersions
 from pbio_spark.channels.publish.sender import Sender, SenderOptions, sole_sender
 from pbio_spark.channels.publish.submission import SEQUENCES, Columns, Submission, check_submission, read_rows
-from pbio_spark.channels.reader_versions import as_seen, find_modulator_input, find_output, warn_if_superseded
+from pbio_spark.channels.reader_versions import (
+    as_seen,
+    find_modulator_input,
+    find_output,
+    warn_if_moved,
+    warn_if_superseded,
+)
 from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription
 from pbio_spark.channels.subscribe.options import Start, Subscribing, SubscriptionOptions
@@ -300,7 +306,7 @@ class Channel:
                     with `fail_on_loss`, if it was dropped and created again before the subscriber had read its events.
         """
         wishes = mode, on_reject, on_unfilled, fail_on_loss
-        options = SubscriptionOptions(start, filter, *wishes, expire_after, skip_blocks)
+        options = SubscriptionOptions(start, filter, *wishes, expire_after, skip_blocks, strict=self.space.strict)
         return self._subscribe(handlers, name, options, modulator, demodulator, (max_wait, capacity, on_gap))
 
     def _subscribe(
@@ -332,11 +338,13 @@ class Channel:
             stored = None if is_new else subscribers.read(space.folder, info.id, presence)
             version = find_output(self, info, stored, options.filter)
             info, options = as_read(info, version), replace(options, is_new=is_new, version=version)
+            warn_if_moved(self, info, handlers, name)
             if live is not None:
                 return LiveSubscription(space, info, handlers, presence, options, demodulator, live)
             return EagerSubscription(space, info, handlers, presence, options, demodulator)
         now = as_seen(self, name, options.filter)
         warn_if_superseded(self, now, handlers)
+        warn_if_moved(self, now, handlers, name)
         options = replace(options, version=now.format)
         if live is not None:
             return subscribe(space, now, handlers, options, demodulator, live)

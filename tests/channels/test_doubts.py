@@ -147,6 +147,33 @@ def test_another_program_has_evolved_the_channel_of_a_handle(space, doubted):
     assert read(space.create_channel("c", OLD, exist_ok=True)) == [212]
 
 
+@pytest.mark.parametrize("modulator", [None, Modulator(filter="{ return input.n >= 0; }")], ids=["plain", "filtered"])
+@pytest.mark.parametrize(
+    "later", [NEW, pbio.evolve(OLD, oven("degF", "heat"), changes={"temp": "heat"})], ids=["converted", "renamed"]
+)
+def test_the_handle_of_an_evolution_moves_a_named_subscriber(space, doubted, later, modulator):
+    old = space.create_channel("c", OLD)
+    for name in ("alarm", "typed", "staying", "moving"):
+        old.subscribe(name=name, modulator=modulator).close()
+    old.submit({"temp": 212.0, "n": 1})
+    evolved = space.evolve_channel("c", later)
+    with doubted("PBIO_VERSION_MOVED"):
+        assert read(evolved, "n", name="alarm", modulator=modulator) == [1]
+    if space.strict:
+        assert read(reopen(space).channel("c"), name="alarm", modulator=modulator) == [212]
+    assert read(evolved, name="typed", handlers={"oven@1": None}, modulator=modulator) == [212]
+    assert read(space.create_channel("c", OLD, exist_ok=True), name="staying", modulator=modulator) == [212]
+    assert read(space.create_channel("c", later, exist_ok=True), "n", name="moving", modulator=modulator) == [1]
+    evolved.subscribe(name="new", modulator=modulator).close()
+
+
+def test_an_evolution_that_only_adds_a_field_moves_a_subscriber_without_a_doubt(space, caplog):
+    space.create_channel("c", OLD).subscribe(name="alarm").close()
+    evolved = space.evolve_channel("c", {"oven": OLD["oven"] | {"door": "string"}})
+    evolved.submit({"temp": 212.0, "n": 1, "door": "open"})
+    assert (read(evolved, name="alarm"), caplog.messages) == ([212], [])
+
+
 def test_a_plain_type_that_fits_two_meanings_is_given_to_evolve_channel(space, doubted):
     sale = {"sale": {"price": "float64"}}
     cents = pbio.evolve(sale, sale, changes={"price": "price / 100.0"})

@@ -30,7 +30,7 @@ _PACKED = "__attribute__((packed))"
 
 
 @dataclass(frozen=True, slots=True)
-class Doubt:
+class HeaderDoubt:
     """Another reading of a header, and the error for the structs that it changes.
 
     Attributes:
@@ -43,7 +43,7 @@ class Doubt:
     texts: Mapping[str, bytes] = field(default_factory=dict)
 
 
-def find_doubts(compilation: Compilation) -> list[Doubt]:
+def find_doubts(compilation: Compilation) -> list[HeaderDoubt]:
     """Raises PBIO_BAD_HEADER for what is certain to be misread."""
     _check_ignored(compilation)
     of_macros = (_undefined_in_conditions, _macros_as_names, _macros_alone, _macros_in_pack)
@@ -85,7 +85,7 @@ def _check_ignored(compilation: Compilation) -> None:
             )
 
 
-def _undefined_in_conditions(compilation: Compilation) -> Iterator[Doubt]:
+def _undefined_in_conditions(compilation: Compilation) -> Iterator[HeaderDoubt]:
     """A name in `#if` that is not defined counts as 0. That is meant in `#if GPS`, and hardly in `#if VERSION > 2`."""
     places: dict[str, tuple[Diagnostic, dict[str, set[tuple[int, int]]]]] = {}
     for warning, text, at in _warnings(compilation, "-Wundef"):
@@ -105,10 +105,10 @@ def _undefined_in_conditions(compilation: Compilation) -> Iterator[Doubt]:
                 texts[file] = b"%s !(%s)%s" % (texts[file][:start], text[start:end], texts[file][end:])
         hint = f"include the header that defines it, or give it with cDefines; {name}=0 if the compiler lacked it too"
         reason = f"the layout depends on {name}, which #if compares but nothing defines"
-        yield Doubt(compilation.refuse(reason, warning, hint), texts=texts)
+        yield HeaderDoubt(compilation.refuse(reason, warning, hint), texts=texts)
 
 
-def _macros_as_names(compilation: Compilation) -> Iterator[Doubt]:
+def _macros_as_names(compilation: Compilation) -> Iterator[HeaderDoubt]:
     """If `PACKED` is no macro, it is a variable or a member in `struct s {...} PACKED;`, and a tag in
     `typedef struct PACKED {...} s;`."""
     waiting = [one for _, one in declarations_in(compilation.unit.cursor)]
@@ -127,7 +127,7 @@ def _macros_as_names(compilation: Compilation) -> Iterator[Doubt]:
             after = compilation.text_of(one.location.file.name)[one.location.offset + len(name) :][:80].lstrip()
             arguments = "(...)" if kind != "TYPEDEF_DECL" and after.startswith(b"(") else ""
             meaning = "__attribute__((aligned(256)))" if arguments or "align" in name.lower() else _PACKED
-            yield Doubt(error, (f"-D{name}{arguments}={meaning}",))
+            yield HeaderDoubt(error, (f"-D{name}{arguments}={meaning}",))
 
 
 def _suspect(one: Cursor, compilation: Compilation) -> str | None:
@@ -158,7 +158,7 @@ def _stem(name: str) -> str:
     return re.sub(r"_[st]$|_", "", name.lower())
 
 
-def _macros_alone(compilation: Compilation) -> Iterator[Doubt]:
+def _macros_alone(compilation: Compilation) -> Iterator[HeaderDoubt]:
     """An unknown macro between declarations may stand for a `#pragma pack`."""
     for message, text, at in _warnings(compilation, "", "-Wimplicit-int"):
         if not re.match("unknown type name|type specifier missing|a type specifier is required", message.spelling):
@@ -173,19 +173,19 @@ def _macros_alone(compilation: Compilation) -> Iterator[Doubt]:
         if name and is_first and not _HARMLESS.search(name) and (is_alone or _OPENS.search(name) or PACKS.search(name)):
             hint = f'define it with cDefines, such as {name}=_Pragma("pack(push,1)"); or as nothing, {name}='
             error = compilation.refuse(f"the macro {name} is not defined", message, hint)
-            yield Doubt(error, (f'-D{name}{"(...)" * rest.startswith(b"(")}=_Pragma("pack(1)")',))
+            yield HeaderDoubt(error, (f'-D{name}{"(...)" * rest.startswith(b"(")}=_Pragma("pack(1)")',))
 
 
-def _members_without_names(compilation: Compilation) -> Iterator[Doubt]:
+def _members_without_names(compilation: Compilation) -> Iterator[HeaderDoubt]:
     """`struct entry { head_t; int n; }` has the members of `head_t` with -fms-extensions, and otherwise lacks them."""
     for warning, text, at in _warnings(compilation, "-Wmissing-declarations"):
         if member := re.compile(rb"((?:\w+\s+)*\w+)\s*;").match(text, at):
             reason = f"compilers disagree on the member {member[1].decode()}, which has no name"
             hint = "give it a name if the program was compiled with -fms-extensions, and otherwise remove it"
-            yield Doubt(compilation.refuse(reason, warning, hint), ("-fms-extensions",))
+            yield HeaderDoubt(compilation.refuse(reason, warning, hint), ("-fms-extensions",))
 
 
-def _macros_in_pack(compilation: Compilation) -> Iterator[Doubt]:
+def _macros_in_pack(compilation: Compilation) -> Iterator[HeaderDoubt]:
     """clang expands a macro in `#pragma pack(N)`; gcc does so only for Windows, and elsewhere takes it for a label."""
     if re.search("mingw|windows", "".join(compilation.source.target)):
         return
@@ -195,17 +195,17 @@ def _macros_in_pack(compilation: Compilation) -> Iterator[Doubt]:
             hint = "write the number if the compiler packed the struct, as clang does; otherwise remove the pragma"
             error = PbioError("PBIO_BAD_HEADER", reason, file=compilation.source.name, hint=hint)
             as_gcc = _PACK_BY_NAME.sub(lambda pack: pack[0] + b"_label" if b"," in pack[1] else b"//" + pack[0], text)
-            yield Doubt(error, texts={name: as_gcc})
+            yield HeaderDoubt(error, texts={name: as_gcc})
 
 
-def _other_compilers(compilation: Compilation) -> Iterator[Doubt]:
+def _other_compilers(compilation: Compilation) -> Iterator[HeaderDoubt]:
     """Where gcc and clang differ for one target."""
     source = compilation.source
     target = "".join(source.target)
 
-    def doubt(what: str, hint: str, flag: str) -> Doubt:
+    def doubt(what: str, hint: str, flag: str) -> HeaderDoubt:
         error = PbioError("PBIO_BAD_HEADER", f"gcc and clang disagree on {what}", file=source.name, hint=hint)
-        return Doubt(error, (flag,))
+        return HeaderDoubt(error, (flag,))
 
     if re.search(r"=(arm|thumb)[\w.]*(-none|-unknown)*-eabi", target) and "-fshort-enums" not in target:
         yield doubt("the size of enums", "name the machine cortex-m for gcc's, or arm for clang's", "-fshort-enums")

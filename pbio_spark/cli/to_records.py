@@ -77,8 +77,10 @@ def _unify_meanings(columns: pa.Schema, files: Mapping[str, pa.Schema]) -> pa.Sc
     from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
     from pbio_spark.versioning.tags import ColumnTags
 
-    distinct = {schema_key(schema): path for path, schema in reversed(files.items())}
-    paths = sorted(distinct.values(), key=list(files).index)
+    first_files: dict[bytes, str] = {}
+    for path, schema in files.items():
+        first_files.setdefault(schema_key(schema), path)
+    paths = list(first_files.values())
     tags = {path: ColumnTags(files[path]) for path in paths}
     units = {path: dict(schema_to_units(files[path]).wanted) for path in paths}
     for first, second in combinations(paths, 2):

@@ -74,7 +74,7 @@ class Ambiguity(NamedTuple):
     second: Format
 
 
-class Choice(NamedTuple):
+class VersionChoice(NamedTuple):
     """
     Attributes:
         versions: those that the rows can be, the best first; none if no version matches.
@@ -158,15 +158,15 @@ _ROW_PREFERENCES: tuple[Rule, ...] = (preferred_decides, complete_rows_decide, f
 _NO_PREFERENCE = Preferred()
 
 
-def choose_version(rows: RowEvidence, versions: VersionList, preferred: Preferred = _NO_PREFERENCE) -> Choice:
+def choose_version(rows: RowEvidence, versions: VersionList, preferred: Preferred = _NO_PREFERENCE) -> VersionChoice:
     """The versions that some rows can be. Where the rules leave a tie, the order of `versions` stays."""
     question = _Question(rows, frozenset(rows.paths), versions, preferred)
     fitting, reason = _apply(_ROW_RULES if rows.is_partial else _TABLE_RULES, versions.formats, question, "")
     best, reason = _apply(_ROW_PREFERENCES if rows.is_partial else _TABLE_PREFERENCES, fitting, question, reason)
     ambiguity = find_ambiguity(rows.untagged, versions, best)
     if ambiguity is not None and preferred.meant in best:
-        return Choice((preferred.meant,), fitting, "meant")
-    return Choice(best, fitting, reason, ambiguity)
+        return VersionChoice((preferred.meant,), fitting, "meant")
+    return VersionChoice(best, fitting, reason, ambiguity)
 
 
 def _apply(

@@ -25,7 +25,7 @@ from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.transforms import Route, record_to_meaning
 from morph.units import Path, record_to_leaves, units_differ
-from morph.versions import Version
+from morph.versions import IMPLIED, Version
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.evolve import evolve, with_base, with_transforms
 from pbio_spark.formats.format import Format
@@ -167,7 +167,7 @@ class KnownVersions:
                 version = self.locate(form)
                 if version is root:
                     renamed[form.id] = record_to_format(with_name(form.record, name))
-                elif (alias := self._find_alias(form)) and alias.id in renamed:
+                elif (alias := self._find_alias(form, is_implied=root is None)) and alias.id in renamed:
                     renamed[form.id] = renamed[alias.id]
                 elif root is None or root in version.ancestors:
                     renamed[form.id] = _rename_format(form, name, renamed, may_skip_steps=root is not None)
@@ -175,10 +175,16 @@ class KnownVersions:
             return {}
         return renamed if all(form.name == name for form in renamed.values()) else {}
 
-    def _find_alias(self, form: Format) -> Format | None:
-        """The parent of a format, if their step only leads from one name of a schema to the other."""
+    def _find_alias(self, form: Format, *, is_implied: bool) -> Format | None:
+        """The parent of a format, if their step only leads from one name of a schema to the other.
+
+        Args:
+            is_implied: whether a stored step does not count. Copies of a whole history have given it a number.
+        """
         parent = self.by_id.get(form.transforms[0].prior) if len(form.transforms) == 1 else None
         if parent is None or not are_aliases(form, parent):
+            return None
+        if is_implied and not form.transforms[0].ecode.endswith(IMPLIED):
             return None
         route = self.history.find_routes(form.id.hex()).get(self.locate(parent), ())
         return parent if means_same(self.history.graph, route) else None

@@ -1,11 +1,11 @@
-"""`Origin`: the versions from which the plain records of a folder were copied.
+"""`CopyOrigin`: the versions from which the plain records of a folder were copied.
 
 A copy is often stored as the plain type of its columns, which does not say whether `load` is a fraction or a
 percentage. So each of its files begins with a comment that names the version of each column, and holds their history.
 Readers skip comments, so that changes no ID, name or number. Only a later write reads it.
 
 >>> form = Format.of({"node": {"load": "float64"}})
->>> origin = Origin("record", {"load": form})
+>>> origin = CopyOrigin("record", {"load": form})
 >>> comment_to_origin(origin.to_comment()) == origin
 True
 """
@@ -26,7 +26,7 @@ PREFIX = b"pbio.origin "
 
 
 @dataclass(frozen=True, slots=True)
-class Origin:
+class CopyOrigin:
     """
     Attributes:
         name: of the plain records.
@@ -38,12 +38,12 @@ class Origin:
     columns: Mapping[str, Format]
     history: tuple[Format, ...] = field(default=(), compare=False)
 
-    def adding(self, other: Origin | None) -> Origin:
+    def adding(self, other: CopyOrigin | None) -> CopyOrigin:
         """With the columns of a later copy that are new."""
         if other is None or other.columns.keys() <= self.columns.keys():
             return self
         history = tuple(dict.fromkeys((*self.history, *other.history)))
-        return Origin(self.name, {**other.columns, **self.columns}, history)
+        return CopyOrigin(self.name, {**other.columns, **self.columns}, history)
 
     def to_comment(self) -> bytes:
         versions: dict[str, list[str]] = {}
@@ -59,7 +59,7 @@ class _StoredOrigin(msgspec.Struct):
     history: str
 
 
-def comment_to_origin(comment: bytes) -> Origin | None:
+def comment_to_origin(comment: bytes) -> CopyOrigin | None:
     """None for any other comment, and for a damaged one. Raises LaterVersionError."""
     if not comment.startswith(PREFIX):
         return None
@@ -71,4 +71,4 @@ def comment_to_origin(comment: bytes) -> Origin | None:
         columns = {column: by_key[key] for key, names in stored.columns.items() for column in names}
     except (ValueError, KeyError, TypeError):
         return None
-    return Origin(stored.name, columns, tuple(by_key.values()))
+    return CopyOrigin(stored.name, columns, tuple(by_key.values()))

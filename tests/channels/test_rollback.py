@@ -107,14 +107,14 @@ def test_a_plain_type_means_the_first_version_after_a_return(tmp_path, spell, is
     check_scales(space, [(spell("a"), 1.0), (last, 4.0)])
 
 
-def test_a_chain_of_schemas_drops_a_field_from_the_format_of_its_channel(tmp_path):
+@pytest.mark.parametrize("starts_from_channel", [False, True])
+def test_a_chain_of_schemas_drops_a_field(tmp_path, starts_from_channel):
     wide, changes = pbio.evolve(to_schema("a"), to_schema("a", "b"), changes={}), {"a": "a / 4", "b": None}
     space = pbio.ChannelSpace.create(tmp_path / "space")
     space.create_channel("c", to_schema("a"))
     channel = space.evolve_channel("c", wide)
-    with pytest.raises(pbio.PbioError, match="PBIO_CANNOT_EVOLVE"):
-        space.evolve_channel("c", pbio.evolve(wide, to_schema("a"), changes=changes))
-    check_scales(space, [(to_schema("a"), 1.0), (pbio.evolve(channel.format, to_schema("a"), changes=changes), 4.0)])
+    narrow = pbio.evolve(channel.format if starts_from_channel else wide, to_schema("a"), changes=changes)
+    check_scales(space, [(to_schema("a"), 1.0), (narrow, 4.0)])
 
 
 def test_a_step_from_the_format_of_a_channel_applies_before_the_evolution(tmp_path):

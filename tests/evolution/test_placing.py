@@ -464,7 +464,7 @@ def test_an_extension_takes_no_number_and_makes_no_branch(tmp_path, caplog):
     assert (column(tmp_path, "shop", "latest"), column(tmp_path, "price", "order@1")) == ([None, 7], [1.5, 3.5])
     make_orders(tmp_path, shop="int64")  # the same type as the extension
     assert column(tmp_path, "price", "latest") == column(tmp_path, "price", "order@2") == [150, 250, 350]
-    assert all("is null for" in message for message in caplog.messages)
+    assert all("is null for" in message or "[PBIO_TWO_MEANINGS]" in message for message in caplog.messages)
 
 
 def test_a_sender_may_evolve_from_the_type_of_an_extension(tmp_path):

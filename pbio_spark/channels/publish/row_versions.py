@@ -34,8 +34,8 @@ from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.values.units import class_to_units
 from pbio_spark.versioning.choice import (
     Ambiguity,
-    Choice,
     Preferred,
+    VersionChoice,
     VersionList,
     choose_version,
     find_ambiguity,
@@ -200,16 +200,16 @@ class RowVersions:
                 return self._decide(fitting, untagged)
         raise self._refuse(ambiguity)
 
-    def _choose_for(self, row: Any) -> Choice:
+    def _choose_for(self, row: Any) -> VersionChoice:
         if type(row) is dict and not self._structures:
             return self._choose(tuple(row))
         fields = dict(self._walk(row, ()))
         return self._choose(tuple(fields), tuple((path, unit) for path, unit in fields.items() if unit))
 
-    def _choose_for_keys(self, keys: tuple[Any, ...], units: tuple[tuple[Path, str], ...] = ()) -> Choice:
+    def _choose_for_keys(self, keys: tuple[Any, ...], units: tuple[tuple[Path, str], ...] = ()) -> VersionChoice:
         """Without an ambiguity, the versions after the first are for values that it cannot hold."""
         if len(self._versions.formats) == 1:
-            return Choice((self.own,), ())
+            return VersionChoice((self.own,), ())
         paths = tuple(sorted(_keys_to_paths(keys) & self._paths))  # the writer judges the others
         choice = choose_version(RowEvidence(paths, units, is_partial=True), self._latest_first, self._preferred)
         if choice.ambiguity is not None or not choice.versions:

@@ -1,7 +1,7 @@
 """Copies: a folder whose plain records came from a version keeps that meaning when later versions arrive.
 
 Say that a daily job exports `node@1`, in which `load` is a fraction. The folder stores it as the plain type `record`,
-and each file notes its `Origin`. Then the source evolves, and the job brings percentages, tagged `node@2`.
+and each file notes its `CopyOrigin`. Then the source evolves, and the job brings percentages, tagged `node@2`.
 `join_origin` cuts the source's history at `node@1`, and gives it the folder's name. The new rows become `record@2`,
 with the step to `record@1`, so every reader converts. If no such history serves the stored rows, the write is refused.
 """
@@ -25,7 +25,7 @@ from pbio_spark.tables.write.doubts import find_disturbance
 from pbio_spark.tables.write.placement import Placement
 from pbio_spark.tables.write.target import WriteTarget
 from pbio_spark.versioning.history import KnownVersions
-from pbio_spark.versioning.origins import Origin, comment_to_origin
+from pbio_spark.versioning.origins import CopyOrigin, comment_to_origin
 from pbio_spark.versioning.tags import ColumnTags, TagConflict
 from pbio_spark.wire import ItemKind, Scanner
 
@@ -33,7 +33,7 @@ _NEWEST = 3
 """How many of the newest files are asked for the origin, beside the oldest. Each tagged write repeats all of it."""
 
 
-def read_origin(files: Sequence[ListedFile]) -> Origin | None:
+def read_origin(files: Sequence[ListedFile]) -> CopyOrigin | None:
     """The origin that the files of a folder note. Raises PBIO_BAD_INDEX for one of a later release."""
     by_time = sorted(files, key=lambda file: file.modified, reverse=True)
     for path in dict.fromkeys(file.path for file in (*by_time[:_NEWEST], *by_time[-1:])):
@@ -50,9 +50,9 @@ def read_origin(files: Sequence[ListedFile]) -> Origin | None:
     return None
 
 
-def tags_to_origin(tags: ColumnTags, name: str) -> Origin | None:
+def tags_to_origin(tags: ColumnTags, name: str) -> CopyOrigin | None:
     columns = {column: form for (column,), form in tags.formats.items()}
-    return Origin(name, columns, tags.known.formats) if columns else None
+    return CopyOrigin(name, columns, tags.known.formats) if columns else None
 
 
 def join_origin(
@@ -89,7 +89,7 @@ def join_origin(
     return placement
 
 
-def suggest_origin(conflict: TagConflict, origin: Origin) -> str:
+def suggest_origin(conflict: TagConflict, origin: CopyOrigin) -> str:
     source = origin.columns[conflict.path[0]]
     name = KnownVersions((*origin.history, source)).name(source)
     return f"read the rows with readerFormat={name}, which the folder holds, or write them to a new folder"

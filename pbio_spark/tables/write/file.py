@@ -12,6 +12,7 @@ from ecode.native import Kernel
 from ecode.native.lazy import LazyKernel
 from pbio_spark.columns import Encoded
 from pbio_spark.formats import Format
+from pbio_spark.options.options import Options
 from pbio_spark.reading.ranges import RangeMaker, limited
 from pbio_spark.storage.codecs import codec_of_name
 from pbio_spark.storage.errors import translated
@@ -27,8 +28,8 @@ if TYPE_CHECKING:
 class OutputFile:
     """A file of records of one format. The suffix of `path` says how it is compressed.
 
-    With `indexed` it interleaves FFS's index. With `ranged`, the kernel for ranges of values, it gets a file index,
-    which has checksums if it is `summed`. It begins with the `comment`, if there is one.
+    With `index=ffs` it interleaves FFS's index. With `ranged`, the kernel for ranges of values, it gets a file index,
+    which has checksums if the options ask for them. It begins with the `comment`, if there is one.
 
     Attributes:
         path: relative to the folder that it is written to, and to the one that it will be moved to.
@@ -40,9 +41,8 @@ class OutputFile:
         folder: str,
         path: str,
         form: Format,
+        options: Options,
         *,
-        indexed: bool,
-        summed: bool,
         ranged: Kernel | LazyKernel | None = None,
         comment: bytes = b"",
     ) -> None:
@@ -52,11 +52,12 @@ class OutputFile:
         self.path, self.format = path, form
         self.records = self._size = 0
         self._points: list[SplitPoint] = []
-        self._summed, self._sums = summed, [0]
+        self._summed, self._sums = options.checksums, [0]
         self._ranges = RangeMaker(form, ranged, with_texts=True) if ranged is not None else None
         self._file, codec = open_to_write(fs, full), codec_of_name(path)
         self._sampler = Sampler(self._file)
         stored = self._file if ranged is None else cast(BinaryIO, self._sampler)
+        indexed = options.index == "ffs"
         self._items = ItemWriter(stored, codec.name if codec else None, indexed=indexed, collect=self._collect)
         if comment:
             self._items.comment(comment)

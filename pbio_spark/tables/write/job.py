@@ -319,10 +319,7 @@ class WriteJob:
 
     def output(self, fs: AbstractFileSystem, folder: str, path: str, form: Format) -> OutputFile:
         """A new file for records of a format; it also describes the targets of its transforms."""
-        indexed, summed = self.options.index == "ffs", self.options.checksums
-        return OutputFile(
-            fs, folder, path, form, indexed=indexed, summed=summed, ranged=self.ranges, comment=self._comment
-        )
+        return OutputFile(fs, folder, path, form, self.options, ranged=self.ranges, comment=self._comment)
 
 
 class _Task:

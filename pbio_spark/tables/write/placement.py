@@ -36,7 +36,7 @@ from pbio_spark.formats.evolve import evolve, with_base
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.versioning.history import KnownVersions
-from pbio_spark.versioning.origins import Origin
+from pbio_spark.versioning.origins import CopyOrigin
 
 log = logging.getLogger("pbio_spark.source.write")
 
@@ -68,7 +68,7 @@ class Placement:
     exact: Format | None = None
     doubt: Doubt | None = None
     unless_restarted: Doubt | None = None
-    origin: Origin | None = None
+    origin: CopyOrigin | None = None
     strict: bool | None = False
 
     def to_format(self, nulls: Nulls, machine: str) -> Format:

@@ -38,7 +38,7 @@ from pbio_spark.tables.write.precedence import apply_rules
 from pbio_spark.tables.write.target import WriteTarget
 from pbio_spark.tables.write.write_format import find_label
 from pbio_spark.versioning.history import KnownVersions
-from pbio_spark.versioning.origins import Origin
+from pbio_spark.versioning.origins import CopyOrigin
 from pbio_spark.versioning.tags import ColumnTags, TagConflict
 
 
@@ -104,7 +104,7 @@ class _TaggedWrite:
             placement, doubt=placement.doubt or find_unknown_origin(tags, self._to_format(placement), target)
         )
 
-    def _follow_origin(self, origin: Origin, is_held: bool) -> Placement | None:
+    def _follow_origin(self, origin: CopyOrigin, is_held: bool) -> Placement | None:
         """None if the origin has nothing to say.
 
         Args:
@@ -159,7 +159,7 @@ class _TaggedWrite:
         known = KnownVersions((*self._target.remaining, form))
         return known.formats_of(known.find_joined(form.id.hex()))[0], known.formats
 
-    def find_origin(self, placement: Placement) -> Origin | None:
+    def find_origin(self, placement: Placement) -> CopyOrigin | None:
         """What the new files note: the origin of the stored rows, and that of the new columns if it is certain."""
         stored = self._target.origin if self._target.remaining else None
         if stored is not None and stored.name != placement.name:
@@ -167,7 +167,7 @@ class _TaggedWrite:
         new = self._find_new_origin(placement)
         return new if stored is None else stored.adding(new)
 
-    def _find_new_origin(self, placement: Placement) -> Origin | None:
+    def _find_new_origin(self, placement: Placement) -> CopyOrigin | None:
         label = find_label(self._options)
         is_numbered = label is not None and not is_end(label)
         if not (self._tags.formats or is_numbered) or placement.exact is not None:
@@ -178,7 +178,7 @@ class _TaggedWrite:
             return None
         conflict = self._find_conflict(placement) if is_numbered else None
         if is_numbered and (not self._tags.formats or (conflict is not None and conflict.is_certain)):
-            return Origin(placement.name, dict.fromkeys(placement.schema.names, form))
+            return CopyOrigin(placement.name, dict.fromkeys(placement.schema.names, form))
         return tags_to_origin(self._tags, placement.name)
 
 

@@ -19,7 +19,7 @@ from morph.history import History
 from morph.shortform.fills import parse_fills
 from morph.shortform.writer import ProgramDraft
 from morph.twins import count_nullable
-from morph.units import NO_UNITS, Path, record_to_fields
+from morph.units import NO_UNITS, Path, record_to_fields, units_match
 from morph.versions import Version
 from pbio_spark.doubts import Doubt, report_doubt
 from pbio_spark.errors import PbioError
@@ -125,12 +125,13 @@ def _list_copies(text: TransformText, record: Record, parent: Record) -> dict[Pa
     fields = record_to_fields(parent)
     pairs = [(column, fields[path]) for path, column in draft.copies.items() if path in fields]
     copies = dict(pairs)
-    disputed = {column for column, field in pairs if field.notes.units != copies[column].notes.units}
+    disputed = {column for column, field in pairs if not units_match(field.notes.units, copies[column].notes.units)}
     return {column: field for column, field in copies.items() if column not in disputed}
 
 
 def _lacks_units(record: Record, version: Version) -> bool:
-    return not {*NO_UNITS.stated_by(version.shape).wanted} <= {*NO_UNITS.stated_by(record).wanted}
+    stated = dict(NO_UNITS.stated_by(record).wanted)
+    return not all(units_match(unit, stated.get(path)) for path, unit in NO_UNITS.stated_by(version.shape).wanted)
 
 
 def _list_reached(

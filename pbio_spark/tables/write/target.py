@@ -23,7 +23,7 @@ from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.query.schema import check_names, formats_with_records, infer_schema
 from pbio_spark.tables.write.write_format import find_label, is_there
 from pbio_spark.versioning.history import KnownVersions
-from pbio_spark.versioning.origins import Origin
+from pbio_spark.versioning.origins import CopyOrigin
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -58,7 +58,7 @@ class WriteTarget:
     keeps_formats: bool = True
     may_stay: bool = False
     continues_stream: bool = False
-    origin: Origin | None = None
+    origin: CopyOrigin | None = None
 
     @property
     def remaining(self) -> tuple[Format, ...]:

@@ -1,7 +1,7 @@
 """Spark's columns keep their tags, so rows keep their meaning from a channel to a channel or a folder."""
 
 import pytest
-from pyspark.sql import functions as F
+from pyspark.sql import functions as sql
 
 import pbio_spark as pbio
 from tests.evolution.test_copies import FRACTION, PERCENT, loads
@@ -44,7 +44,7 @@ def test_a_computed_column_has_the_meaning_of_the_channel_or_of_write_format(spa
     rows = read(spark.read, percentages)
     publish(rows.withColumn("load", rows.load / 100), percentages)
     publish(rows.withColumn("load", rows.load / 2), percentages, writeFormat="node@2")
-    publish(rows.select("id", F.lit(1.0).alias("load")), percentages)
+    publish(rows.select("id", sql.lit(1.0).alias("load")), percentages)
     assert loads(percentages.root, channel="out") == [0.5, 0.25, 1.0]
 
 

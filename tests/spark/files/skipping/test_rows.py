@@ -227,8 +227,7 @@ def test_a_writer_finds_the_same_ranges(tmp_path: Path, monkeypatch: pytest.Monk
         str(tmp_path),
         "a.ffs",
         replace(form, history=(FORMATS[3],)),
-        indexed=False,
-        summed=False,
+        Options(),
         ranged=ranges_kernel(),
     )
     encoder = format_to_encoder(form, schema, wrap=True)

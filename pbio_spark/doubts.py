@@ -16,6 +16,9 @@ from __future__ import annotations
 
 import logging
 import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass
 
 from ecode.errors import printable
@@ -24,6 +27,7 @@ from pbio_spark.errors import PbioError, path_to_text
 STRICT_VARIABLE = "PBIO_STRICT"
 
 _log = logging.getLogger("pbio_spark.source")
+_collected: ContextVar[list[PbioError] | None] = ContextVar("collected", default=None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,9 +85,22 @@ def report_doubt(
     """
     if is_strict(strict) and not doubt.is_advice:
         raise doubt.to_error(place)
+    if (errors := _collected.get()) is not None and not doubt.is_advice:
+        errors.append(doubt.to_error(place))
     if reported is not None:
         if doubt in reported:
             return
         reported.add(doubt)
     where = f"{place}: " if place else ""
     log.warning("[%s] %s", doubt.code, printable(f"{where}{doubt.reason}; {doubt.hint}"))
+
+
+@contextmanager
+def collect_doubts() -> Iterator[list[PbioError]]:
+    """The errors that a strict job would have raised in place of the warnings of a block."""
+    errors: list[PbioError] = []
+    token = _collected.set(errors)
+    try:
+        yield errors
+    finally:
+        _collected.reset(token)

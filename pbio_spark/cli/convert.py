@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from enum import StrEnum
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import TYPE_CHECKING, Annotated, cast
 
 import typer
 
@@ -34,7 +34,9 @@ from pbio_spark.wire.writer import open_items
 if TYPE_CHECKING:
     from pbio_spark.formats import Format
     from pbio_spark.formats.body.opt_info import Nulls
+    from pbio_spark.tables.api import TableQuery
     from pbio_spark.tables.base import Scan
+    from pbio_spark.tables.files.planning import FileScan
 
 
 class NullsWay(StrEnum):
@@ -137,12 +139,19 @@ def convert(
         rows, what = parquet_to_records(matches, output, name), name or "record"
     elif kind is FileKind.PBIO:
         with query_files(files, query, skip_bad, **options) as table:
-            rows, what = rewrite_records(table, output), "the query" if query else table.scan().name
+            rows = rewrite_records(table, output)
+            what = "the query" if query else _name_records(table)
     else:
         with _whole(_local_file(output)) as partial, scan_files(files, query, skip_bad, **options) as scan:
             rows = _write(scan, partial, kind, guard_formulas)
         what = "the query" if query else scan.name
     print(f"{printable(output)}: {rows} rows of {printable(what)}")
+
+
+def _name_records(query: TableQuery) -> str:
+    """The names of the records in the files, without planning a second read, which would repeat its warnings."""
+    formats = cast("FileScan", query.table.snapshot).formats
+    return ", ".join(dict.fromkeys(form.name for form in formats))
 
 
 def _check_flags(source: FileKind, query: TableFlags, *of_json: object) -> None:

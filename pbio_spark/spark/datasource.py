@@ -46,6 +46,11 @@ class PbioDataSource(TableSource):
         return parse_options(self.options, Scope.READ, Scope.STREAM)
 
     @property
+    def follows_session(self) -> bool:
+        """Whether `spark.pbio.strict` decides, since the option is not given."""
+        return "strict" not in map(str.lower, self.options)
+
+    @property
     def has_record_files(self) -> bool:
         return not {"channel", "channels", "channelpattern", "channelcolumn"} & {name.lower() for name in self.options}
 

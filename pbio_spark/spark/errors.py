@@ -19,6 +19,7 @@ from ecode.tracebacks import CodedError, raised_at, wants_all_frames
 from pbio_spark.spark.compat import in_worker
 from pbio_spark.spark.gc_freeze import settle
 from pbio_spark.spark.hadoop import checking_default
+from pbio_spark.spark.late_strict import deferring_doubts
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -67,7 +68,8 @@ def _wrapped(method: Callable[..., Any]) -> Callable[..., Any]:
     def call(*args: Any, **named: Any) -> Any:
         try:
             with reason_first():
-                result = checking_default(method, *args, **named)
+                checked = functools.partial(checking_default, method, *args, **named)
+                result = deferring_doubts(method.__name__, checked, *args)
         finally:
             settle()
         return _each(result) if inspect.isgenerator(result) else result

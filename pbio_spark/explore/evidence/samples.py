@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from typing import cast
 
 import pyarrow as pa
 
@@ -49,7 +50,7 @@ class Profiler:
             reader_format=(reader.id.hex(),),
             format_bodies=(form, reader),
             on_unfilled="ignore",
-            strict=False,
+            strict=cast("bool", "silent"),  # as in `ReadRequest`: a sample is no reader, and has no doubts
             truncated_tail="ignore",
             scan_limit=1,
             max_batch_bytes=HEAD // 4,

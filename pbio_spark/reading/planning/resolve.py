@@ -1,8 +1,29 @@
-"""`Router`: the route of each format for one request, or its `Rejection`; each is searched once.
+"""Finds the route of each format for one request: how its records become the columns that the reader wants.
 
-A route is the plan of `morph.planning`, which says where each column comes from, together with the programs of its
-steps and the reader's own `filter` and `transform`. `merge_formats` asks for such plans before there are columns, to
-infer them.
+`Router.find_route` takes four steps, once for each format:
+
+1. `make_planner` builds the history of all known formats, with the reader's own `transforms`. If there is no step and
+   the reader names no type, there is no planner, and fields fill the columns of their names.
+2. The planner (`morph.planning`) binds each column to a field of one version, and follows the steps from the format's
+   version to that one. If the reader names types, MaxMatch chooses one of them, or rejects the format.
+3. The plan becomes a `RecordRoute`, which also has the compiled program of each step.
+4. The reader's `filter` and `transform` are added. Formats that reach the same type share them.
+
+Here an old reader meets a format whose `cm` has replaced `m`:
+
+>>> import pbio_spark as pbio
+>>> from morph.planning.reader import ReaderSpec
+>>> old = pbio.Format.of({"way": {"m": "float64"}})
+>>> new = pbio.evolve(old, {"way": {"cm": "float64"}}, changes={"m": "cm / 100.0"})
+>>> router = Router(BoundRequest(ReaderSpec(types=(("way", old.record),))), (old, new))
+>>> route = router.find_route(new)
+>>> print([name for name, _ in route.transforms], route.plan.sources["m",].effect)
+['transform way@2 -> way@1'] 0.01 * cm
+>>> router.find_route(old).text
+'direct'
+
+Two functions use the same plans without reading records. `merge_formats` infers the columns of a table from them, and
+`find_references` says which version each column is bound to, which a stream stores in its offset.
 """
 
 from __future__ import annotations
@@ -39,7 +60,8 @@ from pbio_spark.reading.request import BoundRequest
 
 @dataclass(eq=False)
 class Router:
-    """
+    """The routes of the formats for one request; each is searched once.
+
     Attributes:
         formats, store: what transforms may lead to.
         aliases, defaults: those of columns (see `ColumnSpec`), which `filter` and `transform` see as the columns do.
@@ -65,60 +87,75 @@ class Router:
 
     def planner_for(self, formats: Sequence[Format]) -> FormatPlanner | None:
         """A planner that knows some formats, of which a task may have found the first records."""
-        unknown = [form for form in formats if form not in self._known]
+        unknown = [format_ for format_ in formats if format_ not in self._known]
         return replace(self, formats=(*self.formats, *unknown)).planner if unknown else self.planner
 
-    def find_route(self, form: Format, unusable: Mapping[Transform, Problem] = NO_PROBLEMS) -> RecordRoute | Rejection:
+    def find_route(
+        self, format_: Format, unusable: Mapping[Transform, Problem] = NO_PROBLEMS
+    ) -> RecordRoute | Rejection:
         """With `unusable`, the transforms that could not be compiled, another route replaces the format's.
 
         Raises PBIO_BAD_PROGRAM if `filter` or `transform` is wrong or keeps state between records; PBIO_NEW_COLUMNS.
         """
-        if unusable or form not in self._routes:
-            self._routes[form] = self._search(form, unusable)
-        return self._routes[form]
+        if unusable or format_ not in self._routes:
+            self._routes[format_] = self._search(format_, unusable)
+        return self._routes[format_]
 
-    def _search(self, form: Format, unusable: Mapping[Transform, Problem]) -> RecordRoute | Rejection:
-        reader, route = self.request.reader, RecordRoute()
-        planner = self.planner_for([form])
-        if planner is not None:
-            plan, _, problems, match = planner.plan(form.id.hex(), unusable)
-            if isinstance(match, Rejection):
-                return match
-            if reader.pins and (fields := find_new_fields(plan)):  # of a format that only a task has found
-                raise new_columns(fields).at(format=f"{form.name} ({form.id.hex()})")
-            problems = tuple(problem for problem in problems if not _is_doubt(problem))
-            if match is None:
-                warnings = [f"{form.name} {form.id.hex()}: {problem}" for problem in problems]
-                warnings += () if reader.pins else _warn_of_hidden(form, plan)
-            else:
-                warnings = [f"{match.with_versions(match.incoming)}: {match.with_versions(p)}" for p in problems]
-            route, target = _plan_to_route(plan, planner.history), None if match is None else match.wanted
-            route = replace(route, target=target, warnings=tuple(warnings))
-        return self._add_reader_programs(form, route)
+    def _search(self, format_: Format, unusable: Mapping[Transform, Problem]) -> RecordRoute | Rejection:
+        planner = self.planner_for([format_])
+        if planner is None:
+            return self._add_reader_programs(format_, RecordRoute())
+        plan, _, problems, match = planner.plan(format_.id.hex(), unusable)
+        if isinstance(match, Rejection):
+            return match
+        has_stored_schema = bool(self.request.reader.pins)
+        if has_stored_schema and (fields := find_new_fields(plan)):  # only a task has found this format
+            raise new_columns(fields).at(format=f"{format_.name} ({format_.id.hex()})")
+        problems = tuple(problem for problem in problems if not _is_doubt(problem))
+        if match is None:  # the reader wants a table, and names no type
+            target = None
+            warnings = [f"{format_.name} {format_.id.hex()}: {problem}" for problem in problems]
+            if not has_stored_schema:
+                warnings += _warn_of_hidden(format_, plan)
+        else:
+            target = match.wanted
+            sender = match.with_versions(match.incoming)
+            warnings = [f"{sender}: {match.with_versions(problem)}" for problem in problems]
+        route = replace(_plan_to_route(plan, planner.history), target=target, warnings=tuple(warnings))
+        return self._add_reader_programs(format_, route)
 
-    def _add_reader_programs(self, form: Format, route: RecordRoute) -> RecordRoute:
+    def _add_reader_programs(self, format_: Format, route: RecordRoute) -> RecordRoute:
+        """The route with `filter` and `transform`, compiled for the type that it reaches and its defaults."""
         request = self.request
         wanted = request.context.output if route.target is None else dict(request.reader.types)[route.target]
         inherited = () if route.plan is None else tuple(_find_defaults(route.plan, wanted))
         if (case := (route.target, inherited)) not in self._programs:
             self._programs[case] = compile_reader_programs(request, wanted, self.aliases, self.defaults, inherited)
-        own = self._programs[case]
-        own.check_state(form, request)
-        counts = record_to_counts(wanted) if wanted and route.target is not None and own.transform is None else {}
+        programs = self._programs[case]
+        programs.check_state(format_, request)
+        shows_wanted_type = route.target is not None and programs.transform is None
         return replace(
-            route, filter=own.filter, transform=own.transform, seen=own.seen, defaults=own.defaults, counts=counts
+            route,
+            filter=programs.filter,
+            transform=programs.transform,
+            seen=programs.seen,
+            defaults=programs.defaults,
+            counts=record_to_counts(wanted) if wanted and shows_wanted_type else {},
         )
 
 
 def make_planner(request: BoundRequest, catalogue: Catalogue) -> FormatPlanner | None:
-    """None if fields simply fill the columns."""
-    reader, more = request.reader, (*request.described, *request.read)
-    if not (request.transforms or any(map(carries_transforms, (*catalogue.formats, *more)))):
+    """The planner of a request over all known formats; None if fields simply fill the columns of their names."""
+    reader = request.reader
+    more = (*request.described, *request.read)
+    has_steps = bool(request.transforms) or any(map(carries_transforms, (*catalogue.formats, *more)))
+    if not has_steps:
         if not (reader.types or reader.pins):
             return None
         reader = replace(reader, read=(), earlier=())  # without steps, each format is bound by itself
     history = catalogue.trace_history(more, request.transforms, (record for _, record in reader.types))
-    kept = tuple(pair for pair in reader.kept if history.graph.record(pair[1]) is not None)
+    # A version tag may name a format of another folder, and then binds nothing.
+    kept = tuple((path, key) for path, key in reader.kept if history.graph.record(key) is not None)
     reader = replace(reader, kept=kept, sees_all=request.input_type is not None)
     return FormatPlanner(history, reader, _can_merge, reader.columns or request.input_type or request.table)
 
@@ -144,12 +181,12 @@ def _name_step(hop: Transform, history: History) -> str:
     return f"transform {history.labels[hop.source]} -> {history.labels[hop.target]}{' (derived)' * hop.is_derived}"
 
 
-def _warn_of_hidden(form: Format, plan: FormatPlan) -> Iterator[str]:
+def _warn_of_hidden(format_: Format, plan: FormatPlan) -> Iterator[str]:
     for path, source in plan.foreign.items():
         if isinstance(source.effect, Unwritten):
             yield (
-                f"{form.name} {form.id.hex()}: its field {'.'.join(path)!r} is not shown, since the column has the "
-                "meaning of another version and no transform fills it; name this version with readerFormat"
+                f"{format_.name} {format_.id.hex()}: its field {'.'.join(path)!r} is not shown, since the column has "
+                "the meaning of another version and no transform fills it; name this version with readerFormat"
             )
 
 
@@ -169,17 +206,18 @@ def find_references(router: Router, formats: Sequence[Format], *, were_unbound: 
         were_unbound: whether an offset without versions has read them. Releases up to 1.1.0 ran no expression for a
             format that had all columns, so such a column has meant the format's own field.
     """
-    planner, keys = router.planner, dict[Path, Key]()
-    for form in reversed(formats):
+    planner = router.planner
+    keys: dict[Path, Key] = {}
+    for format_ in reversed(formats):
         if planner is None:
-            keys |= dict.fromkeys(record_to_fields(form.record), form.id.hex())
+            keys |= dict.fromkeys(record_to_fields(format_.record), format_.id.hex())
         else:
-            plan, binding, *_ = planner.plan(form.id.hex())
+            plan, binding, *_ = planner.plan(format_.id.hex())
             keys |= {path: version.key for path, version in binding.references.items()}
-            has_all = binding.references.keys() <= record_to_fields(form.record).keys()
+            has_all = binding.references.keys() <= record_to_fields(format_.record).keys()
             if were_unbound and has_all and not router.request.reader.types:
                 computed = (path for path, source in plan.foreign.items() if not effect_to_assignment(source.effect))
-                keys |= dict.fromkeys(computed, form.id.hex())
+                keys |= dict.fromkeys(computed, format_.id.hex())
     return keys
 
 
@@ -198,15 +236,15 @@ def merge_formats(
 
     Raises PBIO_CANNOT_MERGE.
     """
-    records = versions = [form.record for form in formats]
+    records = versions = [format_.record for format_ in formats]
     dropped: list[str] = []
     request = replace(request, table=None, read=(*formats, *request.read)).with_reader(columns=None, is_inferring=True)
     if len(set(records)) > 1 and (planner := make_planner(request, catalogue)) is not None:
-        plans = [planner.plan(form.id.hex()).plan for form in formats]
-        records = [_select_own(plan).reached for plan in plans]  # which give the order of the columns
+        plans = [planner.plan(format_.id.hex()).plan for format_ in formats]
+        records = [_select_stored_fields(plan).reached for plan in plans]  # which give the order of the columns
         records += [plan.reached for plan in plans if plan.foreign.keys() - record_to_fields(plan.record).keys()]
         dropped = [path[-1] for plan in plans for path in _list_dropped(plan)]
-    while True:
+    while True:  # each round leaves out one conflicting field that the query does not need
         try:
             return merge(records) if apart is None else join_spellings(merge(records), versions, (*apart, *dropped))
         except PbioError as error:
@@ -219,20 +257,22 @@ def merge_formats(
 
 def _list_dropped(plan: FormatPlan) -> list[Path]:
     """The columns that a step keeps from the record's field in another letter case."""
-    own = record_to_folded(plan.record)
-    return [path for path, source in plan.foreign.items() if fold(path) in own and not source.effect.sources]
+    fields = record_to_folded(plan.record)
+    return [path for path, source in plan.foreign.items() if fold(path) in fields and not source.effect.sources]
 
 
-def _select_own(plan: FormatPlan) -> FormatPlan:
-    own = record_to_fields(plan.record)
-    return replace(plan, sources={path: source for path, source in plan.foreign.items() if path in own})
+def _select_stored_fields(plan: FormatPlan) -> FormatPlan:
+    """The plan for only those columns that the record has as fields."""
+    fields = record_to_fields(plan.record)
+    return replace(plan, sources={path: source for path, source in plan.foreign.items() if path in fields})
 
 
 def _can_merge(record: Record, reference: Record, path: Path) -> bool:
     """Whether two versions have a field in units and shapes that one column can hold."""
-    own, given = record_to_fields(record)[path], record_to_fields(reference)[path]
-    if any(references(own.type)) or any(references(given.type)):
-        return field_to_kind(own) == field_to_kind(given)
+    stored = record_to_fields(record)[path]
+    bound = record_to_fields(reference)[path]
+    if any(references(stored.type)) or any(references(bound.type)):
+        return field_to_kind(stored) == field_to_kind(bound)
     holders = (type_.subrecord(struct_at(type_, path[:-1]).name) for type_ in (record, reference))
     try:
         merge(graft(Record((Struct("alone", ()),)), {path[-1:]: Donor(holder, path[-1:])}) for holder in holders)

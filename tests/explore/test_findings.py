@@ -197,11 +197,11 @@ def test_a_stream_restarts_with_the_suggestions_for_a_new_version(tmp_path, name
 
 def test_saved_suggestions_warn_of_a_version_that_they_do_not_name(tmp_path, caplog):
     transforms = write(tmp_path, {"p": PRICES}, {"p": PRICES * 100, "a": NOISE}).suggest_transforms()
-    pb.read_arrow(tmp_path, transforms=transforms)
+    pb.read_arrow(tmp_path, transforms=transforms, readerFormat="oldest")
     assert not caplog.text
     pb.write(pa.table({"p": PRICES * 100, "b": NOISE}), tmp_path / "2.ffs", formatName="r")
     pb.read_arrow(tmp_path, transforms=transforms)
-    assert f"no entry for the format {pb.read_formats(tmp_path / '2.ffs')[0].id.hex()}" in caplog.text
+    assert f"add one that has the ID {pb.read_formats(tmp_path / '2.ffs')[0].id.hex()}" in caplog.text
 
 
 @pytest.mark.parametrize(

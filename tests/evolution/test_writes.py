@@ -199,6 +199,7 @@ def test_columns_of_several_versions_are_not_stored_with_another_meaning(tmp_pat
     write(tmp_path / "1.ffs", gross, {"id": 1, "price": 5.0, **dict.fromkeys(more, 0.0)})
     write(tmp_path / "2.ffs", net, {"id": 2, "price": 10.0, "tax": 2.0})
     rows = frame(tmp_path)
+    caplog.clear()  # the read names no version
     if more:  # their type is as near to either version, so its fields match by name
         save(tmp_path, rows)
         assert pbio.read_arrow(tmp_path).sort_by("id")["price"].to_pylist() == [5, 5, 12, 12]

@@ -33,7 +33,7 @@ def test_an_insert_is_the_version_of_its_table(on, tmp_path, more):
 def test_to_pbio_writes_the_version_of_its_schema_or_its_option(spark, tmp_path, caplog):
     store = {"formatStore": str(tmp_path)}
     pbio.PbioSerializer(pbio.evolve(EUROS, EUROS, changes=TO_EUROS), str(tmp_path))({"id": 0, "price": 0.0})
-    decode = pbio.PbioDeserializer(str(tmp_path), EUROS)
+    decode = pbio.PbioDeserializer(str(tmp_path), pbio.Format.of(EUROS))
 
     def send(price, schema, **options):
         rows = spark.sql(f"SELECT 1L AS id, {price} AS price")

@@ -139,8 +139,7 @@ def convert(
         rows, what = parquet_to_records(matches, output, name), name or "record"
     elif kind is FileKind.PBIO:
         with query_files(files, query, skip_bad, **options) as table:
-            rows = rewrite_records(table, output)
-            what = "the query" if query else _name_records(table)
+            rows, what = rewrite_records(table, output), "the query" if query else _name_records(table)
     else:
         with _whole(_local_file(output)) as partial, scan_files(files, query, skip_bad, **options) as scan:
             rows = _write(scan, partial, kind, guard_formulas)

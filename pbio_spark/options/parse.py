@@ -67,7 +67,7 @@ OF_FILES = frozenset(
     | {"ignore_missing_files", "ignore_corrupt_files", "resync", "truncated_tail", "scan_limit", "schema_inference"}
     | {"max_files_per_trigger", "max_file_age", "merge_schema"}
     | {"format_name", "max_records_per_file", "partition_columns", "partition_overwrite_mode", "index", "checksums"}
-    | {"write_format", "c_header"}
+    | {"c_header"}
 )
 """The options that apply only to channels, and those that apply only to files."""
 

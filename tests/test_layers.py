@@ -155,7 +155,6 @@ def test_functions_stay_small() -> None:
 
 
 SAME_NAMES = {
-    ("morph.history", "pbio_spark.channels.log.history"): "the versions of a type, and the commits of a log",
     ("ecode.native.table", "pbio_spark.tables.base"): "the addresses that a kernel gets, and what Spark reads",
     ("ecode.syntax.tree", "ecode.typed.statements"): "a statement as it is written and as it is typed",
     ("ecode.syntax.tree", "ecode.typed.expressions"): "an expression as it is written and as it is typed",

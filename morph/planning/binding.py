@@ -28,7 +28,7 @@ from morph.planning.reader import ReaderSpec
 from morph.policy import PAPER, Policy
 from morph.resolution import Candidate, Verdict
 from morph.transforms import Key, Route, copy_by_name
-from morph.units import NO_UNITS, Path, Units, record_to_fields, record_to_leaves
+from morph.units import NO_UNITS, Path, Units, record_to_fields, record_to_leaves, units_differ
 from morph.versions import Version
 
 
@@ -191,7 +191,7 @@ class Binder:
                     continue
                 unit, column = stated.get(fold(path)), columns.get(fold(path))
                 misfit = (
-                    unit is not None and field.notes.units not in (None, unit),
+                    units_differ(field.notes.units, unit),
                     (kept.get(path) or kept.get(path[:1], version)) is not version,
                     unit is not None and field.notes.units is None,
                     column is not None and field_to_kind(field) != field_to_kind(column),

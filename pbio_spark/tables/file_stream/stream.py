@@ -12,7 +12,7 @@ from typing import BinaryIO
 
 import pyarrow as pa
 
-from morph.units import Path
+from morph.units import Path, same_unit
 from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -194,7 +194,7 @@ class FileStream(Follower):
     def _check_units(self, progress: Progress) -> None:
         """Raise PBIO_CANNOT_MERGE if the files of today have given a column another unit than it had in this stream."""
         for path, unit in progress.units.wanted:
-            if (inferred := self._inferred_units.get(path, unit)) != unit:
+            if not same_unit(inferred := self._inferred_units.get(path, unit), unit):
                 raise PbioError(
                     "PBIO_CANNOT_MERGE",
                     f"the column has been in {unit} in this stream, and schemaInference now finds it in {inferred}",

@@ -56,6 +56,7 @@ nav:
   - Reference:
       - reference/options.md
       - reference/types.md
+      - reference/versions.md
       - Python API: reference/api.md
       - reference/cli.md
       - reference/limits.md

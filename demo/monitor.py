@@ -49,10 +49,10 @@ def show(start: Callable[[], SparkSession]) -> SparkSession:
     print(table(("file", "machine", "version", "what changed"), sent), end="\n\n")
     title(f'spark.read.format("pbio").load("{DATA}"): every version in one DataFrame')
     spark = start()
-    source = spark.read.format("pbio").option("metadataColumn", "_pbio")
+    source = spark.read.format("pbio").option("metadataColumn", "_pbio").option("strict", True)
     measurements(source.load(str(DATA))).show()
-    title('.option("readerFormat", ...): a reader of 1998 still gets every version')
-    rows = source.option("readerFormat", pbio.record_to_json(SENDERS[0].record)).load(str(DATA))
+    title('.option("readerFormat", "MonitoringMsg@1"): a reader of 1998 still gets every version')
+    rows = source.option("readerFormat", "MonitoringMsg@1").load(str(DATA))
     routes = {row["writer"]: row["route"] for row in found.readers if row["reader"] == sent[0][2]}
     got = [
         (row.file, str(row.seconds), f"{row.load:.2f}", str(row.free_kb), " -> ".join(routes[version]) or "none")
@@ -71,7 +71,7 @@ def write_files() -> Iterator[pbio.Format]:
     for sender in SENDERS:
         before, made = made, pbio.Format.of(sender.record, sender.machine)
         if before is not None and sender.back is not None:
-            made = pbio.evolve(before, made, sender.back)
+            made = pbio.evolve(before, made, sender.back, strict=True)
         path = DATA / f"monitor-{sender.year}.ffs"
         with pbio.FileWriter(path) as writer:
             for _ in range(SAMPLES):

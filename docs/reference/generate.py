@@ -320,7 +320,7 @@ metadata of a field has `units`, `accuracy` and `comment` as text, and `pbio.def
 There, symbols are the values of a
 string column. DDL has no notes, and a field that is a pointer has no default.
 
-A column has [one unit](../versions.md#columns-of-all-versions). Records in another unit pass through a transform
+A column has [one unit](versions.md#columns-of-all-versions). Records in another unit pass through a transform
 that converts them, or the read fails. A column is not written to a field of another unit.
 
 A field without a unit fits any, so state units in the types of channels and of lasting jobs. Otherwise each run takes

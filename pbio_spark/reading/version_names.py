@@ -15,13 +15,15 @@ from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.twins import count_nullable
 from morph.units import NO_UNITS
-from morph.versions import IMPLIED, Version
+from morph.versions import Version
 from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.opt_info import NOTES
 from pbio_spark.formats.history import base_id
 from pbio_spark.formats.merge import extends
+from pbio_spark.versioning.implied import carries_implied_step
+from pbio_spark.versioning.schema_names import drop_aliases
 from pbio_spark.versions import FIELD_NOTES
 
 LATEST, OLDEST = "latest", "oldest"
@@ -54,6 +56,8 @@ def find_end(word: str, stored: History, linked: History, read: Collection[Key])
         raise PbioError("PBIO_NO_SCHEMA", reason, hint="check the path, or give the record type as JSON")
     if len(ends) > 1:
         ends = _order_by_extension(ends, linked, is_latest=word == LATEST)
+    if len(ends) > 1:
+        ends = drop_aliases(ends, is_latest=word == LATEST)
     if len(ends) > 1:
         raise PbioError(
             "PBIO_SEVERAL_FORMATS",
@@ -141,8 +145,7 @@ def _is_beyond_1_1(form: Format) -> bool:
     """Whether releases up to 1.1.0 refuse a format, or cannot have written it."""
     notes = (json.loads(block.data) for block in form.structs[0].opt_info if block.type == NOTES)
     has_later_notes = any(FIELD_NOTES.version_of(each) > 1 for each in notes)
-    is_implied = any(step.ecode.endswith(IMPLIED) for step in form.transforms)
-    return has_later_notes or is_implied or base_id(form) is not None
+    return has_later_notes or carries_implied_step(form) or base_id(form) is not None
 
 
 def show_versions(versions: Sequence[Version], history: History) -> str:

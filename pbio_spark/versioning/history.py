@@ -25,7 +25,7 @@ from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.transforms import Route, record_to_meaning
 from morph.units import Path, record_to_leaves, units_differ
-from morph.versions import IMPLIED, Version
+from morph.versions import Version
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.evolve import evolve, with_base, with_transforms
 from pbio_spark.formats.format import Format
@@ -33,6 +33,7 @@ from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_h
 from pbio_spark.formats.history import base_id, prior_ids, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import with_name
+from pbio_spark.versioning.implied import carries_implied_step
 from pbio_spark.versioning.schema_names import are_aliases
 
 
@@ -184,7 +185,7 @@ class KnownVersions:
         parent = self.by_id.get(form.transforms[0].prior) if len(form.transforms) == 1 else None
         if parent is None or not are_aliases(form, parent):
             return None
-        if is_implied and not form.transforms[0].ecode.endswith(IMPLIED):
+        if is_implied and not carries_implied_step(form):
             return None
         route = self.history.find_routes(form.id.hex()).get(self.locate(parent), ())
         return parent if means_same(self.history.graph, route) else None

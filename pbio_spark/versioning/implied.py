@@ -17,18 +17,18 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache
-from itertools import pairwise
+from itertools import pairwise, starmap
 
 from morph import MorphError
 from morph.shortform.writer import ProgramDraft
 from morph.units import record_to_leaves
-from morph.versions import Version, record_to_shape
+from morph.versions import IMPLIED, Version, record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.evolve import with_implied_step
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
 from pbio_spark.formats.history import prior_ids
-from pbio_spark.versioning.schema_names import has_type, make_alias
+from pbio_spark.versioning.schema_names import are_aliases, has_type, make_alias
 
 
 def link_lineage(lineage: Sequence[Format]) -> tuple[Format, ...]:
@@ -57,6 +57,17 @@ def link_lineage(lineage: Sequence[Format]) -> tuple[Format, ...]:
     if (alias := make_alias(lineage[0])) and has_type(alias, lineage[0]):
         formats += filter(None, [imply_step(lineage[0], alias)])
     return tuple(dict.fromkeys(formats))
+
+
+def link_aliases(formats: Sequence[Format]) -> tuple[Format, ...]:
+    """Formats from several sources, with the step from each `record` that begins a history to its `event`."""
+    roots = [form for form in formats if not prior_ids(form)]
+    pairs = ((event, root) for event in filter(make_alias, roots) for root in roots if are_aliases(event, root))
+    return *formats, *filter(None, starmap(imply_step, pairs))
+
+
+def carries_implied_step(form: Format) -> bool:
+    return bool(prior_ids(form)) and any(step.ecode.endswith(IMPLIED) for step in form.transforms)
 
 
 def find_root(form: Format) -> Format:

@@ -11,12 +11,13 @@ True
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
 from ecode.types import Notes, Record
 from morph.comparison.convertible import TypeShape, shape
-from morph.versions import record_to_shape
+from morph.versions import Version, record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import NOTE_KEYS, notes_to_metadata
@@ -37,6 +38,26 @@ def are_aliases(first: Format, second: Format) -> bool:
     if first.name == second.name or not are_one_name(first.name, second.name):
         return False
     return record_to_shape(with_name(first.record, second.name)) == record_to_shape(second.record)
+
+
+def drop_aliases(ends: Sequence[Version], *, is_latest: bool) -> list[Version]:
+    """The ends of a history without those that only give a schema its other name.
+
+    A later version of the `record` overtakes its `event`. Of the two roots of one schema, the `record` has the steps.
+    """
+
+    def is_alias(end: Version, other: Version) -> bool:
+        if (end.name, other.name) != (EVENT_NAME, DEFAULT_NAME):
+            return False
+        return record_to_shape(with_name(end.shape, DEFAULT_NAME)) == other.shape
+
+    def is_overtaken(end: Version) -> bool:
+        if not is_latest:
+            return any(is_alias(end, other) for other in ends)
+        parents = [parent for parent in end.parents if is_alias(end, parent)]
+        return any(not other.ancestors.isdisjoint(parents) for other in ends if other.parents != end.parents)
+
+    return [end for end in ends if not is_overtaken(end)] or list(ends)
 
 
 def has_type(form: Format, channel_type: Format) -> bool:

@@ -27,6 +27,7 @@ from pbio_spark.formats.arrow.claims import Trust, find_trust, has_own_name, lis
 from pbio_spark.versioning.choice import VersionList, find_tag_conflict
 from pbio_spark.versioning.evidence import RowEvidence
 from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versioning.schema_names import are_one_name
 
 
@@ -37,7 +38,8 @@ class TagConflict(NamedTuple):
         tag: a format of the version that it was read as.
         read_as, stored_as: the two versions, as `name@N`.
         trust: whether its values can have changed since the read.
-        is_certain: False if the histories have different record names, so that only their fields link them.
+        is_certain: False if the column was computed beside others of that version, or if the histories have
+            different record names, so that only their fields link them.
     """
 
     path: Path
@@ -53,8 +55,9 @@ class TagConflict(NamedTuple):
 
     @property
     def reason(self) -> str:
-        verb = "has" if self.is_certain else "may have"
-        return f"the column {self.column!r} was read as {self.read_as}, and {verb} another meaning in {self.stored_as}"
+        if self.is_certain:
+            return f"the column {self.column!r} was read as {self.read_as}, and has another meaning in {self.stored_as}"
+        return f"the rows were read as {self.read_as}, and {self.column!r} may have another meaning in {self.stored_as}"
 
     def to_doubt(self, hint: str) -> Doubt:
         return Doubt("PBIO_TAG_CONFLICT", self.reason, hint, self.column, (self.read_as, self.stored_as))
@@ -83,6 +86,15 @@ class ColumnTags:
         formats = list(dict.fromkeys(self.formats.values()))
         return formats[0] if len(set(map(self.known.locate, formats))) == 1 else None
 
+    @cached_property
+    def meanings(self) -> dict[Path, Format]:
+        """`formats`, and then the untagged columns that are fields of `version`. They may have been computed in it."""
+        if self.version is None:
+            return self.formats
+        fields = record_to_fields(self.version.record)
+        computed = [(name,) for name in self._schema.names if (name,) in fields and (name,) not in self.formats]
+        return self.formats | dict.fromkeys(computed, self.version)
+
     @property
     def are_untouched(self) -> bool:
         return all(find_trust(self._schema.field(name)) is Trust.UNTOUCHED for (name,) in self.formats)
@@ -103,15 +115,19 @@ class ColumnTags:
         known, tags, target = self._meet(form, described)
         family = known.history.find_family([known.locate(target)])
         compared = (pair for pair in tags.items() if columns is None or pair[0][0] in columns)
-        related = tuple((path, tag) for path, tag in compared if known.locate(tag) in family)
-        conflict = find_tag_conflict(RowEvidence((), tags=related), VersionList((), known.list_redefined), target)
+        related = [(path, tag) for path, tag in compared if known.locate(tag) in family]
+        versions = VersionList((), known.list_redefined)
+        tagged = RowEvidence((), tags=tuple(pair for pair in related if pair[0] in self.formats))
+        computed = RowEvidence((), tags=tuple(pair for pair in related if pair[0] not in self.formats))
+        conflict = find_tag_conflict(tagged, versions, target) or find_tag_conflict(computed, versions, target)
         if conflict is None:
             return None
         path = conflict.paths[0]
-        tag = self.formats[path[:1]]
+        tag = self.meanings[path[:1]]
         held = KnownVersions((*described, form))
         names = {one.name for one in held.select_relatives([form]).formats}
-        is_certain = any(are_one_name(own.name, name) for own in self.known.formats for name in names)
+        has_same_name = any(are_one_name(own.name, name) for own in self.known.formats for name in names)
+        is_certain = has_same_name and path[:1] in self.formats
         if form.id in self.known.by_id:  # the target may not know the beginning of its own history
             held = self.known
         trust = find_trust(self._schema.field(path[0]))
@@ -132,11 +148,11 @@ class ColumnTags:
     def _meet(self, form: Format, described: Iterable[Format]) -> tuple[KnownVersions, Mapping[Path, Format], Format]:
         """Both histories as one, with the tags and the format in it. Unless steps link them, they get one name."""
         held = KnownVersions((*described, form)).select_relatives([form])
-        known = KnownVersions((*held.formats, *self.known.formats))
+        known = KnownVersions(link_aliases((*held.formats, *self.known.formats)))
         family = known.history.find_family([known.locate(form)])
         if any(known.locate(tag) in family for tag in self.formats.values()):
-            return known, self.formats, form
+            return known, self.meanings, form
         if not (renamed := known.rename(form.name)):
-            return known, self.formats, form
-        tags = {path: renamed[tag.id] for path, tag in self.formats.items()}
+            return known, self.meanings, form
+        tags = {path: renamed[tag.id] for path, tag in self.meanings.items()}
         return KnownVersions(renamed.values()), tags, renamed[form.id]

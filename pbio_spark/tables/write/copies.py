@@ -25,6 +25,7 @@ from pbio_spark.tables.write.doubts import find_disturbance
 from pbio_spark.tables.write.placement import Placement
 from pbio_spark.tables.write.target import WriteTarget
 from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versioning.origins import CopyOrigin, comment_to_origin
 from pbio_spark.versioning.tags import ColumnTags, TagConflict
 from pbio_spark.wire import ItemKind, Scanner
@@ -66,7 +67,7 @@ def join_origin(
     origin = target.origin
     if origin is None or tags.version is None:
         return None
-    known = KnownVersions((*origin.history, *origin.columns.values(), *tags.known.formats))
+    known = KnownVersions(link_aliases((*origin.history, *origin.columns.values(), *tags.known.formats)))
     root = min(map(known.locate, origin.columns.values()), key=lambda version: len(version.ancestors))
     renamed = known.rename(origin.name, root)
     if not renamed.keys() >= {form.id for form in (*origin.columns.values(), *tags.formats.values())}:
@@ -101,7 +102,7 @@ def find_unknown_origin(tags: ColumnTags, form: Format, target: WriteTarget) -> 
     stored = (record_to_leaves(other.record) for other in target.stored if other.name == form.name)
     unstated = {path for leaves in stored for path in leaves if path[0] not in settled and not leaves[path].notes.units}
     for tag in dict.fromkeys(tags.formats.values()):
-        paths = sorted(path for path in unstated if tags.formats.get(path[:1]) == tag)
+        paths = sorted(path for path in unstated if tags.meanings.get(path[:1]) == tag)
         earlier = (
             other for other in tags.known.formats if tags.known.locate(other) in tags.known.locate(tag).ancestors
         )

@@ -639,8 +639,8 @@ class Options:
         values.written_format,
         None,
         *ENCODES,
-        doc="[The version](versions.md#which-version-a-write-stores) that the rows are; on a channel, by its number or ID. "
-        "Or for files the exact format: that of a file, with its layout "
+        doc="[The version](versions.md#which-version-a-write-stores) that the rows are; on a channel, by its number "
+        "or ID. Or for files the exact format: that of a file, with its layout "
         "and ID, so programs that read that file can read the new one. "
         "Columns must be its fields; values that a field cannot hold are errors.",
     )

@@ -312,11 +312,13 @@ class ReadPlanner:
         inputs = tuple(summary.formats), plan.formats
         if request.strict == "silent" or compiled.checked == inputs:
             return
-        report_doubts(plan, self.catalogue.warnings.values())
+        # `find_name_doubts` gives the advice about a number, since it depends on the single files.
+        report_doubts(plan, (doubt for doubt in self.catalogue.warnings.values() if not doubt.is_advice))
         if not request.is_stream or summary.channel is not None:  # a stream of files checks them when it fixes them
             ends = (end for text in request.transforms for end in (text.source, text.target))
             for name in (*request.type_names, *ends):
-                report_doubts(plan, find_name_doubts(name, self.catalogue, summary.formats, summary.files))
+                doubts = find_name_doubts(name, self.catalogue, summary.formats, summary.files, summary.channel)
+                report_doubts(plan, doubts)
         schema = plan.selection.schema
         needed = schema if request.pushdown is None else request.pushdown.needed(schema)
         check_meanings(with_router(plan), summary.formats, needed, summary.files)

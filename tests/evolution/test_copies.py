@@ -215,3 +215,58 @@ def test_the_hint_for_an_added_column_keeps_the_history_in_a_new_folder(tmp_path
     for _ in range(2):
         pbio.write(rows, tmp_path / "out", mode="append", transforms=steps, strict=True)
     assert loads(tmp_path / "out", readerFormat="node@1", strict=True) == [0.5, 0.5]
+
+
+def test_a_computed_column_among_those_of_a_later_version_is_a_doubt(space, tmp_path):
+    put(tmp_path / "in.ffs", PERCENT, {"id": 1, "load": 50.0})
+    rows = pbio.read_arrow(tmp_path / "in.ffs", readerFormat="node@2").set_column(1, "load", pa.array([25.0]))
+    space.create_channel("out", FRACTION)
+    target = pbio.ChannelSpace.open(space.root, strict=True).channel("out")
+    assert refusal(target.submit, rows).code == "PBIO_TAG_CONFLICT"
+    target.submit(rows, format="node@2")
+    assert loads(space.root, channel="out") == [0.25]
+
+
+def test_exports_of_latest_keep_one_meaning_although_a_channel_of_schemas_has_two_names(space, tmp_path):
+    version = SCHEMA
+    space.create_channel("in", SCHEMA)
+    for day in range(3):
+        space.evolve_channel("in", version).submit({"id": day, "load": 0.5 * 100**day}, format=version)
+        rows = pbio.read_arrow(space.root, channel="in", readerFormat="latest", predicate=f"id = {day}")
+        pbio.write(rows, tmp_path / "out", mode="append", strict=True)
+        version = pbio.evolve(version, SCHEMA, changes={"load": "load / 100.0"})
+    assert loads(tmp_path / "out", readerFormat="oldest") == [0.5] * 3
+
+
+def test_latest_and_oldest_resolve_for_channels_of_schemas_with_units(space):
+    km, metres, mm = (pa.schema([pa.field("way", pa.float64(), metadata={"units": u})]) for u in ("km", "m", "mm"))
+    for name in "ab":
+        space.create_channel(name, km).submit({"way": 2.0})
+    second = pbio.evolve(km, metres, changes={})
+    for version in (second, pbio.evolve(second, mm, changes={})):
+        space.evolve_channel("b", version)
+    assert pbio.read_arrow(space.root, channel="b", readerFormat="latest")["way"].to_pylist() == [2e6]
+    assert pbio.read_arrow(space.root, channels="a,b", readerFormat="oldest")["way"].to_pylist() == [2.0, 2.0]
+
+
+def test_events_with_further_columns_leave_the_numbers_of_a_channel_fixed(space):
+    space.create_channel("in", FRACTION).submit(pa.table({"id": [1], "load": [0.5], "shop": [7]}))
+    assert loads(space.root, channel="in", readerFormat="node@1", strict=True) == [0.5]
+    space.evolve_channel("in", PERCENT)
+    assert loads(space.root, channel="in", readerFormat="node@2", strict=True) == [50.0]
+
+
+def test_appended_nulls_draw_no_notice_about_old_releases(tmp_path, caplog):
+    wider = pbio.evolve(FRACTION, {"node": {**FRACTION["node"], "host": "int32"}}, changes={})
+    rows = pa.table({"id": [1], "load": pa.array([None], pa.float64()), "host": pa.array([7], pa.int32())})
+    pbio.write(rows, tmp_path, mode="append", writeFormat=wider, nulls="mask")
+    assert loads(tmp_path, readerFormat="node@1") == [None]
+    assert not caplog.text
+
+
+def test_the_hint_for_a_column_beyond_a_given_format_works(tmp_path):
+    rows = pa.table({"id": [1], "load": [50.0], "shop": [7]})
+    error = refusal(pbio.write, rows, tmp_path / "out", writeFormat=PERCENT)
+    assert (error.code, "formatName=node" in error.hint) == ("PBIO_UNKNOWN_COLUMN", True)
+    pbio.write(rows, tmp_path / "out", formatName="node", transforms=[{"to": PERCENT, "changes": {}}], strict=True)
+    assert loads(tmp_path / "out", readerFormat="node@1") == [0.5]

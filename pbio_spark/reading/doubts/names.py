@@ -19,6 +19,7 @@ from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.version_names import OLDEST
+from pbio_spark.versioning.implied import carries_implied_step
 from pbio_spark.wire.hints.sidecar import FileIndex
 
 
@@ -47,20 +48,47 @@ def counts_from_root(name: str) -> bool:
     return name.lower() == OLDEST or (name.rpartition("@")[2].isdigit() and "@" in name)
 
 
-def find_name_doubts(name: str, catalogue: Catalogue, read: Sequence[Format], files: FileHistories) -> list[Doubt]:
-    """The doubts about one name. A name that means nothing has none, since its lookup raises an error elsewhere."""
+def find_name_doubts(
+    name: str, catalogue: Catalogue, read: Sequence[Format], files: FileHistories, channel: Format | None = None
+) -> list[Doubt]:
+    """The doubts about one name. A name that means nothing has none, since its lookup raises an error elsewhere.
+
+    Args:
+        channel: the type of the channel that is read.
+    """
     if not counts_from_root(name):
         return []
-    trial = Catalogue(catalogue.formats, catalogue.store)
+    declared = [form for form in catalogue.formats if channel is None or not carries_implied_step(form)]
+    trial = Catalogue(declared, catalogue.store)
     try:
         key = trial.find(name, read).id.hex()
     except PbioError:
         return []
     doubts = list(trial.warnings.values())
+    if doubts and channel is not None and _is_fixed_by_channel(name, key, channel, trial):
+        return []
     history, _ = trial.find_history()
+    if doubts and _has_placed_variant(history, files):
+        doubts = [doubt for doubt in doubts if not doubt.is_advice]
     if all(doubt.is_advice for doubt in doubts) and history.version_of(key) in history.chained:
         doubts += _doubt_cut(name, key, history, trial, files) or _doubt_copy(name, key, history, files)
     return doubts
+
+
+def _is_fixed_by_channel(name: str, key: str, channel: Format, catalogue: Catalogue) -> bool:
+    """Other types of that name in the space, such as events with further fields, do not move a channel's numbers."""
+    history = Catalogue([channel, *filter(prior_ids, catalogue.formats)], catalogue.store).trace_history((), (), ())
+    return history.labels.get(key) == name and history.version_of(key) in history.fixed_numbers
+
+
+def _has_placed_variant(history: History, files: FileHistories) -> bool:
+    """Whether a file holds a format without steps beside those of its version. No release before 1.2.0 wrote that."""
+    for formats in files.described:
+        evolved = {history.version_of(form.id.hex()) for form in formats if prior_ids(form)}
+        plain = (form for form in formats if form in files.with_records and not prior_ids(form))
+        if any(history.version_of(form.id.hex()) in evolved for form in plain):
+            return True
+    return False
 
 
 def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, files: FileHistories) -> list[Doubt]:

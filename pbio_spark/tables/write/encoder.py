@@ -27,7 +27,15 @@ class PlacedEncoder:
     def __init__(self, placement: Placement, options: Options, *, wrap: bool = True) -> None:
         self._options, self._wrap, self.has_masked = options, wrap, False
         self._room: RecordBuffer | None = None
-        self._compile(placement, nulls_of(options))
+        try:
+            self._compile(placement, nulls_of(options))
+        except PbioError as error:
+            if error.code == "PBIO_UNKNOWN_COLUMN" and placement.exact is not None and not error.hint:
+                error.hint = (
+                    f"drop the column; or in place of writeFormat, give formatName={placement.name} and "
+                    'transforms=[{"to": FORMAT, "changes": {}}], where FORMAT is the result of evolve, or its ID'
+                )
+            raise
 
     def _compile(self, placement: Placement, nulls: Nulls) -> None:
         options, self._placement, self._nulls = self._options, placement, nulls

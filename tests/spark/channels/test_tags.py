@@ -95,6 +95,6 @@ def test_a_batch_that_was_published_unconverted_is_recognised_when_it_is_replaye
     space.create_channel("in", cents).submit({"id": 1, "load": 50})
     space.create_channel("out", FRACTION)
     rows, batch = read(spark.read, space), {"txnAppId": "job", "txnVersion": 0}
-    publish(rows.selectExpr("id + 0 AS id", "load + 0 AS load"), space, **batch)
+    publish(spark.sql("SELECT 1L AS id, 50D AS load"), space, **batch)
     publish(rows, space, **batch)
     assert loads(space.root, channel="out") == [50.0]

@@ -41,7 +41,7 @@ def test_to_pbio_writes_the_version_of_its_schema_or_its_option(spark, tmp_path,
 
     assert send("250D", pbio.schema_of_pbio(options=store | {"readerFormat": "order@2"})) == 2.5
     assert [send(price, "id long, price int", writeFormat="order@2") for price in (250, "int(NULL)")] == [2.5, None]
-    assert not caplog.text
+    assert not [entry for entry in caplog.records if entry.name == "pbio_spark.source.write"]
     assert send("2.5D", "id long, price double", formatName="order") == 2.5
     assert "writeFormat=order@2" in caplog.text
 

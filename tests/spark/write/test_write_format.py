@@ -153,7 +153,7 @@ def test_formats_are_found_by_id_with_those_that_they_lead_to(file: Path, tmp_pa
         ({"writeFormat": "{file}.no"}, "FILE#NAME"),
         ({"writeFormat": "{file}", "machine": "sparc"}, "'machine' has no effect with writeFormat"),
         ({"writeFormat": "{file}", "byteOrder": "big"}, "'byteOrder' has no effect"),
-        ({"writeFormat": "{file}", "nulls": "mask"}, "'nulls' has no effect"),
+        ({"writeFormat": "{file}", "nulls": "pointer"}, "'nulls' has no effect"),
         ({"writeFormat": "{file}", "formatName": "x"}, "'formatName' has no effect"),
         ({"writeFormat": "00" * 12}, "no file and no store"),
         ({"nulls": "value"}, "give the value with nullValue"),

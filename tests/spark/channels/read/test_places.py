@@ -163,4 +163,4 @@ def test_what_was_found_out_travels_and_places_do_not(space: ChannelSpace) -> No
     for _ in range(20):
         space.channel("counts").submit({"n": 1})
     assert abs(len(pickle.dumps(plan(space.root, channel="counts"))) - small) < 100
-    assert source(space.root, channel="counts").schema() == columns(("n", pa.int32()))
+    assert source(space.root, channel="counts").schema().simpleString() == "struct<n:int>"

@@ -58,8 +58,10 @@ def find_name_doubts(
     """
     if not counts_from_root(name):
         return []
-    declared = [form for form in catalogue.formats if channel is None or not carries_implied_step(form)]
-    trial = Catalogue(declared, catalogue.store)
+    formats = catalogue.formats
+    if channel is not None:  # its names were looked up with its type first, and without implied steps
+        formats = (channel, *(form for form in formats if not carries_implied_step(form)))
+    trial = Catalogue(formats, catalogue.store)
     try:
         key = trial.find(name, read).id.hex()
     except PbioError:

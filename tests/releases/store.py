@@ -25,6 +25,7 @@ IS_FIRST_RELEASE = find_spec("pbio_spark.kafka") is None
 IS_SINCE_1_0 = hasattr(ChannelSpace, "evolve_channel")
 IS_SINCE_1_2 = find_spec("morph.history") is not None
 IS_SINCE_1_3 = IS_SINCE_1_2 and find_spec("morph.planning.pins") is not None
+IS_SINCE_1_4 = find_spec("pbio_spark.versioning") is not None
 ROOT = "@ROOT@"
 """Stands for the folder of the data in the offsets of streams."""
 
@@ -207,6 +208,13 @@ def store_skipped(root):
     space.history.checkpoint()
 
 
+def store_origin(root):
+    """Since 1.4: the export of a channel, which notes its version."""
+    space = ChannelSpace.create(str(root / "exported"))
+    space.create_channel("sales", {"sale": {"price": "float64"}}).submit({"price": 2.5})
+    pbio_spark.write(pbio_spark.scan(space.root, channel="sales"), str(root / "export"))
+
+
 def store_receipt(root):
     """Since 1.0: a stream that writes to a folder."""
     from pyspark.sql import SparkSession
@@ -248,5 +256,7 @@ if __name__ == "__main__":
         store_finite(Path(sys.argv[1]))
         store_schema(Path(sys.argv[1]))
         store_skipped(Path(sys.argv[1]))
+    if IS_SINCE_1_4:
+        store_origin(Path(sys.argv[1]))
     if not IS_FIRST_RELEASE:
         store_in_kafka(Path(sys.argv[1]), sys.argv[2])

@@ -30,6 +30,7 @@ from tests.releases.store import (
     meters,
     store_evolution,
     store_finite,
+    store_origin,
     store_skipped,
     store_swap,
 )
@@ -52,6 +53,15 @@ def test_a_type_that_returned_with_another_meaning_keeps_it(root):
 def test_a_step_with_later_words_of_ecode_runs(root):
     assert b'{"version":3' in (root / "finite.ffs").read_bytes()
     assert list(pbio.read(root / "finite.ffs", readerFormat="oldest")) == [{"level": -1.0}]
+
+
+@since("1.4", store_origin)
+def test_a_later_version_joins_an_export_by_its_origin(root):
+    sale = {"sale": {"price": "float64"}}
+    space = pbio.ChannelSpace.open(root / "exported")
+    space.evolve_channel("sales", pbio.evolve(sale, sale, changes={"price": "price / 100.0"}))
+    pbio.write(pbio.scan(space.root, channel="sales"), root / "export", mode="append")
+    assert pbio.read_arrow(root / "export", readerFormat="record@1")["price"].to_pylist() == [2.5, 2.5]
 
 
 @since("1.3", store_skipped)

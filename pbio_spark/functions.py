@@ -37,7 +37,7 @@ from pbio_spark.spark.arrow import spark_to_arrow
 from pbio_spark.spark.compat import arrow_function
 from pbio_spark.spark.errors import reason_first
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request, store_of
-from pbio_spark.tables.query.schema import check_names, claim_version, infer_schema, is_wanted, several_formats
+from pbio_spark.tables.query.schema import check_names, infer_schema, is_wanted, several_formats, tag_columns
 from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.placement import Placement
 from pbio_spark.tables.write.rules import place_rows
@@ -154,7 +154,7 @@ def schema_of_pbio(formats: Iterable[Format] = (), options: Mapping[str, Any] = 
     parsed = _parse(options, Scope.FROM)
     known = _known(formats, parsed)
     selected = _selected(known, parsed)
-    schema = claim_version(infer_schema(selected, parsed, known), selected, parsed, known)
+    schema = tag_columns(infer_schema(selected, parsed, known), selected, parsed, known)
     check_names(schema)
     return StructType.fromJson(json.loads(arrow_to_spark_json(schema)))
 

@@ -30,7 +30,7 @@ class ReaderSpec:
         sees_all: whether a program of the reader sees these fields, too.
         units: that columns must have.
         read: the formats that have records; `earlier` are those that came before, in their order.
-        kept: for some columns, a format of the version that they have meant so far in a stream, or that they claim.
+        kept: for some columns, a format of the version that they have meant so far in a stream, or their tag.
         channel: the type of the channel that the records come from.
         has_threshold: whether the mismatch threshold was given although it is the default, which spares relatives.
         is_inferring: whether plans need only the columns whose type the format bears on: its own fields, and all that

@@ -42,7 +42,7 @@ from pbio_spark.channels.versions import as_read, find_labelled
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
-from pbio_spark.formats.arrow.claims import list_carried
+from pbio_spark.formats.arrow.tags import list_carried
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.keywords import suggesting

@@ -35,6 +35,7 @@ class ChannelVersions:
     def __init__(self, formats: Iterable[Format], store: FormatStore) -> None:
         self.formats, self._store = tuple(formats), store
         self._numbers = {version.id: number for number, version in enumerate(self.formats, 1)}
+        self._names: dict[Format, str] = {}
         self._adds_to = cache(lambda number: only_adds(*self.formats[number - 1 : number + 1]))
 
     def number(self, version: Format) -> int:
@@ -46,8 +47,9 @@ class ChannelVersions:
 
     def name(self, form: Format) -> str:
         """What a program can call a format by: `name@N` if that means it in the space, and otherwise its ID."""
-        stored = KnownVersions((*self._store, form))
-        return stored.name(form)
+        if form not in self._names:
+            self._names[form] = KnownVersions((*self._store, form)).name(form)
+        return self._names[form]
 
     @cached_property
     def known(self) -> KnownVersions:

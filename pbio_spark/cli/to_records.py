@@ -42,7 +42,7 @@ def parquet_to_records(paths: Sequence[str], output: str, name: str | None) -> i
     import pyarrow as pa
     import pyarrow.dataset as ds
 
-    from pbio_spark.formats.arrow.claims import mark_as_untouched
+    from pbio_spark.formats.arrow.tags import mark_as_untouched
 
     def open_all(schema: pa.Schema | None) -> Iterator[ds.Dataset]:
         for fs, path in map(locate, map(for_reading, paths)):

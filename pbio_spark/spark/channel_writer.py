@@ -41,8 +41,8 @@ from pbio_spark.channels import (
 )
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import list_carried, mark_as_untouched
 from pbio_spark.formats.arrow.metadata import schema_key
+from pbio_spark.formats.arrow.tags import list_carried, mark_as_untouched
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label

@@ -9,7 +9,7 @@ import pyarrow as pa
 from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
-from pbio_spark.formats.arrow.claims import mark_as_untouched
+from pbio_spark.formats.arrow.tags import mark_as_untouched
 from pbio_spark.options.options import Options
 from pbio_spark.spark.adapter.guards import refusal
 from pbio_spark.spark.adapter.metrics import report_written

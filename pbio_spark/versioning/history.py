@@ -34,7 +34,7 @@ from pbio_spark.formats.history import base_id, prior_ids, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import with_name
 from pbio_spark.versioning.implied import carries_implied_step
-from pbio_spark.versioning.schema_names import are_aliases
+from pbio_spark.versioning.schema_names import are_aliases, is_event
 
 
 class KnownVersions:
@@ -71,8 +71,10 @@ class KnownVersions:
         return self.history.label(self.locate(form).stem)
 
     def name(self, form: Format) -> str:
-        """What an option can call a known format by: `name@N` if the history fixes that number, or else its ID."""
-        return self.label(form) if self.locate(form) in self.history.fixed_numbers else form.id.hex()
+        """What an option can call a known format by: `name@N` if declared steps fix that number, or else its ID."""
+        relatives = self.select_relatives([form]).formats
+        may_move = any(carries_implied_step(other) or is_event(other) for other in relatives)
+        return form.id.hex() if may_move or self.locate(form) not in self.history.fixed_numbers else self.label(form)
 
     def select_relatives(self, formats: Iterable[Format]) -> KnownVersions:
         """Some known formats, and those that steps link to them."""

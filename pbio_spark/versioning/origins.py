@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 import msgspec
 
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import pack_formats, unpack_formats
+from pbio_spark.formats.arrow.tags import pack_formats, unpack_formats
 from pbio_spark.versions import ORIGIN
 
 PREFIX = b"pbio.origin "

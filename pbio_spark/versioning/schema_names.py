@@ -33,6 +33,11 @@ def are_one_name(first: str, second: str) -> bool:
     return first == second or {first, second} == {DEFAULT_NAME, EVENT_NAME}
 
 
+def is_event(form: Format) -> bool:
+    """Whether a format has the name that a channel gives a schema. A step between schemas would take its number."""
+    return form.name == EVENT_NAME
+
+
 def are_aliases(first: Format, second: Format) -> bool:
     """Whether two formats are one type under the two names of a schema."""
     if first.name == second.name or not are_one_name(first.name, second.name):

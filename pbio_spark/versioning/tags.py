@@ -3,11 +3,11 @@
 The columns bring the history of their source. If it and the target's history have a version in common, the steps
 between them say whether a name has changed its meaning. Here percentages meet a target of fractions:
 
->>> from pbio_spark.formats.arrow.claims import with_claims
+>>> from pbio_spark.formats.arrow.tags import with_tags
 >>> from pbio_spark.formats.evolve import evolve
 >>> fraction = Format.of({"node": {"load": "float64"}})
 >>> percent = evolve(fraction, fraction, changes={"load": "load / 100.0"})
->>> tags = ColumnTags(with_claims(pa.schema({"load": pa.float64()}), {"load": percent}))
+>>> tags = ColumnTags(with_tags(pa.schema({"load": pa.float64()}), {"load": percent}))
 >>> tags.find_conflict(fraction, [fraction]).reason
 "the column 'load' was read as node@2, and has another meaning in node@1"
 """
@@ -23,7 +23,7 @@ import pyarrow as pa
 from morph.units import Path, record_to_fields
 from pbio_spark.doubts import Doubt
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import Trust, find_trust, has_own_name, list_carried, list_claims
+from pbio_spark.formats.arrow.tags import Trust, find_trust, has_own_name, list_carried, list_tags
 from pbio_spark.versioning.choice import VersionList, find_tag_conflict
 from pbio_spark.versioning.evidence import RowEvidence
 from pbio_spark.versioning.history import KnownVersions
@@ -74,7 +74,7 @@ class ColumnTags:
     def __init__(self, schema: pa.Schema, described: Iterable[Format] = ()) -> None:
         """`described` are further formats that the tags may name."""
         self._schema = schema
-        keys = list_claims(filter(has_own_name, schema))
+        keys = list_tags(filter(has_own_name, schema))
         known = KnownVersions((*described, *list_carried(schema)) if keys else ())
         tagged = ((path, known.by_id.get(bytes.fromhex(key))) for path, key in keys)
         self.formats = {path: form for path, form in tagged if form and path in record_to_fields(form.record)}

@@ -270,3 +270,12 @@ def test_the_hint_for_a_column_beyond_a_given_format_works(tmp_path):
     assert (error.code, "formatName=node" in error.hint) == ("PBIO_UNKNOWN_COLUMN", True)
     pbio.write(rows, tmp_path / "out", formatName="node", transforms=[{"to": PERCENT, "changes": {}}], strict=True)
     assert loads(tmp_path / "out", readerFormat="node@1") == [0.5]
+
+
+def test_a_number_that_a_step_between_schemas_moves_is_a_doubt(space):
+    space.create_channel("in", SCHEMA).submit({"id": 1, "load": 0.5})
+    assert loads(space.root, channel="in", readerFormat="event@1", strict=True) == [0.5]
+    space.evolve_channel("in", pbio.evolve(SCHEMA, SCHEMA, changes={"load": "load / 100.0"}))
+    error = refusal(loads, space.root, channel="in", readerFormat="event@1", strict=True)
+    versions = re.findall(r"readerFormat=(\w+)", error.hint)
+    assert [loads(space.root, channel="in", readerFormat=key, strict=True) for key in versions] == [[0.5], [50.0]]

@@ -8,7 +8,7 @@ import pyarrow.parquet as pq
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.formats.arrow.claims import HISTORY_KEY, MOST_CARRIED
+from pbio_spark.formats.arrow.tags import HISTORY_KEY, MOST_CARRIED
 from pbio_spark.formats.store import FolderStore
 from tests.evolution.test_tables import write
 from tests.evolution.test_writes import column, frame, labels, step

@@ -36,9 +36,9 @@ from pbio_spark.columns import (
 from pbio_spark.doubts import Doubt, report_doubt
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import Trust, list_claims
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.arrow.tags import Trust, had_steps, list_tags
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
 from pbio_spark.formats.evolve import evolve, with_base
@@ -208,7 +208,7 @@ class Preparer:
         own, events = channel_format(info, self._formats), submission.events
         assert isinstance(events, pa.RecordBatch | pa.Table)
         key = self.encoders.shape(own), schema_key(events.schema), submission.columns
-        if key in self._warm and evolved is None and not self._says_version(events.schema):
+        if key in self._warm and evolved is None and not self._needs_history(info, events.schema):
             return own
         nothing = _Alike([info], [0], rows_to_batch(events, None).slice(0, 0), np.empty(0, np.int64))
         form = self._of_columns(nothing, submission)[0].format
@@ -285,9 +285,12 @@ class Preparer:
             return self._write_as(verdict.version, _fields(schema, verdict.version, submission.columns), versions)
         return self._link(self._made_format(fields, own), own, info)
 
-    def _says_version(self, schema: pa.Schema) -> bool:
-        """Whether the format of some columns depends on more than the shape of a channel's type."""
-        return self._version is not None or bool(list_claims(schema))
+    def _needs_history(self, info: ChannelInfo, schema: pa.Schema) -> bool:
+        """Whether the format of some columns may depend on more than the shape of a channel's type."""
+        if self._version is not None or had_steps(schema):
+            return True
+        has_history = len(info.lineage) > 1 or carries_transforms(channel_format(info, self._formats))
+        return has_history and bool(list_tags(schema))
 
     def _report(self, verdict: TagVerdict, info: ChannelInfo) -> None:
         if verdict.conflict is None or verdict.doubt is None:
@@ -364,12 +367,13 @@ class Preparer:
         if submission.format is not None or batch.num_rows > _MANY_ROWS * len(infos):
             return [[info] for info in infos]
         of_shape: dict[int, list[ChannelInfo]] = {}
-        alone, says_version = [], self._says_version(batch.schema)
+        alone = []
         for info in infos:
             own = channel_format(info, self._formats)
             together = of_shape.setdefault(self.encoders.shape(own), [])
             # Types of equal shape are all those of the events, or none is.
-            if (together and not says_version) or self._format_of(info, batch.schema, submission)[0] == own:
+            is_alike = together and not self._needs_history(info, batch.schema)
+            if is_alike or self._format_of(info, batch.schema, submission)[0] == own:
                 together.append(info)
             else:
                 alone.append([info])

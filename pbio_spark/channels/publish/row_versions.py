@@ -26,9 +26,9 @@ from pbio_spark.channels.versions import ChannelVersions
 from pbio_spark.columns import Encoded, RowWriter
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import Trust, find_claim, find_trust, without_plain_tags
 from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.arrow.tags import Trust, find_common_tag, find_trust, without_plain_tags
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.values.units import class_to_units
@@ -177,7 +177,7 @@ class RowVersions:
             with suppress(PbioError):  # no record can hold it; that is an error only if it is a field
                 paths |= dict.fromkeys(record_to_fields(columns_to_record(pa.schema([column]), self.own.name)))
             paths[column.name,] = None
-        tag_id = find_claim(without_plain_tags(schema))
+        tag_id = find_common_tag(without_plain_tags(schema))
         tags = tuple(((name,), form) for form in self._versions.formats if form.id == tag_id for name in schema.names)
         return RowEvidence(tuple(paths), schema_to_units(schema).wanted, tags)
 

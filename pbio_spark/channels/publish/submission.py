@@ -16,7 +16,7 @@ from pbio_spark.channels.types import event_format, is_event_type
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
-from pbio_spark.formats.arrow.claims import mark_as_untouched
+from pbio_spark.formats.arrow.tags import mark_as_untouched
 from pbio_spark.keywords import suggesting_class
 from pbio_spark.values.frames import FormatOf, as_rows, count_bytes
 

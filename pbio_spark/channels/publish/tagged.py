@@ -18,8 +18,8 @@ from morph.units import record_to_leaves
 from pbio_spark.channels.versions import ChannelVersions
 from pbio_spark.doubts import Doubt
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import Trust
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.arrow.tags import Trust
 from pbio_spark.versioning.history import KnownVersions
 from pbio_spark.versioning.tags import ColumnTags, TagConflict
 

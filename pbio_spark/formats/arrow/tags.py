@@ -1,10 +1,10 @@
-"""Columns that were read as a version claim it in their metadata, by the ID of one of its formats.
+"""A version tag is the metadata of a column that names the version it was read as, by the ID of one of its formats.
 
-A few of them also carry the bodies of its history, for targets that do not have it.
+A few columns also carry the bodies of its history, for targets that do not have it.
 
 >>> form = Format.of({"load": {"n": "int32"}})
->>> columns = with_claims(pa.schema([("n", pa.int32())]), {"n": form})
->>> find_claim(columns) == form.id, find_claim(columns.append(pa.field("m", pa.int32())))
+>>> columns = with_tags(pa.schema([("n", pa.int32())]), {"n": form})
+>>> find_common_tag(columns) == form.id, find_common_tag(columns.append(pa.field("m", pa.int32())))
 (True, None)
 >>> list_carried(columns) == [form]
 True
@@ -30,7 +30,7 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import plain_schema
 from pbio_spark.formats.format import Format
 
-CLAIM_KEY: Final = b"pbio.version"
+TAG_KEY: Final = b"pbio.version"
 """It is no note, so no format stores it."""
 EVOLVED_KEY: Final = b"pbio.evolved"
 """Marks each column of a history with steps, so that a write knows when it loses one."""
@@ -62,9 +62,9 @@ class Trust(StrEnum):
     """Spark infers the columns of a stream without its checkpoint, which may keep another version."""
 
 
-def with_claims(
+def with_tags(
     schema: pa.Schema,
-    claimed: Mapping[str, Format],
+    tagged: Mapping[str, Format],
     *,
     has_steps: bool = False,
     is_plain: bool = False,
@@ -73,11 +73,11 @@ def with_claims(
     """The history is in up to three columns, since a job may compute any of them anew."""
     marks = {EVOLVED_KEY: has_steps, PLAIN_KEY: is_plain, MOVING_KEY: is_moving}
     shared = {key: "true" for key, is_set in marks.items() if is_set}
-    names = [name for name in schema.names if name in claimed]
+    names = [name for name in schema.names if name in tagged]
     if not names:
         return schema
-    metadata = {name: {CLAIM_KEY: claimed[name].id.hex(), FIELD_KEY: name, **shared} for name in names}
-    history = pack_formats(form for newest in dict.fromkeys(claimed.values()) for form in (newest, *newest.history))
+    metadata = {name: {TAG_KEY: tagged[name].id.hex(), FIELD_KEY: name, **shared} for name in names}
+    history = pack_formats(form for newest in dict.fromkeys(tagged.values()) for form in (newest, *newest.history))
     for name in (names[0], names[-1], names[len(names) // 2])[: MOST_CARRIED // len(history)]:
         metadata[name][HISTORY_KEY] = history
     return pa.schema((_with_metadata(column, metadata.get(column.name, {})) for column in schema), schema.metadata)
@@ -94,7 +94,7 @@ def mark_as_untouched(schema: pa.Schema, *, may_be_stream: bool = False) -> pa.S
         is_unsure = may_be_stream and _read_metadata(column, MOVING_KEY)
         return _with_metadata(column, {_TRUST_KEY: Trust.MAY_BE_OUTDATED if is_unsure else Trust.UNTOUCHED})
 
-    return pa.schema((mark(column) if _read_claim(column) else column for column in schema), schema.metadata)
+    return pa.schema((mark(column) if _read_tag(column) else column for column in schema), schema.metadata)
 
 
 def find_trust(column: pa.Field) -> Trust:
@@ -154,19 +154,19 @@ def unpack_formats(history: str) -> list[Format]:
     return []
 
 
-def list_claims(columns: Iterable[pa.Field]) -> list[tuple[Path, str]]:
-    return [((column.name,), claim.hex()) for column in columns if (claim := _read_claim(column))]
+def list_tags(columns: Iterable[pa.Field]) -> list[tuple[Path, str]]:
+    return [((column.name,), claim.hex()) for column in columns if (claim := _read_tag(column))]
 
 
-def find_claim(columns: Iterable[pa.Field]) -> bytes | None:
-    """The ID that all columns claim, if they agree."""
-    claims = set(map(_read_claim, columns))
-    return claims.pop() if len(claims) == 1 else None
+def find_common_tag(columns: Iterable[pa.Field]) -> bytes | None:
+    """The ID in the tags of all columns, if they agree."""
+    tags = set(map(_read_tag, columns))
+    return tags.pop() if len(tags) == 1 else None
 
 
-def _read_claim(column: pa.Field) -> bytes | None:
+def _read_tag(column: pa.Field) -> bytes | None:
     try:
-        return bytes.fromhex(_read_metadata(column, CLAIM_KEY)) or None
+        return bytes.fromhex(_read_metadata(column, TAG_KEY)) or None
     except ValueError:
         return None
 

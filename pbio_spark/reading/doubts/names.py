@@ -66,6 +66,8 @@ def find_name_doubts(
         key = trial.find(name, read).id.hex()
     except PbioError:
         return []
+    if channel is not None and (moved := _doubt_implied(name, key, catalogue)):
+        return moved
     doubts = list(trial.warnings.values())
     if doubts and channel is not None and _is_fixed_by_channel(name, key, channel, trial):
         return []
@@ -81,6 +83,26 @@ def _is_fixed_by_channel(name: str, key: str, channel: Format, catalogue: Catalo
     """Other types of that name in the space, such as events with further fields, do not move a channel's numbers."""
     history = Catalogue([channel, *filter(prior_ids, catalogue.formats)], catalogue.store).trace_history((), (), ())
     return history.labels.get(key) == name and history.version_of(key) in history.fixed_numbers
+
+
+def _doubt_implied(name: str, key: str, catalogue: Catalogue) -> list[Doubt]:
+    """Numbers count only declared steps. So the first type of a channel loses its number to a later one, if it has
+    evolved without a step to it, or by a step between two schemas."""
+    if not any(map(carries_implied_step, catalogue.formats)):
+        return []
+    history = catalogue.trace_history((), (), ())
+    adopted = [version for version in history.fixed_numbers if history.label(version) == name]
+    if key not in history.labels or not adopted:
+        return []
+    route = history.find_routes(key).get(adopted[0], ())
+    with suppress(MorphError):  # the route reports it
+        if means_same(history.graph, route):
+            return []
+    implied = {form.id.hex() for form in catalogue.formats if carries_implied_step(form)}
+    earlier = min(adopted[0].keys, key=implied.__contains__)
+    reason = f"{name} counts only declared steps, and has had another meaning before the channel evolved"
+    hint = f"to keep that, give readerFormat={earlier}; for the later one, give readerFormat={key}"
+    return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(name,))]
 
 
 def _has_placed_variant(history: History, files: FileHistories) -> bool:

@@ -18,8 +18,8 @@ from morph.units import Path, record_to_fields
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
-from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.formats.arrow.metadata import has_notes
+from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.spellings import with_name
 from pbio_spark.reading.catalogue import Catalogue, ReaderType
@@ -68,7 +68,7 @@ def bind_request(
         columns=output if request.transform is None else None,
         read=tuple(form.id.hex() for form in read),
         earlier=tuple(form.id.hex() for form in earlier),
-        kept=(*list_claims(columns or ()), *kept),
+        kept=(*list_tags(columns or ()), *kept),
         channel=None if channel is None else channel.id.hex(),
         policy=_on_channel(request.policy, types, channel) if channel else _for_latest(request, catalogue, formats),
         has_threshold=request.has_threshold,

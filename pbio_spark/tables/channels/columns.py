@@ -17,7 +17,7 @@ from morph.units import Path, record_to_leaves
 from pbio_spark.channels import ChannelInfo, channel_format, describe_event
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import list_claims, with_claims
+from pbio_spark.formats.arrow.tags import list_tags, with_tags
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.names import is_mentioned
@@ -76,7 +76,7 @@ class ChannelColumns:
         histories = {form: self._with_relatives(form) for form in formats}
         has_steps = any(form.history for form in histories.values())
         tags = {name: histories[form] for name, form in bound.items()}
-        return with_claims(schema, tags, has_steps=has_steps, is_plain=True)
+        return with_tags(schema, tags, has_steps=has_steps, is_plain=True)
 
     def _with_relatives(self, form: Format) -> Format:
         relatives = self.known.select_relatives([form]).formats if self.described else ()
@@ -94,8 +94,8 @@ class ChannelColumns:
             return request
         if code:
             raise self._refuse_code(needed[0], bound[needed[0][0]])
-        stated = {path[0] for path, _ in list_claims(schema)} if request.is_projection else set()
-        tagged = with_claims(schema, {name: form for name, form in bound.items() if name not in stated})
+        stated = {path[0] for path, _ in list_tags(schema)} if request.is_projection else set()
+        tagged = with_tags(schema, {name: form for name, form in bound.items() if name not in stated})
         return replace(request, selection=replace(request.selection, schema=tagged), is_projection=True)
 
     def _refuse_code(self, path: Path, version: Format) -> PbioError:

@@ -8,7 +8,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from morph.units import record_to_leaves
 from pbio_spark.channels import (
     ANONYMOUS,
     LogOffset,
@@ -18,9 +17,8 @@ from pbio_spark.channels import (
     json_to_offset,
     offset_to_json,
 )
-from pbio_spark.doubts import Doubt, report_doubt
+from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
-from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.request import ReadRequest
@@ -34,6 +32,7 @@ from pbio_spark.tables.channels.kept_types import (
     bound_to_json,
     find_input_types,
     find_meanings,
+    find_outdated_tag,
     keep_bound,
     keep_types,
     report_dropped,
@@ -43,7 +42,6 @@ from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.stored_schema.tracker import SchemaTracker
-from pbio_spark.versioning.history import KnownVersions
 
 LONGEST_PAUSE = 0.5
 """The longest wait, in seconds, between checks for the next commit, where each takes a request to a server."""
@@ -128,26 +126,12 @@ class ChannelFollower(Follower):
         catalogue = Catalogue((*self._options.format_bodies, *formats), log.space.formats)
         fixed = self._types.fix(_stored_types(offset), catalogue, lambda: self._types.look_up(catalogue, formats))
         self._fixed = {name: form.id.hex() for name, form in fixed.items()}
-        self._report_outdated_tags(fixed, catalogue)
+        for name, form in fixed.items():
+            if doubt := find_outdated_tag(form, self._types.inferred.get(name, form), catalogue):
+                report_doubt(doubt, self._options.strict, place=self._root)
         request = replace(self._request, reader_types=self._types.with_fixed(fixed))
         kept = {} if request.reader_types else keep_bound(log, offset, is_projection=request.is_projection)
         return ChannelTasks(log, self._options, request, kept)
-
-    def _report_outdated_tags(self, fixed: Mapping[str, Format], catalogue: Catalogue) -> None:
-        """Spark infers columns without the checkpoint, so their tags may name a later version than the rows have."""
-        for name, form in fixed.items():
-            inferred = self._types.inferred.get(name, form)
-            known = KnownVersions(catalogue.with_stored() if inferred != form else ())
-            for path in (
-                known.list_redefined(form, inferred, record_to_leaves(form.record))[:1] if known.formats else ()
-            ):
-                column, versions = ".".join(path), (known.label(form), known.label(inferred))
-                reason = (
-                    f"the column {column!r} keeps the meaning of {versions[0]} in this stream, but its metadata names "
-                    f"{versions[1]}, which a write may believe"
-                )
-                doubt = Doubt("PBIO_TAG_CONFLICT", reason, f"give readerFormat={known.name(form)}", column, versions)
-                report_doubt(doubt, self._options.strict, place=self._root)
 
     def _to_json(self, offset: LogOffset) -> Offset:
         """An offset, with the name under which sources know the query, so that it is recognised by its checkpoint."""

@@ -10,13 +10,17 @@ import msgspec
 
 from morph.units import Path, record_to_leaves
 from pbio_spark.channels import ChannelInfo, ChannelSpace, LogOffset, describe_event, find_redefined, stored_format
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
+from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.names import warn_of_dropped
 from pbio_spark.tables.channels.columns import ChannelColumns
 from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.stored_schema.tracker import InputTypes
+from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versions import CHANNEL_OFFSET, reading_offset
 
 TYPES = "channelTypes"
@@ -93,6 +97,22 @@ def keep_bound(log: ChannelLog, offset: Mapping[str, Any], *, is_projection: boo
                 f".schema(...); or change to the new one with readerFormat={inferred.id.hex()}",
             )
     return kept
+
+
+def find_outdated_tag(kept: Format, inferred: Format, catalogue: Catalogue) -> Doubt | None:
+    """Spark infers columns without the checkpoint, so their tags may name a later version than the stream keeps."""
+    if inferred == kept:
+        return None
+    known = KnownVersions(link_aliases(catalogue.with_stored()))
+    paths = known.list_redefined(kept, inferred, record_to_leaves(kept.record))
+    if not paths:
+        return None
+    column, versions = ".".join(paths[0]), (known.label(kept), known.label(inferred))
+    reason = (
+        f"the column {column!r} keeps the meaning of {versions[0]} in this stream, but its metadata names "
+        f"{versions[1]}, which a write may believe"
+    )
+    return Doubt("PBIO_TAG_CONFLICT", reason, f"give readerFormat={known.name(kept)}", column, versions)
 
 
 def find_meanings(log: ChannelLog, offset: Mapping[str, Any]) -> dict[Path, Format]:

@@ -25,7 +25,7 @@ from pbio_spark.tables.channels.log import ChannelLog, channels_hint, read_forma
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_request
-from pbio_spark.tables.query.schema import claim_version, infer_schema, with_special_columns
+from pbio_spark.tables.query.schema import infer_schema, tag_columns, with_special_columns
 from pbio_spark.tables.stored_schema.tracker import SchemaTracker, refuse_given_columns
 from pbio_spark.tables.task_sizes import gains_by_threads
 
@@ -78,7 +78,7 @@ class ChannelTable:
         self._types = replace(self._types, inferred=self._types.look_up(catalogue, formats))
         if options.reader_format:
             is_plain = not any(map(is_label, options.reader_format))
-            columns = claim_version(infer_schema(formats, options), formats, options, (), is_plain=is_plain)
+            columns = tag_columns(infer_schema(formats, options), formats, options, (), is_plain=is_plain)
         else:
             columns = _infer_columns(formats, ChannelColumns(lineages, space.formats), options)
         return with_special_columns(columns, options, EVENT_TYPE)
@@ -142,5 +142,5 @@ def _infer_columns(formats: Sequence[Format], channels: ChannelColumns, options:
     if options.transform or options.transforms or options.field_aliases:
         return columns
     if options.modulator:
-        return claim_version(columns, formats, options, (), is_plain=True)
+        return tag_columns(columns, formats, options, (), is_plain=True)
     return channels.tag(columns)

@@ -10,7 +10,7 @@ from morph.planning.binding import fold
 from morph.units import Path, record_to_leaves, units_differ
 from pbio_spark.doubts import Doubt
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import list_carried, list_claims
+from pbio_spark.formats.arrow.tags import list_carried, list_tags
 from pbio_spark.reading.names import warn_of_dropped
 from pbio_spark.tables.file_stream.progress import Progress
 from pbio_spark.versioning.history import KnownVersions
@@ -65,7 +65,7 @@ def find_changes(before: Progress, after: Progress, known: Sequence[Format]) -> 
 def find_wrong_tags(schema: pa.Schema, progress: Progress, known: Sequence[Format]) -> Iterator[Doubt]:
     """Spark infers columns without the checkpoint, so their tags may name a version whose meaning the rows lack."""
     carried = {form.id.hex(): form for form in (*known, *list_carried(schema))}
-    tagged = {path: carried[key] for path, key in list_claims(schema) if key in carried}
+    tagged = {path: carried[key] for path, key in list_tags(schema) if key in carried}
     formats = list(carried.values())
     for path, form in find_meanings(progress, known).items():
         if _is_redefined(path, form, tagged.get(path[:1], form), formats):

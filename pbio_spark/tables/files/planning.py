@@ -27,7 +27,7 @@ from pbio_spark.tables.files.partitions import infer_partition_columns, may_have
 from pbio_spark.tables.files.raw import check_lengths, list_with_layouts
 from pbio_spark.tables.files.skipping import Pruner, Skip, counted_rows, joined, log_skips, with_skips
 from pbio_spark.tables.query.request import options_to_pushdown
-from pbio_spark.tables.query.schema import claim_version, infer_schema, wanted_formats, with_special_columns
+from pbio_spark.tables.query.schema import infer_schema, tag_columns, wanted_formats, with_special_columns
 from pbio_spark.tables.task_sizes import LEAST_BYTES, count_tasks, distribute, pack_in_order
 from pbio_spark.wire.hints.sidecar import ChecksumBlock, FileIndex, SplitPoint
 
@@ -254,6 +254,6 @@ def scan_to_schema(scan: FileScan) -> pa.Schema:
     Raises what `infer_schema` and `check_names` raise.
     """
     options, described = scan.options, scan.described
-    fields = claim_version(infer_schema(scan.formats, options, described), scan.formats, options, described)
+    fields = tag_columns(infer_schema(scan.formats, options, described), scan.formats, options, described)
     columns = [*fields, *infer_partition_columns(scan.files, scan.options.partition_type_inference)]
     return with_special_columns(columns, options, METADATA_TYPE)

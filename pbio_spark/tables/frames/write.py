@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Unpack, overload
 import pyarrow as pa
 
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.claims import list_claims, mark_as_untouched
+from pbio_spark.formats.arrow.tags import list_tags, mark_as_untouched
 from pbio_spark.formats.arrow.written import plain_schema
 from pbio_spark.options.from_python import options_of, options_to_strings
 from pbio_spark.options.options import Options, Scope
@@ -123,11 +123,9 @@ def _cut(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
 
 
 def _with_source(options: Options, source: FileScan, schema: pa.Schema, *, is_new: bool) -> Options:
-    """Records keep their name, and the version that their columns claim, in a place that has neither."""
-    claims = {key for _, key in list_claims(schema)}
-    names = {form.name for form in source.described if form.id.hex() in claims} or {
-        form.name for form in source.formats
-    }
+    """Records keep their name, and the version that their tags name, in a place that has neither."""
+    tags = {key for _, key in list_tags(schema)}
+    names = {form.name for form in source.described if form.id.hex() in tags} or {form.name for form in source.formats}
     if len(names) == 1 and is_new and not (options.format_name or options.write_format):
         options = replace(options, format_name=tuple(names))
     return replace(options, format_bodies=(*options.format_bodies, *source.options.format_bodies, *source.described))

@@ -17,8 +17,8 @@ from morph.planning.reader import ReaderSpec
 from morph.versions import record_to_shape
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import with_claims
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.arrow.tags import with_tags
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.formats.spellings import DEFAULT_NAME
@@ -152,7 +152,7 @@ def infer_schema(
     return renamed(record_to_arrow(union, presentation_of(options)), options.field_aliases)
 
 
-def claim_version(
+def tag_columns(
     schema: pa.Schema,
     formats: Sequence[Format],
     options: Options,
@@ -174,20 +174,20 @@ def claim_version(
         (wanted,) = ReadPlanner(request, catalogue).find_types(formats)
         version = known.history.find_version(wanted.record)
         form = wanted.format or (None if version is None else known.formats_of(version)[0])
-        claimed = dict.fromkeys(schema.names, form) if form and form.id in known.by_id else {}
+        tagged = dict.fromkeys(schema.names, form) if form and form.id in known.by_id else {}
     elif options.transforms:
         return schema
     elif known.has_steps:
-        claimed = _bind_table(formats, options, known)
+        tagged = _bind_table(formats, options, known)
     elif len({record_to_shape(form.record) for form in formats}) == 1 and not _is_told(formats[0], schema):
-        claimed = dict.fromkeys(schema.names, formats[0])
+        tagged = dict.fromkeys(schema.names, formats[0])
     else:
         return schema
-    carriers = {form: known.with_ancestors((*known.find_carriers(form), form)[0]) for form in set(claimed.values())}
+    carriers = {form: known.with_ancestors((*known.find_carriers(form), form)[0]) for form in set(tagged.values())}
     has_steps = known.has_steps and any(known.version_of(form) in known.history.linked for form in carriers)
     is_moving = any(map(is_end, options.reader_format)) or (not options.reader_format and options.schema_inference)
-    tags = {name: carriers[form] for name, form in claimed.items()}
-    return with_claims(schema, tags, has_steps=has_steps, is_plain=is_plain, is_moving=is_moving)
+    tags = {name: carriers[form] for name, form in tagged.items()}
+    return with_tags(schema, tags, has_steps=has_steps, is_plain=is_plain, is_moving=is_moving)
 
 
 def _is_told(form: Format, schema: pa.Schema) -> bool:

@@ -26,9 +26,9 @@ from morph.planning.reader import Pin
 from morph.units import Path, record_to_leaves
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import mark_as_stored
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow, shown
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
+from pbio_spark.formats.arrow.tags import mark_as_stored
 from pbio_spark.versions import STORED_SCHEMA
 
 INTEGERS = {"byte": INT8, "short": INT16, "integer": INT32, "long": INT64}

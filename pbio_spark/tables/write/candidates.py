@@ -19,8 +19,8 @@ from morph.versions import Version
 from pbio_spark.columns import format_to_encode_plan
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.formats.arrow.schema import VOID, record_to_arrow
+from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.arrow.written import columns_to_record, plain_schema
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import extends, find_wider, merge
@@ -34,25 +34,25 @@ from pbio_spark.versioning.history import KnownVersions
 class Candidates:
     """
     Args:
-        claimable: by the IDs that columns may claim, the formats that these stand for among the known ones.
+        by_tag: by the IDs that columns may be tagged with, the formats that these stand for among the known ones.
 
     Attributes:
         record: the type that the columns have by themselves.
-        claims: for the outermost columns that have one, its format.
+        tags: for the outermost columns that have one, its format.
         versions: of the records' name. Beside a history, unlinked types are none: readers join them to it.
     """
 
-    def __init__(self, schema: pa.Schema, name: str, known: KnownVersions, claimable: Mapping[bytes, Format]) -> None:
+    def __init__(self, schema: pa.Schema, name: str, known: KnownVersions, by_tag: Mapping[bytes, Format]) -> None:
         self.schema, self.known, self._history = schema, known, known.history
         self.record = columns_to_record(schema, name)
         self.paths = record_to_fields(self.record).keys()
         self._units = NO_UNITS.stated_by(self.record)
-        claimed = ((path, claimable.get(bytes.fromhex(key))) for path, key in list_claims(schema))
-        self.claims = {path: form for path, form in claimed if form and path in record_to_fields(form.record)}
-        self.claimed = {path: self._history.version_of(form.id.hex()) for path, form in self.claims.items()}
+        tagged = ((path, by_tag.get(bytes.fromhex(key))) for path, key in list_tags(schema))
+        self.tags = {path: form for path, form in tagged if form and path in record_to_fields(form.record)}
+        self.tagged_versions = {path: self._history.version_of(form.id.hex()) for path, form in self.tags.items()}
         named = [version for version in self._history.versions if version.name == self.record.name]
         self.versions = [version for version in named if version in self._history.linked] or named
-        self._evidence = record_to_evidence(self.record, self.claims)
+        self._evidence = record_to_evidence(self.record, self.tags)
         extensions = [self._format_of(version) for version in self.versions if version.base is not None]
         self._choices = VersionList(tuple(map(self._format_of, self.versions)), known.list_redefined, extensions)
 
@@ -128,7 +128,7 @@ class Candidates:
     def place_as(self, version: Version) -> Placement:
         """The columns, cast to a version."""
         twins = self.known.formats_of(version)
-        model = next((form for form in self.claims.values() if form in twins), twins[-1])
+        model = next((form for form in self.tags.values() if form in twins), twins[-1])
         record = min((twin.record for twin in (model, *twins)), key=count_nullable)
         family = set(self._history.find_family([version]))
         relatives = tuple(form for form in self.known.formats if self.known.version_of(form) in family)
@@ -154,7 +154,7 @@ class Candidates:
         return (
             len(self.list_paths(version)),
             is_own_type or (read is not None and extends(read, self.record)),
-            {*self.claimed.values()} == {version},
+            {*self.tagged_versions.values()} == {version},
             is_own_type,
             len(NO_UNITS.stated_by(version.shape).wanted),
             version is self._history.find_version(self.record),

@@ -14,7 +14,7 @@ from morph.versions import Version
 from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import are_stored, had_steps, list_claims
+from pbio_spark.formats.arrow.tags import are_stored, had_steps, list_tags
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.merge import extends
 from pbio_spark.formats.spellings import DEFAULT_NAME, with_name
@@ -55,7 +55,7 @@ def _suggest(version: Version, columns: Candidates) -> str:
 def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> Doubt | None:
     """The columns of a read without `readerFormat` may have the names of one version and the meanings of others.
 
-    Raises PBIO_CANNOT_MERGE if their claims prove that, unless the history goes with the replaced files.
+    Raises PBIO_CANNOT_MERGE if their tags prove that, unless the history goes with the replaced files.
     """
     known = KnownVersions((*target.described, form))
     if not known.has_steps:
@@ -65,20 +65,20 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> D
         sources = FormatPlanner(known.history, reader).plan(form.id.hex()).plan.foreign if paths else {}
         return next((path for path in paths if path in sources and sources[path].effect != Copy(path)), None)
 
-    claims = {path: key for path, key in list_claims(columns.schema) if bytes.fromhex(key) in known.by_id}
+    tags = {path: key for path, key in list_tags(columns.schema) if bytes.fromhex(key) in known.by_id}
     counts = {name for struct in form.record.structs for name in struct.controls}
     fields = {path: field for path, field in record_to_fields(columns.record).items() if path[-1] not in counts}
-    claimed = [path for path in fields if path[:1] in claims]
-    if path := find_changed(claimed, ReaderSpec(columns=form.record, kept=tuple(claims.items()))):
+    tagged = [path for path in fields if path[:1] in tags]
+    if path := find_changed(tagged, ReaderSpec(columns=form.record, kept=tuple(tags.items()))):
         reason = (
-            f"the column {'.'.join(path)!r} has its meaning in {known.history.labels[claims[path[:1]]]}, but together "
+            f"the column {'.'.join(path)!r} has its meaning in {known.history.labels[tags[path[:1]]]}, but together "
             "the columns are a version that gives it another"
         )
         if target.mode not in (WriteMode.APPEND, WriteMode.REPLACE_SOME):
             reason += ", which it takes if files of that version come again"
             return Doubt("PBIO_TAG_CONFLICT", reason, _READ_AS_ONE, ".".join(path))
         raise PbioError("PBIO_CANNOT_MERGE", reason, format=form.name, field=f"$.{'.'.join(path)}", hint=_READ_AS_ONE)
-    unstated = [path for path, field in fields.items() if path[:1] not in columns.claims and not field.notes.units]
+    unstated = [path for path, field in fields.items() if path[:1] not in columns.tags and not field.notes.units]
     if path := find_changed(
         unstated, ReaderSpec(read=tuple(read.id.hex() for read in target.stored), is_inferring=True)
     ):
@@ -108,13 +108,13 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
     history = columns.known.history
     held = {history.version_of(form.id.hex()) for form in target.described}
     stays = target.mode in (WriteMode.APPEND, WriteMode.STORE)
-    claimed = [version for version in columns.claimed.values() if not (stays and version in held)]
+    tagged = [version for version in columns.tagged_versions.values() if not (stays and version in held)]
     replaced = [
         version
         for version in reversed(() if stays else history.versions)
         if version in held and columns.is_related(version)
     ]
-    for version in sorted(dict.fromkeys((*claimed, *replaced)), key=columns.has_names, reverse=True):
+    for version in sorted(dict.fromkeys((*tagged, *replaced)), key=columns.has_names, reverse=True):
         units = [f"the unit {unit} of {'.'.join(path)!r}" for path, unit in sorted(columns.list_unstated(version))]
         if lost := ["the history"] * (version in history.linked) + units[:1]:
             label = history.label(version.stem)
@@ -124,7 +124,7 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
             )
             reason = f"the rows are written without {' and '.join(lost)} of {label}"
             return Doubt("PBIO_HISTORY_LOST", reason, hint, versions=(label,))
-    if had_steps(columns.schema) and not columns.claims:
+    if had_steps(columns.schema) and not columns.tags:
         reason = "the rows are written without the history that they were read with, which their columns do not hold"
         hint = "to keep it, give a formatStore that has it, or a file of their version as writeFormat"
         return Doubt("PBIO_HISTORY_LOST", reason, hint)

@@ -22,8 +22,8 @@ import pyarrow as pa
 from pbio_spark.columns import Encoded
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import list_claims
 from pbio_spark.formats.arrow.mapping import NOTHING
+from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import TRUE, Predicate, required
@@ -162,7 +162,7 @@ class WriteJob:
         target = read_target(replacing if overwrite else WriteMode.APPEND, path, files, options, self.folders.rest)
         is_up_to_session = bool(self.folders.names) and (options.partition_overwrite_mode, replaced) == (None, None)
         target = replace(target, may_stay=is_up_to_session, continues_stream=earlier is not None)
-        if (target.remaining or target.may_stay) and (list_claims(self.folders.rest) or find_label(options)):
+        if (target.remaining or target.may_stay) and (list_tags(self.folders.rest) or find_label(options)):
             target = replace(target, origin=read_origin(files))
         self.placement = place_rows(options, self.folders.rest, target, gaps)
         self._comment = self.placement.origin.to_comment() if self.placement.origin else b""

@@ -26,8 +26,8 @@ from morph.versions import Version
 from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import are_columns_of, find_claim, list_carried, list_claims
 from pbio_spark.formats.arrow.mapping import NOTHING
+from pbio_spark.formats.arrow.tags import are_columns_of, find_common_tag, list_carried, list_tags
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import are_one_history, base_id
 from pbio_spark.formats.layout import record_to_format
@@ -86,7 +86,7 @@ class _Write:
     @cached_property
     def _brought(self) -> KnownVersions:
         """The versions that the columns were read as, with their histories."""
-        ids = dict.fromkeys(bytes.fromhex(key) for _, key in list_claims(self._schema))
+        ids = dict.fromkeys(bytes.fromhex(key) for _, key in list_tags(self._schema))
         carried = list_carried(self._schema)
         known = KnownVersions((*self._given.formats, *carried) if ids else ())
         return KnownVersions((*(known.with_ancestors(known.by_id[id_]) for id_ in ids if id_ in known.by_id), *carried))
@@ -98,8 +98,8 @@ class _Write:
         is_named = name in names and (
             names <= {name, *(form.name for form in formats)} or brought.formats[0].name == name
         )
-        claimable = brought.by_id if is_named else brought.rename(name)
-        return Candidates(self._schema, name, KnownVersions((*formats, *claimable.values())), claimable)
+        by_tag = brought.by_id if is_named else brought.rename(name)
+        return Candidates(self._schema, name, KnownVersions((*formats, *by_tag.values())), by_tag)
 
     def _to_format(self, placement: Placement) -> Format:
         return placement.to_format(nulls_of(self._options), machine_of(self._options))
@@ -238,8 +238,8 @@ class _Write:
 
     def _find_given_name(self) -> str | None:
         """Rows keep the name of their version where the target or the options know it."""
-        claimed = (self._given.by_id.get(bytes.fromhex(key)) for _, key in list_claims(self._schema))
-        names = {form.name for form in claimed if form}
+        tagged = (self._given.by_id.get(bytes.fromhex(key)) for _, key in list_tags(self._schema))
+        names = {form.name for form in tagged if form}
         return names.pop() if len(names) == 1 else None
 
     def _decide(self, columns: Candidates) -> tuple[Placement | None, Doubt | None]:
@@ -247,23 +247,23 @@ class _Write:
         history, target = columns.known.history, self._target
         held = set(map(columns.known.locate, target.described))
         appendable = held if target.mode is WriteMode.APPEND else set()
-        if not (columns.claims or appendable) or not (fitting := columns.list_fitting()):
+        if not (columns.tags or appendable) or not (fitting := columns.list_fitting()):
             return None, None
         # A step may have renamed the records, and changed a meaning at the same time.
         renamed = [v for v in history.find_family(fitting) if v.name != columns.record.name and columns.has_names(v)]
-        rivals = columns.claimed.values() if columns.claims or self._options.format_name else renamed
+        rivals = columns.tagged_versions.values() if columns.tags or self._options.format_name else renamed
         if ambiguity := columns.find_ambiguity([*fitting, *rivals]):
             return None, ambiguity_to_doubt(ambiguity, columns) if target.remaining else None
         if self._gaps and appendable:
             columns = Candidates(columns.close_gaps(self._gaps, fitting), columns.record.name, columns.known, {})
-        family = history.find_family(columns.claimed.values())
-        tagged = [version for version in fitting if version in family and self._follows_claims(columns, version, held)]
+        family = history.find_family(columns.tagged_versions.values())
+        tagged = [version for version in fitting if version in family and self._follows_tags(columns, version, held)]
         placement = columns.place_in([version for version in fitting if version in appendable or version in tagged])
         return (None, None) if placement is None else self._bring_history(placement)
 
     def _bring_history(self, placement: Placement) -> tuple[Placement | None, Doubt | None]:
         """A history that would disturb the stored rows goes along only if the options describe it, as for a scan."""
-        tag_id = find_claim(self._schema)
+        tag_id = find_common_tag(self._schema)
         is_given = tag_id is not None and self._given.by_id.get(tag_id) == placement.model
         keeps_history = is_given and self._brought.has_steps
         if self._options.nulls == "pointer" or not (self._target.takes_twins or keeps_history):
@@ -279,7 +279,7 @@ class _Write:
             "PBIO_HISTORY_CHANGED", f"the rows are written without their history, with which {change}", remedy
         )
 
-    def _follows_claims(self, columns: Candidates, version: Version, held: set[Version]) -> bool:
+    def _follows_tags(self, columns: Candidates, version: Version, held: set[Version]) -> bool:
         """Whether the rows alone make a version theirs. Their values may have changed, so nothing is cast."""
         if version not in held:
             has_name = any(form.name == version.name for form in self._target.remaining)
@@ -318,6 +318,6 @@ def _is_model(placement: Placement, form: Format) -> bool:
 
 
 def _was_read_as(placement: Placement, columns: Candidates) -> bool:
-    """Whether the claims are all of the version that is written, so that computed columns follow them."""
+    """Whether the tags are all of the version that is written, so that computed columns follow them."""
     version = columns.known.version_of(placement.model) if placement.model else None
-    return version is not None and {claimed.stem for claimed in columns.claimed.values()} == {version.stem}
+    return version is not None and {tagged.stem for tagged in columns.tagged_versions.values()} == {version.stem}

@@ -22,8 +22,8 @@ import pyarrow as pa
 from pbio_spark.doubts import is_strict
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import Trust, without_plain_tags
 from pbio_spark.formats.arrow.mapping import NOTHING
+from pbio_spark.formats.arrow.tags import Trust, without_plain_tags
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.options.options import Options, machine_of, nulls_of
 from pbio_spark.reading.version_names import is_end

@@ -24,7 +24,7 @@ import msgspec
 
 from morph import MorphError
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.claims import list_claims
+from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.storage.atomic import create_file, may_create
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, opened_in, remove_files, remove_folder
@@ -154,7 +154,7 @@ def discard_batch(path: str, staged: StagedBatch) -> None:
 def _shape(job: WriteJob) -> str:
     columns = [(name, str(column.type)) for name, column in zip(job.folders.names, job.folders.columns, strict=True)]
     named = [text.target for text in job.options.transforms]
-    named += filter(None, [find_label(job.options), *(key for _, key in list_claims(job.folders.rest))])
+    named += filter(None, [find_label(job.options), *(key for _, key in list_tags(job.folders.rest))])
     return hashlib.sha256(job.format.id + json.dumps([*columns, *named]).encode()).hexdigest()[:32]
 
 

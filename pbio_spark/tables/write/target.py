@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.claims import are_columns_of, had_steps, list_claims
 from pbio_spark.formats.arrow.mapping import visible_fields
 from pbio_spark.formats.arrow.schema import shown
+from pbio_spark.formats.arrow.tags import are_columns_of, had_steps, list_tags
 from pbio_spark.formats.history import are_one_history, base_id
 from pbio_spark.options.options import Options, name_of
 from pbio_spark.tables.files.indexing import (
@@ -80,13 +80,13 @@ class WriteTarget:
             return names[0] if names else None
         if not are_one_history(names, self.described):
             raise several_there(self.path, names)
-        claims, history = {key for _, key in list_claims(schema)}, KnownVersions(self.described).history
+        tags, history = {key for _, key in list_tags(schema)}, KnownVersions(self.described).history
 
         def rank(form: Format) -> tuple[object, ...]:
             """A step has renamed the records: the version that the columns are decides, or else the latest."""
             fields = {field.name for field in visible_fields(form.record.structs[0])}
             is_filled = not options.transforms and fields <= {*schema.names}
-            return is_filled, is_filled and form.id.hex() in claims, len(history.version_of(form.id.hex()).ancestors)
+            return is_filled, is_filled and form.id.hex() in tags, len(history.version_of(form.id.hex()).ancestors)
 
         return max(self.stored, key=rank).name
 
@@ -128,7 +128,7 @@ def read_target(
 
 
 def names_version(options: Options, schema: pa.Schema) -> bool:
-    """Whether an option or a claim refers to a version of a history, which may be in any file of the target."""
+    """Whether an option or a tag refers to a version of a history, which may be in any file of the target."""
     return bool(find_label(options) if options.write_format else options.transforms or had_steps(schema))
 
 

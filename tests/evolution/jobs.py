@@ -1,31 +1,54 @@
-"""A state machine over two folders: a sender ships versions to one, and jobs read, compute and write in both.
+"""A state machine over folders and channels: a sender ships versions to one, and jobs read, compute and write in all.
 
 The model knows the true quantities of each record, and how each version shows them. It has no rule of writing: after a
-write that neither fails nor warns, every reader must get the true quantities.
+job that neither fails nor reports a doubt, every reader must get the true quantities.
+
+For example, a record has the speed 1.5, which version 2 shows as 150. A job reads it as version 2, doubles it, and
+appends it. A reader of version 1 must then get 1.5 and 3.0.
 """
 
 from __future__ import annotations
 
+import json
 import math
+import re
+import shutil
 from dataclasses import dataclass, field, replace
+from functools import cache
 from random import Random
 
 import pyarrow as pa
 import pyarrow.compute as pc
 
 import pbio_spark as pbio
-from morph import MorphError
+from pbio_spark.spark.arrow import spark_to_arrow
 from tests.evolution.model import UNITS
-from tests.spark import local
+from tests.evolution.places import ERRORS, QUIET, collect_warnings, drop_unset, list_doubts
+from tests.spark import by_hand, local
 
-LANDING, TABLE = "landing", "table"
-KEEP_METADATA = ("scan", "arrow", "spark")
-ERRORS = (pbio.PbioError, MorphError)
+LANDING, TABLE, NEW = "landing", "table", "new"
+"""The sender writes to the first place. The last is a folder that no job finds in existence."""
+
+CHANNEL = "trips"
+"""A place that is a channel is a space of its own, with one channel of this name."""
+
+SPARK_ENGINES = ("spark", "spark without a JVM")
+KEEP_METADATA = ("scan", "arrow", *SPARK_ENGINES)
+ENGINES = ("scan", "arrow", "arrow", "pandas", "pandas", "polars", "spark without a JVM")
+
+GEAR = 4
+"""The gear of every record that has one."""
+
+HISTORIES = 16
+"""The number of histories from which runs draw. They are few, so that runs share their plans and kernels."""
+
+
+# Versions
 
 
 @dataclass(frozen=True)
 class Column:
-    """How a version shows a quantity."""
+    """How a version shows a quantity. Columns that compare equal have one meaning."""
 
     name: str
     type: str = field(default="float64", compare=False)
@@ -65,19 +88,42 @@ def draw_next(random, old):
     return new if repr(new) != repr(old) else draw_next(random, old)
 
 
-def versions_to_format(versions):
-    *earlier, new = versions
-    type_ = {"trip": {c.name: {"type": c.type, "units": c.unit} if c.unit else c.type for c in new.values()}}
-    if not earlier:
-        return pbio.Format.of(type_)
-    before, after = earlier[-1]["speed"], new["speed"]
-    changes = {before.name: after.name + " / 100.0" * (before.scale != after.scale)}
-    return pbio.evolve(versions_to_format(earlier), type_, changes=changes)
+def versions_to_formats(versions):
+    """Make the format of each version, by evolving it from the one before."""
+    formats = []
+    for index, version in enumerate(versions):
+        fields = {c.name: {"type": c.type, "units": c.unit} if c.unit else c.type for c in version.values()}
+        if not formats:
+            formats.append(pbio.Format.of({"trip": fields}))
+            continue
+        before, after = versions[index - 1]["speed"], version["speed"]
+        changes = {before.name: after.name + " / 100.0" * (before.scale != after.scale)}
+        formats.append(pbio.evolve(formats[-1], {"trip": fields}, changes=changes))
+    return formats
+
+
+@cache
+def draw_history(number):
+    """Return the four versions of one history of the pool, and their formats."""
+    random = Random(f"history {number}")
+    versions = [draw_first(random)]
+    while len(versions) < 4:
+        versions.append(draw_next(random, versions[-1]))
+    return versions, versions_to_formats(versions)
+
+
+def has_two_meanings(versions):
+    """Whether the name of a column has different meanings in some of these versions."""
+    columns = {column for version in versions for column in version.values()}
+    return len({column.name for column in columns}) < len(columns)
+
+
+# What a place holds
 
 
 @dataclass(frozen=True)
 class Delivery:
-    """The files of one write. They hold the history at least up to the version with the index `newest`."""
+    """The rows of one write. In a folder, its files hold the history at least up to the version with index `newest`."""
 
     rows: list
     newest: int
@@ -85,44 +131,81 @@ class Delivery:
 
 
 @dataclass(frozen=True)
-class Folder:
-    """`first` is the index of the version that has the number 1 here: a bare frame starts its own history."""
+class Contents:
+    """What the model knows of a folder or a channel. Versions are given by their index in the history.
+
+    Attributes:
+        first: the version that has the number 1 here. Rows without a history start their own.
+        adopted: the type of a channel; None for a folder.
+        is_whole: whether the place began with the sender's history, and not with a plain type.
+        is_export: whether it began with a plain copy of a channel. Later rows may then be converted to that version.
+    """
 
     deliveries: tuple = ()
     first: int = 0
+    adopted: int | None = None
+    is_whole: bool = True
+    is_export: bool = False
+
+    @property
+    def is_channel(self):
+        return self.adopted is not None
+
+    @property
+    def is_new(self):
+        return not (self.deliveries or self.is_channel)
 
     @property
     def rows(self):
         return [row for delivery in self.deliveries for row in delivery.rows]
 
     @property
-    def newest(self):
+    def latest(self):
+        """The last version in which any rows have been written."""
         return max((delivery.newest for delivery in self.deliveries), default=-1)
+
+    @property
+    def newest(self):
+        """The last version that the place is sure to have."""
+        if self.is_channel:
+            return self.adopted
+        return self.first if self.is_export else self.latest
+
+    def has_version(self, index):
+        return self.first <= index <= self.newest
 
     def list_readers(self):
         """Each `readerFormat`, with the index of its version."""
         numbered = {f"trip@{index - self.first + 1}": index for index in range(self.first, self.newest + 1)}
-        return {None: self.first, "oldest": self.first, "latest": self.newest, **numbered}
+        plain = self.newest if self.is_channel else self.first
+        return {None: plain, "oldest": self.first, "latest": self.newest, **numbered}
 
-    def find_faults(self, path, versions):
-        """What is wrong, by reader."""
-        faults = {}
-        for reader, index in self.list_readers().items():
-            meanings = versions[index:] if reader in (None, "latest") else [versions[index]]
-            try:
-                table = pbio.read_arrow(path, readerFormat=reader)
-            except ERRORS as error:
-                faults[reader] = str(error)
-                continue
-            missing = {"id", "temp", "count"} | {"shop" for row in self.rows if "shop" in row and reader is None}
-            wrong = [name for name in table.column_names if not self._is_true(table, name, [*meanings, ADDED])]
-            if wrong or not missing <= {*table.column_names}:
-                faults[reader] = f"{wrong} of {table.to_pylist()}, but the truth is {self.rows}"
-        return faults
+    def find_fault(self, path, versions, reader):
+        """Read the place, and describe what differs from the true quantities; None if nothing does."""
+        index = self.list_readers()[reader]
+        meanings = versions[index:] if reader in (None, "latest") else [versions[index]]
+        if self.is_channel and reader is None:
+            meanings = [versions[index]]
+        try:
+            table = pbio.read_arrow(path, readerFormat=reader, channel=CHANNEL if self.is_channel else None)
+        except ERRORS as error:
+            return str(error)
+        needed = {"id", "temp", "count"}
+        if reader is None and not self.is_channel and any("shop" in row for row in self.rows):
+            needed.add("shop")
+        table = table.drop_columns({"part"} & {*table.column_names})  # a copy of a field, by which a job partitions
+        wrong = [name for name in table.column_names if not self._is_true(table, name, [*meanings, ADDED])]
+        if wrong or not needed <= {*table.column_names}:
+            return f"{wrong} of {table.to_pylist()}, but the truth is {self.rows}"
+        return None
 
     def _is_true(self, table, name, meanings):
+        # Rows that were converted to a version without `gear` have lost it.
+        unsure = {row["id"] for row in self.rows if row.get("may_lack_gear")} if name == "gear" else set()
+
         def sort(pairs):
-            return sorted((id_, -math.inf if value is None else round(value, 5)) for id_, value in pairs)
+            numbers = ((id_, -math.inf if value is None else round(value, 5)) for id_, value in pairs)
+            return sorted((id_, -math.inf if id_ in unsure and value == GEAR else value) for id_, value in numbers)
 
         read = sort(zip(table["id"].to_pylist(), table[name].to_pylist(), strict=True))
         unit = (table.field(name).metadata or {}).get(b"units", b"").decode()
@@ -134,9 +217,16 @@ class Folder:
         )
 
 
+# Jobs
+
+
 @dataclass(frozen=True)
 class Job:
-    """It takes the rows with one `id`, and appends them; or without one, it rewrites its folder."""
+    """It takes the rows with one `id`, and appends them; or without one, it rewrites its folder.
+
+    Attributes:
+        names_version: whether its write names the version that its read names.
+    """
 
     source: str
     target: str
@@ -146,30 +236,76 @@ class Job:
     id: int | None
     names_version: bool
 
-    def run(self, root, spark=None, meanwhile=lambda: None):
-        """Returns the names of the columns that it wrote."""
-        reading = {"readerFormat": self.reader, "predicate": None if self.id is None else f"id = {self.id}"}
-        writing = {"writeFormat": self.reader} if self.names_version else {"formatName": "trip"}
+    @property
+    def is_frame(self):
+        """Whether its rows pass through pandas or Polars, which keep neither units nor version tags."""
+        return self.engine not in KEEP_METADATA
+
+    @property
+    def may_need_hint(self):
+        """Whether its rows are not simply those of the version that it names."""
+        return self.names_version and self.action in ("add", "partition")
+
+    def read(self, path, options, spark=None):
+        """Read and compute the rows. The result is a scan, an Arrow table, or a frame of Spark."""
+        predicate = None if self.id is None else f"id = {self.id}"
+        options = drop_unset({"readerFormat": self.reader, "predicate": predicate, **QUIET, **options})
+        if self.engine not in SPARK_ENGINES:
+            scan = pbio.scan(path, **options)
+            return scan if self.engine == "scan" else self._compute(scan.to_arrow())
+        # Spark logs in other processes, so for its doubts even a job with a session first reads here.
+        schema = local.source(path, **options).schema()
+        rows = local.load(path, schema=schema, **options)
+        if spark is None:
+            return self._compute(pa.Table.from_pylist(rows, spark_to_arrow(schema)))
+        return self._compute_in_spark(spark.read.format("pbio").options(**options).load(str(path)))
+
+    def write(self, rows, path, options):
+        """Write what `read` has returned. For a channel, the options are those of Spark's writer."""
         mode = "overwrite" if self.id is None else "append"
         if self.engine == "spark":
-            reading = {name: value for name, value in reading.items() if value}
-            frame = self._compute_in_spark(spark.read.format("pbio").options(**reading).load(str(root / self.source)))
-            # Spark logs in another process, so the same plan is made here for its warning.
-            local.source(root / self.target, **writing).writer(frame.schema, False).job.placement.warn("Spark")
-            frame.coalesce(1).write.format("pbio").mode(mode).options(**writing).save(str(root / self.target))
-            return frame.columns
-        frame = pbio.scan(root / self.source, **reading)
-        meanwhile()
-        frame = frame if self.engine == "scan" else self._compute(frame.to_arrow())
-        names = frame.schema.names
-        if self.engine == "pandas":
-            frame = frame.to_pandas()
-        elif self.engine == "polars":
+            rehearsal = path.with_name(f"{path.name}-rehearsal")
+            shutil.rmtree(rehearsal, ignore_errors=True)
+            if path.exists():
+                shutil.copytree(path, rehearsal)
+            table = pa.Table.from_pylist([row.asDict() for row in rows.collect()], spark_to_arrow(rows.schema))
+            replace(self, engine="spark without a JVM").write(table, rehearsal, options)
+            rows.coalesce(1).write.format("pbio").mode(mode).options(**options).save(str(path))
+        elif self.engine == "spark without a JVM":
+            write = by_hand.write if "channel" in options else by_hand.save
+            write(path, *rows.combine_chunks().to_batches(), **options)
+        elif "channel" in options:
+            space = pbio.ChannelSpace.open(path, concentrator="off", strict=options.get("strict"))
+            space.channel(CHANNEL).submit(self._to_frame(rows), format=options.get("writeFormat"))
+        else:
+            pbio.write(self._to_frame(rows), path, mode=mode, **options)
+
+    def follow_hint(self, hint, rows, options):
+        """Return the rows and the options that an error asks for; None if it spells none out."""
+        if "nulls=mask" in hint and "nulls" not in options and "channel" not in options:
+            return rows, options | {"nulls": "mask"}
+        if not self.may_need_hint:
+            return None
+        if self.action == "add" and "writeFormat" in options and (step := re.search(r"transforms=(\[.*\])", hint)):
+            options = dict(options)
+            version = options.pop("writeFormat")
+            if "FORMAT" in step[1]:  # the hint stands for the result of `evolve` that the job holds
+                options["transforms"] = [
+                    entry | {"to": version} for entry in json.loads(step[1].replace("FORMAT", "0"))
+                ]
+            else:
+                options["transforms"] = step[1] if self.engine in SPARK_ENGINES else json.loads(step[1])
+            return rows, options | dict(re.findall(r"(formatName)=(\w+)", hint))
+        if self.action == "partition" and "copy" in hint and "part" not in rows.column_names:
+            return rows.append_column("part", rows["count"]), options | {"partitionColumns": "part"}
+        return None
+
+    def _to_frame(self, rows):
+        if self.engine == "polars":
             import polars as pl
 
-            frame = pl.from_arrow(frame)
-        pbio.write(frame, root / self.target, mode=mode, **writing)
-        return names
+            return pl.from_arrow(rows)
+        return rows.to_pandas() if self.engine == "pandas" else rows
 
     def _compute(self, table):
         computed = {
@@ -199,88 +335,256 @@ class Job:
     def compute_truth(self, row, names):
         changed = {"double": {"speed": row["speed"] * 2}, "null": {"count": None}, "add": {"shop": 7.0}}
         row = row | changed.get(self.action, {})
-        return {quantity: value for quantity, value in row.items() if quantity in ("speed", *names)}
+        return {quantity: value for quantity, value in row.items() if quantity in ("speed", "may_lack_gear", *names)}
+
+
+@dataclass
+class Report:
+    """What the user of a job hears.
+
+    Attributes:
+        error: what has ended the job, if anything has.
+    """
+
+    read_warnings: list = field(default_factory=list)
+    write_warnings: list = field(default_factory=list)
+    error: Exception | None = None
+
+    @property
+    def warnings(self):
+        return self.read_warnings + self.write_warnings
+
+    @property
+    def outcome(self):
+        if self.error:
+            return "refused"
+        return "in doubt" if list_doubts(self.warnings) else "silent"
+
+
+# The state machine
 
 
 class Pipeline:
-    def __init__(self, root, seed, engines=("scan", "arrow", "arrow", "pandas", "pandas", "polars")):
-        self.root, self.random, self.engines = root, Random(seed), engines
-        self.versions, self.folders = [draw_first(self.random)], {LANDING: Folder(), TABLE: Folder()}
-        self.log, self._sent = [], 0
-        (root / LANDING).mkdir(parents=True)
-        self.send()
+    """
+    Attributes:
+        root: the folder of all places. It changes when a job is undone.
+        shipped: how many versions the sender has used.
+        log: what has happened, for the report of a failure.
+    """
 
-    def send(self):
-        """The sender may ship a new version, and old senders live on."""
-        index = self.random.randrange(len(self.versions))
-        if self._sent and len(self.versions) < 4 and self.random.random() < 0.8:
-            index = len(self.versions)
-            self.versions.append(draw_next(self.random, self.versions[-1]))
+    def __init__(self, root, seed, engines=ENGINES, history=None, channels=None):
+        """`history` is a list of versions, and `channels` has the names of places. By default both are drawn."""
+        self.random, self.engines, self.log = Random(seed), engines, []
+        self.root = root / "0"
+        self._sent = self._copies = self.shipped = 0
+        if history is None:
+            self.versions, self.formats = draw_history(self.random.randrange(HISTORIES))
+        else:
+            self.versions, self.formats = history, versions_to_formats(history)
+        if channels is None:
+            channels = self.random.choice([(), (), (), (LANDING,), (TABLE,), (LANDING, TABLE)])
+        self.places = dict.fromkeys((LANDING, TABLE, NEW), Contents())
+        (self.root / LANDING).mkdir(parents=True)
+        for name in channels:
+            pbio.ChannelSpace.create(self.root / name)
+            self.open_channel(name, 0)
+        self.send(0)
+
+    def open_channel(self, name, index):
+        """Open a channel as a program of one version does. A later version evolves it."""
+        contents = self.places[name]
+        if not contents.is_channel or contents.adopted < index:
+            self.log.append(f"the channel {name} adopts version {index + 1}")
+            self.places[name] = replace(contents, adopted=index)
+        space = pbio.ChannelSpace.open(self.root / name, concentrator="off")
+        return space.create_channel(CHANNEL, self.formats[index], exist_ok=True)
+
+    def send(self, index=None):
+        """Send one record. The sender may ship a new version, and old senders live on."""
+        if index is None:
+            is_new = self.shipped < len(self.versions) and self.random.random() < 0.8
+            index = self.shipped if is_new else self.random.randrange(self.shipped)
+        self.shipped = max(self.shipped, index + 1)
         id_ = self._sent = self._sent + 1
-        version, truth = self.versions[index], {"id": id_, "speed": id_ + 0.5, "temp": 5.0 * id_, "count": 3, "gear": 4}
-        with pbio.open_writer(
-            self.root / LANDING / f"{id_}.ffs", versions_to_format(self.versions[: index + 1])
-        ) as file:
-            file.write({column.name: column.show(truth[quantity]) for quantity, column in version.items()})
-        self.log.append(f"sent {id_} as version {index + 1}: {[*version.values()][1:]}")
+        version = self.versions[index]
+        truth = {"id": id_, "speed": id_ + 0.5, "temp": 5.0 * id_, "count": 3, "gear": GEAR}
+        row = {column.name: column.show(truth[quantity]) for quantity, column in version.items()}
+        if self.places[LANDING].is_channel:
+            self.open_channel(LANDING, index).submit(row)
+        else:
+            with pbio.open_writer(self.root / LANDING / f"sent-{id_}.ffs", self.formats[index]) as file:
+                file.write(row)
+        self.log.append(f"sent {id_} as version {index + 1}: {row}")
         self._deliver(LANDING, [{quantity: truth[quantity] for quantity in version}], index)
 
-    def expire(self, name):
-        oldest, *others = self.folders[name].deliveries or [None]
-        if others:
+    def age(self, name):
+        """The oldest files of a folder expire. A channel adopts the next version that the sender has shipped."""
+        contents = self.places[name]
+        if contents.is_channel:
+            self.open_channel(name, min(contents.adopted + 1, self.shipped - 1))
+        elif len(contents.deliveries) > 1:
+            oldest, *others = contents.deliveries
             for file in oldest.files:
                 (self.root / name / file).unlink()
-            self.folders[name] = replace(self.folders[name], deliveries=tuple(others))
+            self.places[name] = replace(contents, deliveries=tuple(others))
             self.log.append(f"the oldest files of {name} expire")
 
     def _deliver(self, name, rows, newest):
-        folder = self.folders[name]
-        files = {path.name for path in (self.root / name).glob("*.ffs")}.difference(
-            *(d.files for d in folder.deliveries)
-        )
-        self.folders[name] = replace(folder, deliveries=(*folder.deliveries, Delivery(rows, newest, frozenset(files))))
+        contents = self.places[name]
+        files = {path.name for path in (self.root / name).glob("*.ffs")}
+        files = files.difference(*(delivery.files for delivery in contents.deliveries))
+        delivery = Delivery(rows, newest, frozenset(files))
+        self.places[name] = replace(contents, deliveries=(*contents.deliveries, delivery))
 
     def draw_job(self):
         choose = self.random.choice
-        source = choose([LANDING, LANDING, TABLE if self.folders[TABLE].deliveries else LANDING])
-        target, engine = choose([source, TABLE]), choose(self.engines)
-        reader = choose(["latest", *self.folders[source].list_readers()])
-        action = "keep" if engine == "scan" else choose(["keep", "double", "touch", "widen", "null", "add"])
-        rewrites = source == target and engine != "spark" and self.random.random() < 0.3
-        id_ = None if rewrites else choose(self.folders[source].rows)["id"]
-        job = Job(source, target, reader, engine, action, id_, "@" in (reader or "") and self.random.random() < 0.7)
-        return job if self._can_be_known(job) else self.draw_job()
+        source = choose([LANDING, TABLE if self.places[TABLE].deliveries else LANDING, LANDING])
+        contents, engine = self.places[source], choose(self.engines)
+        reader = choose(["latest", *contents.list_readers()])
+        names_version = "@" in (reader or "") and self.random.random() < 0.7
+        target = choose([source, TABLE, NEW] if names_version else [source, TABLE])
+        actions = ["keep", "double", "touch", "widen", "null", "add"]
+        if target == NEW and engine != "spark":
+            actions += ["partition"] * 2
+        action = "keep" if engine == "scan" else choose(actions)
+        may_rewrite = source == target and not contents.is_channel and engine not in SPARK_ENGINES
+        id_ = None if may_rewrite and self.random.random() < 0.3 else choose(contents.rows)["id"]
+        job = Job(source, target, reader, engine, action, id_, names_version)
 
-    def _can_be_known(self, job):
-        """Nothing can tell that bare rows mean something which their target has never heard of, or the reverse."""
-        source, target = self.folders[job.source], self.folders[job.target]
-        index = source.list_readers()[job.reader]
-        if source is target:
+        # The model does not know which version these readers get, if rows of a later one may have been converted.
+        is_unclear = contents.latest > contents.newest and (reader == "latest" or contents.is_export)
+        if is_unclear or not (self.can_write_tell(job) or self._reads_two_meanings(job)):
+            return self.draw_job()
+        return job
+
+    def _reads_two_meanings(self, job):
+        """Whether a job names no version, although a column of its source has had two meanings."""
+        source = self.places[job.source]
+        return job.reader in (None, "latest") and has_two_meanings(self.versions[source.first : source.newest + 1])
+
+    def can_write_tell(self, job):
+        """Whether the rows, the options or the target of a write have enough to tell which version the rows are.
+
+        This is the one limit that the rules admit: a frame has only names and types, and a number means something only
+        in its own history. So nothing can tell that a frame is of a version which its target has never heard of.
+        """
+        source, target = self.places[job.source], self.places[job.target]
+        if job.source == job.target:
             return True
-        if job.reader is None and len(self.versions) > 1:
-            return job.engine in KEEP_METADATA and target.first == 0
-        is_bare = job.engine not in KEEP_METADATA
-        return not target.deliveries or (target.first <= index and (index <= target.newest or not is_bare))
+        if job.reader is None and not source.is_channel and self.shipped > 1:  # the columns are of several versions
+            return not job.is_frame and target.first == 0
+        if target.is_new or not job.is_frame:
+            return True
+        if job.names_version:
+            return source.first == target.first and (target.is_whole or target.has_version(self._find_index(job)))
+        return target.has_version(self._find_index(job))
 
-    def run(self, job, spark=None):
-        """Run a job, and note what it has written. The sender goes on beside a compaction."""
-        self.log.append(job)
-        source, target = self.folders[job.source], self.folders[job.target]
-        is_compaction = (job.id, job.engine, job.target) == (None, "scan", LANDING)
-        names = job.run(self.root, spark, self.send if is_compaction else lambda: None)
-        index = source.list_readers()[job.reader]
-        if job.id is None:
-            self.folders[job.target] = replace(
-                target, deliveries=self.folders[job.target].deliveries[len(target.deliveries) :]
-            )
-        if job.engine not in KEEP_METADATA and not job.names_version:
-            if target.deliveries:
-                index = self.versions.index(self.versions[index], target.first)  # which looks and means the same
-            else:
-                self.folders[job.target] = replace(target, first=index)
-        self._deliver(
-            job.target, [job.compute_truth(row, names) for row in source.rows if job.id in (None, row["id"])], index
+    def is_right_way(self, job):
+        """Whether a job names its version in its read and its write, and both places have the sender's history."""
+        return job.names_version and self.places[job.source].is_whole and self.places[job.target].is_whole
+
+    def exceeds_channel(self, job):
+        """Whether a job gives a channel more than the format that it names can hold: a further column, or a null.
+
+        Only a folder makes a wider format for such rows.
+        """
+        if not self.places[job.target].is_channel:
+            return False
+        has_gear = "gear" in self.versions[self._find_index(job)]
+        rows = [row for row in self.places[job.source].rows if row["id"] == job.id]
+        has_gaps = any(
+            row["count"] is None or (has_gear and ("gear" not in row or "may_lack_gear" in row)) for row in rows
         )
+        return has_gaps or job.action in ("add", "null")
 
-    def find_faults(self, name):
-        return self.folders[name].find_faults(self.root / name, self.versions) if self.folders[name].deliveries else {}
+    def _find_index(self, job):
+        return self.places[job.source].list_readers()[job.reader]
+
+    def _list_write_options(self, job):
+        target, index = self.places[job.target], self._find_index(job)
+        options = {"channel": CHANNEL} if target.is_channel else {}
+        if job.action == "partition":
+            options["partitionColumns"] = "count"
+        if not job.names_version:
+            return options if target.is_channel else options | {"formatName": "trip"}
+        # A place knows only its own numbers. A job that brings no history gives it the result of `evolve` instead.
+        brings_history = job.engine in SPARK_ENGINES or not (job.is_frame or target.is_channel)
+        is_number_known = brings_history or target.has_version(index) or not self.places[job.source].is_whole
+        return options | {"writeFormat": job.reader if is_number_known else self.formats[index]}
+
+    def run(self, job, strict=False, spark=None):
+        """Run a job, note what it has written, and return its report. The sender goes on beside a compaction."""
+        self.log.append(f"{job}, strict" if strict else job)
+        source, target, report = self.places[job.source], self.places[job.target], Report()
+        index = self._find_index(job)
+        strictness = {"strict": True} if strict else {}
+        reading = strictness | ({"channel": CHANNEL} if source.is_channel else {})
+        writing = strictness | self._list_write_options(job)
+        try:
+            with collect_warnings() as report.read_warnings:
+                rows = job.read(self.root / job.source, reading, spark)
+            if (job.id, job.engine, job.target) == (None, "scan", LANDING):
+                self.send()
+            with collect_warnings() as report.write_warnings:
+                self._write(job, rows, writing)
+        except ERRORS as error:
+            report.error = error
+        else:
+            truths = [job.compute_truth(row, rows.schema.names) for row in source.rows if job.id in (None, row["id"])]
+            self._note_written(job, truths, index, target)
+        self.log += [*report.warnings, report.error or report.outcome]
+        return report
+
+    def _write(self, job, rows, options):
+        try:
+            job.write(rows, self.root / job.target, options)
+        except ERRORS as error:
+            advice = job.follow_hint(str(error), rows, options) if job.names_version else None
+            if advice is None:
+                raise
+            self.log.append(f"the job follows the hint of {error}")
+            self._write(job, *advice)
+
+    def _note_written(self, job, truths, index, before):
+        """Note the rows of a job, which it read as the version `index`. `before` is its target at its start."""
+        source, target = self.places[job.source], self.places[job.target]
+        if job.id is None:
+            target = replace(target, deliveries=target.deliveries[len(before.deliveries) :])
+        is_bare = job.is_frame and not job.names_version
+        is_export = source.is_channel and "@" not in (job.reader or "")
+        if before.is_new and (is_bare or is_export):
+            target = Contents(first=index, is_whole=False, is_export=not is_bare)
+        elif before.is_new and job.names_version and not source.is_whole:
+            target = Contents(first=source.first, is_whole=False)
+        elif is_bare:
+            index = self.versions.index(self.versions[index], target.first)  # which looks and means the same
+        if (target.is_channel or target.is_export) and not target.has_version(index):
+            truths = [row | {"may_lack_gear": True} for row in truths]
+        self.places[job.target] = target
+        self._deliver(job.target, truths, index)
+
+    def describe_stored(self, name):
+        """Describe what jobs have stored in a place, so that any change shows."""
+        if self.places[name].is_channel:
+            info = pbio.ChannelSpace.open(self.root / name, concentrator="off").channel(CHANNEL).info
+            return info.format, info.last
+        files = (path for path in (self.root / name).rglob("*") if path.is_file())
+        return {(path.name, path.stat().st_size) for path in files if not path.name.startswith("sent-")}
+
+    def save(self):
+        """Copy all places, and return the function that goes on from that copy."""
+        self._copies += 1
+        copy = shutil.copytree(self.root, self.root.with_name(str(self._copies)))
+        places, shipped = dict(self.places), self.shipped
+
+        def restore():
+            self.log.append("the job is undone")
+            self.root, self.places, self.shipped = copy, places, shipped
+
+        return restore
+
+    def find_faults(self, name, readers):
+        """Return what is wrong with a place, by reader."""
+        contents = self.places[name]
+        faults = {reader: contents.find_fault(self.root / name, self.versions, reader) for reader in readers}
+        return {reader: fault for reader, fault in faults.items() if fault}

@@ -1,70 +1,126 @@
-"""After any jobs, every reader gets the true quantities, or a write has failed or warned."""
+"""After any jobs on folders and channels, every reader gets the true quantities, or the job has said that it may not.
 
-import shutil
+A strict job is refused, or right. A lenient one is refused, right, or reports a doubt. A refused job changes nothing.
+A job that names its version in its read and its write is right, and hears nothing.
+"""
+
 from collections import Counter
-from functools import partial
+from dataclasses import replace
 
 import pytest
 
-from tests.evolution.jobs import ERRORS, LANDING, TABLE, Pipeline
+from tests.evolution.jobs import LANDING, NEW, TABLE, Column, Job, Pipeline
+from tests.evolution.places import list_doubts
 from tests.selection import LONG
 
+THOROUGH_SEEDS = range(3)
+"""These run more jobs, and check each with every reader. The others draw one reader, since reads take most time."""
 
-def play(pipeline, run, steps=10):
-    """`run` says whether a job was silent, warned or failed. What a job has warned of is undone."""
-    for _ in range(steps):
-        name, kind = LANDING, pipeline.random.random()
-        if kind < 0.25:
-            pipeline.send()
-        elif kind < 0.35:
-            pipeline.expire(name := pipeline.random.choice([LANDING, TABLE]))
+
+class Referee:
+    """It runs the jobs of a pipeline, and fails the test at the first broken promise."""
+
+    def __init__(self, pipeline, outcomes, is_thorough=True, spark=None):
+        self.pipeline, self.outcomes, self.is_thorough, self.spark = pipeline, outcomes, is_thorough, spark
+
+    def expect(self, holds, promise):
+        if not holds:
+            pytest.fail("\n".join(map(str, [*self.pipeline.log, f"BROKEN: {promise}"])), pytrace=False)
+
+    def play(self, jobs):
+        """Before each job, the sender may send, and a place may age."""
+        pipeline, random = self.pipeline, self.pipeline.random
+        for _ in range(jobs):
+            while random.random() < 0.45:
+                pipeline.send()
+            if random.random() < 0.2:
+                pipeline.age(name := random.choice([LANDING, TABLE]))
+                self.check_place(name)
+            self.judge(pipeline.draw_job(), is_strict_first=random.random() < 0.5)
+
+    def judge(self, job, is_strict_first):
+        """Run a job in one mode. If that meets a doubt, run it in the other mode too, which must meet one as well."""
+        if is_strict_first:
+            if self.run(job, strict=True).outcome == "refused":
+                lenient = self.run(job, strict=False)
+                self.expect(lenient.outcome != "silent", "what a strict job refuses, a lenient one reports")
+            return
+        restore = self.pipeline.save()
+        if self.run(job, strict=False).outcome == "in doubt":
+            restore()
+            self.expect(self.run(job, strict=True).outcome == "refused", "a doubt refuses a strict job")
+
+    def run(self, job, strict):
+        """Run a job once, and check its target. What a doubt excuses is undone."""
+        pipeline = self.pipeline
+        is_right_way, can_write_tell = pipeline.is_right_way(job), pipeline.can_write_tell(job)
+        may_be_refused = pipeline.exceeds_channel(job)
+        stored, restore = pipeline.describe_stored(job.target), pipeline.save()
+        report = pipeline.run(job, strict, self.spark)
+        kind = "jobs that name a version" if is_right_way else "other jobs"
+        self.outcomes[f"{'strict' if strict else 'lenient'} {kind}, {report.outcome}"] += 1
+
+        doubts = list_doubts(report.warnings)
+        self.expect(not (strict and doubts), "a strict job warns of no doubt")
+        self.expect(len(set(doubts)) == len(doubts), "each doubt is one warning")
+        self.expect(len(list_doubts(report.write_warnings)) <= 1 or job.engine == "scan", "a write has one doubt")
+        if is_right_way:
+            self.expect(report.error is None or may_be_refused, "a job that names its version is not refused")
+            self.expect(not report.warnings, "a job that names its version gets no warning")
+
+        if report.error:
+            self.expect(pipeline.describe_stored(job.target) == stored, "a refused job leaves its target unchanged")
+        elif list_doubts(report.write_warnings) or (doubts and not can_write_tell):
+            restore()
+        elif job.may_need_hint or job.target == NEW:
+            # The step that adds a column takes a number which the sender may need, so no later job builds on it.
+            self.check_place(job.target, [job.reader, None] if job.action == "add" else [job.reader])
+            restore()
         else:
-            job, folders = pipeline.draw_job(), dict(pipeline.folders)
-            name, backup = job.target, shutil.copytree(pipeline.root, f"{pipeline.root}-{len(pipeline.log)}")
-            pipeline.log.append(outcome := run(pipeline, job))
-            assert not (job.names_version and outcome == "warned"), "\n".join(map(str, pipeline.log))
-            if outcome == "warned":
-                shutil.rmtree(pipeline.root)
-                shutil.move(backup, pipeline.root)
-                pipeline.folders = folders
-        if faults := pipeline.find_faults(name):
-            pytest.fail("\n".join(map(str, (*pipeline.log, *faults.items()))), pytrace=False)
+            self.check_place(job.target)
+        return report
+
+    def check_place(self, name, readers=None):
+        pipeline, contents = self.pipeline, self.pipeline.places[name]
+        if contents.deliveries:
+            every = list(contents.list_readers())
+            readers = readers or (every if self.is_thorough else [pipeline.random.choice(every)])
+            self.outcomes["reads"] += len(readers)
+            faults = pipeline.find_faults(name, readers)
+            self.expect(not faults, f"every reader of {name} gets the true quantities: {faults}")
 
 
 @pytest.fixture(scope="module")
 def outcomes():
+    """Count what has happened, so that `pytest -s` shows how much of a campaign was refused."""
     yield (counts := Counter())
-    print("", *(f"{kind}, {outcome}: {count}" for (kind, outcome), count in sorted(counts.items())), sep="\n")
+    print("", *(f"{outcome}: {count}" for outcome, count in sorted(counts.items())), sep="\n")
 
 
-@pytest.fixture
-def run(caplog, outcomes):
-    def run(pipeline, job, spark=None):
-        caplog.clear()
-        try:
-            pipeline.run(job, spark)
-        except ERRORS as error:
-            pipeline.log.append(error)
-            outcome = "failed"
-        else:
-            warnings = [record.getMessage() for record in caplog.records if record.name == "pbio_spark.source.write"]
-            assert len(warnings) <= 1
-            pipeline.log += warnings
-            outcome = "warned" if warnings else "silent"
-        outcomes["jobs that name a version" if job.names_version else "other jobs", outcome] += 1
-        return outcome
-
-    return run
-
-
-@pytest.mark.parametrize("seed", range(1000) if LONG else [*range(12), 444])
+@pytest.mark.parametrize("seed", range(1000 if LONG else 16))
 @pytest.mark.essential
-def test_meaning_survives_any_jobs(tmp_path, run, seed):
-    play(Pipeline(tmp_path / "root", seed), run)
+def test_meaning_survives_any_jobs(tmp_path, outcomes, seed):
+    is_thorough = seed in THOROUGH_SEEDS
+    Referee(Pipeline(tmp_path, seed), outcomes, is_thorough).play(jobs=8 if is_thorough else 4)
 
 
 @pytest.mark.parametrize("seed", range(8 if LONG else 2))
-def test_meaning_survives_jobs_in_spark(spark, tmp_path, run, seed):
-    pipeline = Pipeline(tmp_path / "root", seed, engines=["spark"])
+def test_meaning_survives_jobs_in_spark(spark, tmp_path, outcomes, seed):
+    pipeline = Pipeline(tmp_path, seed, engines=["spark"])
     pipeline.send()
-    play(pipeline, partial(run, spark=spark), steps=8)
+    Referee(pipeline, outcomes, spark=spark).play(jobs=4)
+
+
+def test_a_job_that_computes_every_column_of_the_later_versions_is_right_or_reports_it(tmp_path, outcomes):
+    first = {"id": Column("id", "int64"), "speed": Column("speed"), "temp": Column("temp", unit="degF")}
+    first["count"] = Column("count", "uint16")
+    second = first | {"temp": Column("temp", unit="degC"), "count": Column("count", "int64")}
+    third = second | {"speed": Column("speed_")}
+    pipeline = Pipeline(tmp_path, 0, history=[first, second, third], channels=())
+    referee = Referee(pipeline, outcomes)
+
+    copy = Job(LANDING, TABLE, "latest", "polars", "keep", id=1, names_version=False)
+    assert referee.run(copy, strict=False).outcome == "silent"
+    pipeline.send(1)
+    pipeline.send(2)
+    referee.judge(replace(copy, reader=None, engine="arrow", action="double"), is_strict_first=False)

@@ -30,6 +30,13 @@ from pbio_spark.versioning.history import KnownVersions
 from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versioning.schema_names import are_one_name
 
+LOST_CORRECTION = Doubt(
+    "PBIO_TWO_PROGRAMS",
+    "the rows were read with the option transforms, but their history has the stored programs, by which readers of the "
+    "target would convert them",
+    "make the version again with evolve and the right changes, and give the result as writeFormat or format=",
+)
+
 
 class TagConflict(NamedTuple):
     """A column was read as a version in which it means something else than in the target.

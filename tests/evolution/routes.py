@@ -192,14 +192,14 @@ class Trial:
                     self.note_fault(f"{label}: a wrong value", difference)
                     return
 
-    def check_place(self, label, place, records, newest):
+    def check_place(self, label, place, records, newest, by_type=False):
         """Read a folder or a channel as a version of any age, through any door, and compare it with the model."""
         version = self.chance.choice(self.versions)
         if place.kind == "channel" and self.chance.random() < 0.3:
             self.log.append(f"a subscriber reads the channel as {version}")
             read = partial(place.receive, self.types[version])
         else:
-            reader = self.name_version(version, newest)
+            reader = self.types[version] if by_type else self.name_version(version, newest)
             self.log.append(f"the {place.kind} is read as {version}, by {describe_reader(reader)}")
             read = partial(place.read, reader)
         self.check_version(label, read, records, version)
@@ -321,7 +321,8 @@ def copy(trial):
     # A sender's files of the first version have no history and note no origin, so a copy cannot tell what they mean.
     has_plain_files = target_kind is Folder and target_newest.number == 1
     note_copied(stored, records, outcome, routes, may_doubt=means == "table" or has_plain_files)
-    trial.check_place(label, target, stored, target_newest)
+    # A plain type beside those files can change what `oldest` and numbers mean, which the doubt has said.
+    trial.check_place(label, target, stored, target_newest, by_type=has_plain_files and outcome == "in doubt")
 
 
 def export(trial):

@@ -279,3 +279,41 @@ def test_a_number_that_a_step_between_schemas_moves_is_a_doubt(space):
     error = refusal(loads, space.root, channel="in", readerFormat="event@1", strict=True)
     versions = re.findall(r"readerFormat=(\w+)", error.hint)
     assert [loads(space.root, channel="in", readerFormat=key, strict=True) for key in versions] == [[0.5], [50.0]]
+
+
+def test_a_scan_continues_a_history_whose_steps_rename_the_records(tmp_path):
+    second = pbio.evolve(FRACTION, {"b": FRACTION["node"]}, changes={"load": "load / 100.0"})
+    third = pbio.evolve(second, {"c": FRACTION["node"]}, changes={"load": "load / 100.0"})
+    for day, (version, load) in enumerate([(second, 50.0), (third, 5000.0)]):
+        put(tmp_path / f"in/{day}.ffs", version, {"id": day, "load": load})
+        rows = pbio.scan(tmp_path / "in", readerFormat=version, predicate=f"id = {day}")
+        pbio.write(rows, tmp_path / "out", mode="append", strict=True)
+    assert loads(tmp_path / "out", readerFormat=second) == [50.0, 50.0]
+
+
+def test_a_copy_of_a_corrected_read_is_a_doubt_until_it_gets_the_corrected_version(tmp_path):
+    wrong = pbio.evolve(FRACTION, FRACTION, changes={"load": "load / 10.0"})
+    put(tmp_path / "in.ffs", wrong, {"id": 1, "load": 50.0})
+    correction = [{"from": "node@2", "to": "node@1", "changes": {"load": "load / 100.0"}}]
+    rows = pbio.scan(tmp_path / "in.ffs", readerFormat="node@2", transforms=correction)
+    assert refusal(pbio.write, rows, tmp_path / "out", strict=True).code == "PBIO_TWO_PROGRAMS"
+    pbio.write(rows, tmp_path / "out", writeFormat=PERCENT, strict=True)
+    assert loads(tmp_path / "out", readerFormat="node@1") == [0.5]
+
+
+def test_a_write_that_would_change_the_meaning_of_stored_rows_is_refused_with_a_hint_that_works(tmp_path):
+    def nested(unit):
+        return SCHEMA.append(pa.field("gps", pa.struct([pa.field("h", pa.float64(), metadata={"units": unit})])))
+
+    def copy(day, version, **options):
+        rows = pbio.scan(tmp_path / "in", readerFormat=version, predicate=f"id = {day}")
+        pbio.write(rows, tmp_path / "out", mode="append", **options)
+
+    second = pbio.evolve(nested("km"), nested("m"), changes={})
+    third = pbio.evolve(second, nested("m"), changes={"load": "load / 100.0"})
+    for day, (version, load) in enumerate([(second, 0.5), (third, 50.0)]):
+        put(tmp_path / f"in/{day}.ffs", version, {"id": day, "load": load, "gps": {"h": 1.0}})
+    copy(0, second)
+    assert refusal(copy, 1, third).code == "PBIO_HISTORY_CHANGED"
+    copy(1, second, strict=True)
+    assert loads(tmp_path / "out", readerFormat=second) == [0.5, 0.5]

@@ -25,7 +25,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import formats_to_history
-from pbio_spark.formats.history import oldest_first
+from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.parts import read_batches
@@ -33,6 +33,7 @@ from pbio_spark.reading.plan import FilePart, ReadPlan, rejection_to_error
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest, Selection
 from pbio_spark.versioning.choice import Ambiguity
+from pbio_spark.versioning.schema_names import find_alias
 
 _FOREIGN_PLANS = 64
 _LINK = "give their format a transform to its version: pbio_spark.evolve(version, format, changes={})"
@@ -138,7 +139,8 @@ class Admission:
                 if paths := versions.list_redefined(version, other):
                     raise ambiguity_to_error(channel, versions, Ambiguity(tuple(paths), version, other), _LINK)
         catalogue = Catalogue([form, version, *versions.describe([form])], self.formats)
-        route = ReadPlanner(ReadRequest.of_type(version, policy=WHOLE), catalogue).resolve(form)
+        wanted = find_alias(version, with_history(form, self.formats.get))
+        route = ReadPlanner(ReadRequest.of_type(wanted, policy=WHOLE), catalogue).resolve(form)
         if isinstance(route, Rejection):
             raise _rejected(route, form, version, channel)
         if not versions.reaches_all(form):

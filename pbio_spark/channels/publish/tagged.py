@@ -19,9 +19,9 @@ from pbio_spark.channels.versions import ChannelVersions
 from pbio_spark.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.arrow.tags import Trust
+from pbio_spark.formats.arrow.tags import Trust, were_corrected
 from pbio_spark.versioning.history import KnownVersions
-from pbio_spark.versioning.tags import ColumnTags, TagConflict
+from pbio_spark.versioning.tags import LOST_CORRECTION, ColumnTags, TagConflict
 
 
 class TagVerdict(NamedTuple):
@@ -52,6 +52,8 @@ def heed_tags(columns: pa.Schema, chosen: Format, versions: ChannelVersions) -> 
     source = _find_source(tags, columns, chosen, versions)
     if source is None or not _is_converted(source, chosen, conflict, versions):
         raise conflict.to_doubt(hint).to_error()
+    if were_corrected(columns):
+        raise LOST_CORRECTION.to_error()
     return TagVerdict(source)
 
 

@@ -44,6 +44,8 @@ PLAIN_KEY: Final = b"pbio.plain"
 """Marks a tag that does not decide how a copy is stored: that of a channel that was read without a number or ID."""
 MOVING_KEY: Final = b"pbio.moving"
 """Marks a tag whose version the reader did not fix. After a restart, a stream may deliver an earlier version."""
+CORRECTED_KEY: Final = b"pbio.corrected"
+"""Marks a tag whose reader has replaced a stored step by an entry of `transforms`, which its history lacks."""
 _TRUST_KEY: Final = b"pbio.trust"
 """Set inside a write, by the entry that knows where its rows come from."""
 MOST_CARRIED = 48 << 10
@@ -69,9 +71,10 @@ def with_tags(
     has_steps: bool = False,
     is_plain: bool = False,
     is_moving: bool = False,
+    is_corrected: bool = False,
 ) -> pa.Schema:
     """The history is in up to three columns, since a job may compute any of them anew."""
-    marks = {EVOLVED_KEY: has_steps, PLAIN_KEY: is_plain, MOVING_KEY: is_moving}
+    marks = {EVOLVED_KEY: has_steps, PLAIN_KEY: is_plain, MOVING_KEY: is_moving, CORRECTED_KEY: is_corrected}
     shared = {key: "true" for key, is_set in marks.items() if is_set}
     names = [name for name in schema.names if name in tagged]
     if not names:
@@ -123,6 +126,10 @@ def mark_as_stored(schema: pa.Schema) -> pa.Schema:
 
 def are_stored(columns: Iterable[pa.Field]) -> bool:
     return any(_read_metadata(column, STORED_KEY) for column in columns)
+
+
+def were_corrected(columns: Iterable[pa.Field]) -> bool:
+    return any(_read_metadata(column, CORRECTED_KEY) for column in columns)
 
 
 def had_steps(columns: Iterable[pa.Field]) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
@@ -22,7 +23,9 @@ from pbio_spark.formats.arrow.tags import with_tags
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.formats.spellings import DEFAULT_NAME
+from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.options.options import Options, declared_formats
+from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.names import is_mentioned, renamed
 from pbio_spark.reading.plan import CORRUPT_TYPE
 from pbio_spark.reading.planner import ReadPlanner
@@ -185,9 +188,24 @@ def tag_columns(
         return schema
     carriers = {form: known.with_ancestors((*known.find_carriers(form), form)[0]) for form in set(tagged.values())}
     has_steps = known.has_steps and any(known.version_of(form) in known.history.linked for form in carriers)
+    is_corrected = has_steps and _replaces_step(options.transforms, catalogue, formats, carriers.values())
     is_moving = any(map(is_end, options.reader_format)) or (not options.reader_format and options.schema_inference)
     tags = {name: carriers[form] for name, form in tagged.items()}
-    return with_tags(schema, tags, has_steps=has_steps, is_plain=is_plain, is_moving=is_moving)
+    return with_tags(
+        schema, tags, has_steps=has_steps, is_plain=is_plain, is_moving=is_moving, is_corrected=is_corrected
+    )
+
+
+def _replaces_step(
+    entries: Iterable[TransformText], catalogue: Catalogue, read: Sequence[Format], tags: Iterable[Format]
+) -> bool:
+    """Whether an entry of `transforms` has both ends in the history that some tags carry."""
+    history = KnownVersions(tags).by_id
+    for entry in (entry for entry in entries if entry.source and entry.target):
+        with suppress(PbioError):  # the plan reports it
+            if all(catalogue.find(end, read).id in history for end in (entry.source, entry.target)):
+                return True
+    return False
 
 
 def _is_told(form: Format, schema: pa.Schema) -> bool:

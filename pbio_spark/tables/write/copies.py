@@ -8,7 +8,7 @@ with the step to `record@1`, so every reader converts. If no such history serves
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 
 import pyarrow as pa
@@ -51,8 +51,8 @@ def read_origin(files: Sequence[ListedFile]) -> CopyOrigin | None:
     return None
 
 
-def tags_to_origin(tags: ColumnTags, name: str) -> CopyOrigin | None:
-    columns = {column: form for (column,), form in tags.formats.items()}
+def tags_to_origin(tags: ColumnTags, name: str, without: Collection[str] = ()) -> CopyOrigin | None:
+    columns = {column: form for (column,), form in tags.formats.items() if column not in without}
     return CopyOrigin(name, columns, tags.known.formats) if columns else None
 
 

@@ -12,7 +12,7 @@ from morph.planning.reader import ReaderSpec
 from morph.units import Path, record_to_fields, record_to_leaves
 from morph.versions import Version
 from pbio_spark.doubts import Doubt
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import are_stored, had_steps, list_tags
 from pbio_spark.formats.history import prior_ids
@@ -160,6 +160,20 @@ def find_disturbance(form: Format, target: WriteTarget, sources: Mapping[str, Fo
             if version in old.fixed_numbers and not (stored and wanted and extends(wanted, stored)):
                 return f"{label} would lose or narrow columns"
     return ""
+
+
+def check_stored_variants(form: Format, target: WriteTarget) -> None:
+    """Stored rows without nulls may have no step of their own, and join the version that stores nulls as they do.
+
+    Raises PBIO_HISTORY_CHANGED if a new format would draw them to a version of another meaning.
+    """
+    before, after = KnownVersions(target.remaining), KnownVersions((*target.remaining, form))
+    for stored in (stored for stored in target.stored if not prior_ids(stored)):
+        for carrier in before.find_carriers(stored)[:1]:
+            for path in after.list_redefined(carrier, stored, record_to_leaves(stored.record))[:1]:
+                reason = f"readers would take the stored rows of {before.label(stored)} for the new version"
+                hint = "read the rows as the version that the folder holds, or write them to a new folder"
+                raise PbioError("PBIO_HISTORY_CHANGED", reason, file=target.path, field=path_to_text(path), hint=hint)
 
 
 def _locate_source(source: Format, name: str, known: KnownVersions) -> Version | None:

@@ -19,11 +19,11 @@ from dataclasses import replace
 
 import pyarrow as pa
 
-from pbio_spark.doubts import is_strict
+from pbio_spark.doubts import Doubt, is_strict
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import NOTHING
-from pbio_spark.formats.arrow.tags import Trust, without_plain_tags
+from pbio_spark.formats.arrow.tags import Trust, were_corrected, without_plain_tags
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.options.options import Options, machine_of, nulls_of
 from pbio_spark.reading.version_names import is_end
@@ -33,13 +33,14 @@ from pbio_spark.tables.write.copies import (
     suggest_origin,
     tags_to_origin,
 )
+from pbio_spark.tables.write.doubts import check_stored_variants
 from pbio_spark.tables.write.placement import Placement
 from pbio_spark.tables.write.precedence import apply_rules
 from pbio_spark.tables.write.target import WriteTarget
 from pbio_spark.tables.write.write_format import find_label
 from pbio_spark.versioning.history import KnownVersions
 from pbio_spark.versioning.origins import CopyOrigin
-from pbio_spark.versioning.tags import ColumnTags, TagConflict
+from pbio_spark.versioning.tags import LOST_CORRECTION, ColumnTags, TagConflict
 
 
 def place_rows(
@@ -54,6 +55,7 @@ def place_rows(
     write = _TaggedWrite(options, schema, target, gaps)
     is_named = options.write_format is not None or bool(options.transforms)
     placement = write.place_as_named() if is_named else write.place_by_columns()
+    placement = replace(placement, doubt=placement.doubt or write.find_lost_correction(placement))
     if placement.doubt is not None and is_strict(options.strict):
         raise placement.doubt.to_error(target.path)
     return replace(placement, origin=write.find_origin(placement))
@@ -96,10 +98,10 @@ class _TaggedWrite:
         if tags.formats and target.origin is not None and (placement := self._follow_origin(target.origin, is_held)):
             return placement
         placement = self._apply_rules(self._deciding)
+        if tags.formats and any(map(carries_transforms, target.remaining)):
+            return self._heed_history(placement)
         if not (self._has_plain_tags and target.remaining):
             return placement
-        if any(map(carries_transforms, target.remaining)):
-            return self._heed_history(placement)
         return replace(
             placement, doubt=placement.doubt or find_unknown_origin(tags, self._to_format(placement), target)
         )
@@ -129,19 +131,26 @@ class _TaggedWrite:
         return conflict.is_certain and conflict.trust is not Trust.MAY_BE_OUTDATED and bool(self._target.remaining)
 
     def _heed_history(self, placement: Placement) -> Placement:
-        """For tags that the rules have not seen, in a folder with steps."""
-        conflict = self._find_conflict(placement)
+        """In a folder with steps, readers must take the rows in the meaning of their tags."""
+        conflict, doubt = self._find_conflict(placement), placement.doubt
+        if doubt is not None and doubt.code == "PBIO_HISTORY_CHANGED":
+            check_stored_variants(self._to_format(placement), self._target)
         if conflict is None:
-            doubt = placement.doubt
-            is_settled = doubt and doubt.code == "PBIO_AMBIGUOUS_VERSION" and self._settles(doubt.column, placement)
+            is_ambiguous = self._has_plain_tags and doubt is not None and doubt.code == "PBIO_AMBIGUOUS_VERSION"
+            is_settled = is_ambiguous and doubt is not None and self._settles(doubt.column, placement)
             return replace(placement, doubt=None) if is_settled else placement
+        if not (self._has_plain_tags or conflict.is_certain):
+            return placement  # the rules have judged the computed columns
         hint = (
             f"give writeFormat={self._tags.known.name(conflict.tag)} if the values are as they were read, or read them "
             f"with readerFormat={conflict.stored_as}"
         )
         if conflict.trust is not Trust.UNTOUCHED or not conflict.is_certain:
-            return _with_conflict(placement, conflict, hint)
-        tagged = self._apply_rules(self._schema)
+            doubted = _with_conflict(placement, conflict, hint)
+            return replace(doubted, doubt=doubt) if doubt and not self._has_plain_tags else doubted
+        # The records keep their own name, so that their history continues the folder's.
+        options = replace(self._options, format_name=self._options.format_name or (conflict.tag.name,))
+        tagged = apply_rules(options, self._schema, self._target, self._gaps)
         if tagged.doubt is not None or self._find_conflict(tagged) is not None:
             raise conflict.to_doubt(hint).to_error(self._target.path)
         return tagged
@@ -157,7 +166,18 @@ class _TaggedWrite:
         """A format of the version as which readers will take the rows, and all formats that these readers know."""
         form = self._to_format(placement)
         known = KnownVersions((*self._target.remaining, form))
-        return known.formats_of(known.find_joined(form.id.hex()))[0], known.formats
+        joined = known.formats_of(known.find_joined(form.id.hex()))[0]
+        return (*known.find_carriers(joined), joined)[0], known.formats  # only its steps tie a format to its version
+
+    def find_lost_correction(self, placement: Placement) -> Doubt | None:
+        """The reader has replaced a program, and the rows would bring the replaced one to a target that lacks it."""
+        if not were_corrected(self._schema) or placement.exact is not None:
+            return None
+        history = self._to_format(placement).history
+        brought = (form for form in self._tags.known.formats if carries_transforms(form))
+        if not history or all(form in self._target.remaining for form in brought):
+            return None
+        return LOST_CORRECTION
 
     def find_origin(self, placement: Placement) -> CopyOrigin | None:
         """What the new files note: the origin of the stored rows, and that of the new columns if it is certain."""
@@ -173,9 +193,11 @@ class _TaggedWrite:
         if not (self._tags.formats or is_numbered) or placement.exact is not None:
             return None
         form = self._to_format(placement)
-        is_doubtful = placement.doubt is not None and placement.doubt.code != "PBIO_HISTORY_LOST"
-        if any(map(carries_transforms, (form, *form.history))) or (is_doubtful and self._target.remaining):
+        if any(map(carries_transforms, (form, *form.history))):
             return None
+        if placement.doubt is not None and placement.doubt.code != "PBIO_HISTORY_LOST":
+            stored = {field.name for other in self._target.remaining for field in other.record.fields}
+            return tags_to_origin(self._tags, placement.name, without=stored)  # whose meaning is in doubt
         conflict = self._find_conflict(placement) if is_numbered else None
         if is_numbered and (not self._tags.formats or (conflict is not None and conflict.is_certain)):
             return CopyOrigin(placement.name, dict.fromkeys(placement.schema.names, form))

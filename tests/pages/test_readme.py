@@ -89,7 +89,7 @@ def test_the_other_commands_of_the_set_up_run_in_a_fresh_clone(tmp_path: Path) -
 @pytest.mark.essential
 def test_the_examples_run_in_an_empty_folder_and_print_what_is_shown(tmp_path: Path) -> None:
     compare = """
-latest = spark.read.format("pbio").option("readerFormat", "latest").load("sensor-*.ffs")
+latest = spark.read.format("pbio").option("readerFormat", "sensor@3").load("sensor-*.ffs")
 assert latest.columns == list(frame) == ["id", "percent", "temp", "site"]
 assert sorted(map(tuple, latest.collect())) == [tuple(row.values()) for row in sensors.to_arrow().to_pylist()]
 assert sorted(latest.collect()) == [(1, 50.0, 100.0, None), (2, 75.0, 20.0, None), (3, 40.0, 25.0, "roof")]

@@ -85,7 +85,8 @@ def test_a_comment_does_not_change_the_type_of_a_channel(tmp_path):
         space.create_channel("c", other, exist_ok=True)
         writer = local.source(tmp_path, channel="c").writer(other, False)
         writer.commit([by_hand.run_task(writer, 0, numbers(number))])
-    assert local.source(tmp_path, channel="c").schema() == schema(comment="first")
+    columns = local.source(tmp_path, channel="c").schema()
+    assert (columns.simpleString(), columns["n"].metadata["comment"]) == ("struct<n:bigint>", "first")
     assert local.load(tmp_path, channel="c") == [{"n": 0}, {"n": 1}]
 
 

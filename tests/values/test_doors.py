@@ -167,6 +167,10 @@ def test_spark_gives_the_same_values(doors, rng, spark):
     ):
         assert plain(read.toArrow().to_pylist()) == plain(meant)
         assert {k: v for k, v in read.schema["p"].metadata.items() if not k.startswith("pbio.")} == {"units": "kPa"}
+    older = doors.channel(doors.wanted)
+    frame.write.format("pbio").mode("append").save(doors.space.root, channel=older.name)
+    assert plain(doors.read(older)) == plain(meant)
+    untagged = frame.withMetadata("p", {"units": "Pa"})
     with pytest.raises(Exception, match=r"PBIO_INCOMPATIBLE_TYPE.* Pa .* kPa"):
-        frame.write.format("pbio").mode("append").save(doors.space.root, channel=doors.channel(doors.wanted).name)
+        untagged.write.format("pbio").mode("append").save(doors.space.root, channel=older.name)
     frame.unpersist()

@@ -308,9 +308,13 @@ class Preparer:
         # Readers know the type of an adopted version. They find any other only by a step that leads to it.
         if is_adopted and record_to_shape(form.record) == record_to_shape(version.record):
             return KnownVersions([version]).inherit(form, version)
-        if missing := list_missing(version, fields):
-            return evolve(version, form, changes=dict.fromkeys(missing))
-        return _extend(version, form)
+        missing = list_missing(version, fields)
+        try:
+            return evolve(version, form, changes=dict.fromkeys(missing)) if missing else _extend(version, form)
+        except MorphError:  # no step copies the type of some column, which the version's own format still takes
+            if self._made_format(fields, version) == version:
+                return version
+            raise
 
     def _link(self, form: Format, version: Format, info: ChannelInfo) -> Format:
         """A format made from columns, with transforms that say which of several versions it means."""

@@ -391,6 +391,16 @@ def test_a_predicate_on_datasets(spark, dataset):
     assert read_bp5(spark.read, dataset, **options)["step"] == [0, 1, 2, 3]
 
 
+@sees("strict")
+def test_strict_makes_a_doubt_an_error(spark, tmp_path):
+    with pb.open_writer(tmp_path / "a.ffs", pb.evolve(N, N, changes={"n": "n / 100"}, upgrade={"n": "n * 100"})) as out:
+        out.write({"n": 500})
+    latest = spark.read.format("pbio").option("readerFormat", "latest")
+    assert latest.load(str(tmp_path)).first().n == 500
+    with pytest.raises(Exception, match="PBIO_TWO_MEANINGS"):
+        latest.option("strict", True).load(str(tmp_path)).collect()
+
+
 @sees("mode columnNameOfCorruptRecord metadataColumn unsignedLongAs onUnfilled", Bp5Options)
 def test_steps(spark, dataset):
     os.truncate(dataset / "data.0", (dataset / "data.0").read_bytes().index(np.float64(3.123).tobytes()))

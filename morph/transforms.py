@@ -594,11 +594,12 @@ class TransformGraph:
 
 
 def add_extension(graph: TransformGraph, key: Key, base: Key) -> None:
-    """StepChain two described formats, of which the first only adds fields to the second, or widens them.
+    """Link two described formats, of which the first only adds fields to the second, or widens them.
 
     Raises MORPH_TOO_COMPLEX.
     """
-    graph.add_transform(copy_by_name(graph, key, base))
+    if all(step.target != base or step.is_own for step in graph.transforms_of(key)):
+        graph.add_transform(copy_by_name(graph, key, base))
     graph.bases[key] = base
 
 

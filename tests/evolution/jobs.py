@@ -556,7 +556,7 @@ class Pipeline:
             target = Contents(first=index, is_whole=False, is_export=not is_bare)
         elif before.is_new and job.names_version and not source.is_whole:
             target = Contents(first=source.first, is_whole=False)
-        elif is_bare:
+        elif is_bare and self.versions[index] in self.versions[target.first :]:
             index = self.versions.index(self.versions[index], target.first)  # which looks and means the same
         if (target.is_channel or target.is_export) and not target.has_version(index):
             truths = [row | {"may_lack_gear": True} for row in truths]

@@ -1,7 +1,7 @@
 """After any jobs on folders and channels, every reader gets the true quantities, or the job has said that it may not.
 
 A strict job is refused, or right. A lenient one is refused, right, or reports a doubt. A refused job changes nothing.
-A job that names its version in its read and its write is right, and hears nothing.
+A job that names its version in its read and its write is right, and hears no doubt.
 """
 
 from collections import Counter
@@ -10,7 +10,7 @@ from dataclasses import replace
 import pytest
 
 from tests.evolution.jobs import LANDING, NEW, TABLE, Column, Job, Pipeline
-from tests.evolution.places import list_doubts
+from tests.evolution.places import OLD_NUMBER, list_doubts
 from tests.selection import LONG
 
 THOROUGH_SEEDS = range(3)
@@ -66,7 +66,9 @@ class Referee:
         self.expect(len(list_doubts(report.write_warnings)) <= 1 or job.engine == "scan", "a write has one doubt")
         if is_right_way:
             self.expect(report.error is None or may_be_refused, "a job that names its version is not refused")
-            self.expect(not report.warnings, "a job that names its version gets no warning")
+            notices = [warning for warning in report.warnings if OLD_NUMBER in warning]
+            self.outcomes["notices about 1.1.0 for jobs that name a version"] += bool(notices)
+            self.expect(report.warnings == notices, "a job that names its version gets no other warning")
 
         if report.error:
             self.expect(pipeline.describe_stored(job.target) == stored, "a refused job leaves its target unchanged")

@@ -322,7 +322,7 @@ class Preparer:
             with suppress(PbioError, MorphError):  # admission says what the columns lack
                 if record_to_shape(form.record) == record_to_shape(version.record):
                     return KnownVersions([with_history(version, self._formats.get)]).inherit(form, version)
-                return _extend(version, form) if info.later else evolve(version, form, changes={})
+                return _extend(version, form)
         return form
 
     def _made_format(self, schema: pa.Schema, own: Format, default_nulls: Nulls | None = None) -> Format:

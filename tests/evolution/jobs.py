@@ -139,6 +139,7 @@ class Contents:
         adopted: the type of a channel; None for a folder.
         is_whole: whether the place began with the sender's history, and not with a plain type.
         is_export: whether it began with a plain copy of a channel. Later rows may then be converted to that version.
+        is_reshaped: whether a job that names no version has added or widened a column, which is no part of the history.
     """
 
     deliveries: tuple = ()
@@ -146,6 +147,7 @@ class Contents:
     adopted: int | None = None
     is_whole: bool = True
     is_export: bool = False
+    is_reshaped: bool = False
 
     @property
     def is_channel(self):
@@ -481,7 +483,8 @@ class Pipeline:
 
     def is_right_way(self, job):
         """Whether a job names its version in its read and its write, and both places have the sender's history."""
-        return job.names_version and self.places[job.source].is_whole and self.places[job.target].is_whole
+        places = self.places[job.source], self.places[job.target]
+        return job.names_version and all(place.is_whole and not place.is_reshaped for place in places)
 
     def exceeds_channel(self, job):
         """Whether a job gives a channel more than the format that it names can hold: a further column, or a null.
@@ -560,6 +563,8 @@ class Pipeline:
             index = self.versions.index(self.versions[index], target.first)  # which looks and means the same
         if (target.is_channel or target.is_export) and not target.has_version(index):
             truths = [row | {"may_lack_gear": True} for row in truths]
+        if source.is_reshaped or (job.action in ("add", "widen") and not job.names_version):
+            target = replace(target, is_reshaped=True)
         self.places[job.target] = target
         self._deliver(job.target, truths, index)
 

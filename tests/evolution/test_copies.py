@@ -317,3 +317,12 @@ def test_a_write_that_would_change_the_meaning_of_stored_rows_is_refused_with_a_
     assert refusal(copy, 1, third).code == "PBIO_HISTORY_CHANGED"
     copy(1, second, strict=True)
     assert loads(tmp_path / "out", readerFormat=second) == [0.5, 0.5]
+
+
+def test_the_hint_for_an_added_column_works_in_a_folder_of_an_earlier_version(tmp_path):
+    put(tmp_path / "first.ffs", FRACTION, {"id": 0, "load": 0.5})
+    pbio.write(pbio.scan(tmp_path / "first.ffs"), tmp_path / "out", writeFormat="node@1")
+    put(tmp_path / "in.ffs", PERCENT, {"id": 1, "load": 50.0})
+    rows = pbio.read_arrow(tmp_path / "in.ffs", readerFormat="node@2").append_column("ok", pa.array([True]))
+    pbio.write(rows, tmp_path / "out", mode="append", transforms=[{"to": "node@2", "changes": {}}], strict=True)
+    assert loads(tmp_path / "out", readerFormat="node@1") == [0.5, 0.5]

@@ -86,6 +86,7 @@ class Referee:
         pipeline, contents = self.pipeline, self.pipeline.places[name]
         if contents.deliveries:
             every = list(contents.list_readers())
+            readers = [reader for reader in readers or () if reader in every]  # an export has only its first number
             readers = readers or (every if self.is_thorough else [pipeline.random.choice(every)])
             self.outcomes["reads"] += len(readers)
             faults = pipeline.find_faults(name, readers)

@@ -201,9 +201,24 @@ class _Write:
         options, known, schema = self._options, self._given, self._schema
         if not any(form.name == name for form in known.formats):
             known = KnownVersions((*known.formats, *self._meet(name, ()).known.formats))
-        placement = place_steps(options, Candidates(schema, name, known, {}), self._target.described, self._gaps)
+        try:
+            placement = place_steps(options, Candidates(schema, name, known, {}), self._target.described, self._gaps)
+        except PbioError as error:
+            if error.code != "PBIO_UNKNOWN_FORMAT" or not self._brought.formats:
+                raise
+            placement = self._place_by_brought_steps(name)
         form = self._to_format(replace(placement, strict=options.strict))
         return replace(placement, doubt=placement.doubt or find_lost_end(form, self._target))
+
+    def _place_by_brought_steps(self, name: str) -> Placement:
+        """The target lacks the parent, which the rows bring. Its history must not disturb the stored rows."""
+        known = self._meet(name, self._given.formats).known
+        columns = Candidates(self._schema, name, known, {})
+        placement = place_steps(self._options, columns, self._target.described, self._gaps)
+        if change := find_disturbance(self._to_format(placement), self._target):
+            reason = f"the target does not have the parent of the step, and with its history {change}"
+            raise PbioError("PBIO_CANNOT_MERGE", reason, file=self._target.path, hint=_suggest_step(name, self._target))
+        return placement
 
     # The rows or the target say, or nobody
 

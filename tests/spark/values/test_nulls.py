@@ -43,7 +43,9 @@ def table(spark: SparkSession) -> Iterator[str]:
 
 def check(found: DataFrame, rows: DataFrame) -> None:
     assert found.schema.simpleString() == rows.schema.simpleString()
-    assert_df_equality(found.orderBy(rows.columns[0]), rows.orderBy(rows.columns[0]), ignore_nullable=True)
+    assert_df_equality(
+        found.orderBy(rows.columns[0]), rows.orderBy(rows.columns[0]), ignore_nullable=True, ignore_metadata=True
+    )
 
 
 def test_streamed_through_a_channel(

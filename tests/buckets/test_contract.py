@@ -16,6 +16,7 @@ from tests.buckets import servers
 from tests.buckets.conftest import Store, on_azure
 from tests.buckets.test_commit import AFTER, NEW, OLD, Folder
 from tests.buckets.watched import file_of
+from tests.hadoop import servers as hadoop
 from tests.spark.by_hand import save, stage
 
 ROW = {"Row": {"n": "int64"}}
@@ -32,7 +33,7 @@ def serving(server):
     return address
 
 
-minio, gcs, hdfs = map(serving, (servers.minio, servers.fake_gcs, servers.hdfs))
+minio, gcs, hdfs = map(serving, (servers.minio, servers.fake_gcs, hadoop.hdfs))
 
 
 @pytest.fixture(params=["disk", *BUCKETS, pytest.param("hdfs", marks=pytest.mark.long)])
@@ -41,7 +42,7 @@ def store(request, tmp_path):
         return Store(str(tmp_path))
     server, name = request.getfixturevalue(kind), uuid.uuid4().hex
     if kind in ("azure", "hdfs"):
-        return on_azure(server) if kind == "azure" else Store(f"webhdfs://{server}/{name}")
+        return on_azure(server) if kind == "azure" else Store(f"webhdfs://{server.web}/tmp/{name}")
     login = servers.MINIO_LOGIN if kind == "minio" else {"token": "anon"}
     options = {f"storage.{key}": value for key, value in {"endpoint_url": server, **login}.items()}
     return Store(f"{'s3' if kind == 'minio' else 'gs'}://bucket/{name}", options)

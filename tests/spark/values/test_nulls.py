@@ -43,9 +43,14 @@ def table(spark: SparkSession) -> Iterator[str]:
 
 def check(found: DataFrame, rows: DataFrame) -> None:
     assert found.schema.simpleString() == rows.schema.simpleString()
-    assert_df_equality(
-        found.orderBy(rows.columns[0]), rows.orderBy(rows.columns[0]), ignore_nullable=True, ignore_metadata=True
+    untagged = found.select(
+        *(found[field.name].alias(field.name, metadata=without_tags(field)) for field in found.schema)
     )
+    assert_df_equality(untagged.orderBy(rows.columns[0]), rows.orderBy(rows.columns[0]), ignore_nullable=True)
+
+
+def without_tags(field):
+    return {key: value for key, value in field.metadata.items() if not key.startswith("pbio.")}
 
 
 def test_streamed_through_a_channel(

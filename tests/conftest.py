@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import logging
 import os
 import sys
 import threading
@@ -71,6 +72,23 @@ def short_lived_processes(tmp_path_factory: pytest.TempPathFactory) -> None:
     for name in ("bin", "jars"):
         (home / name).symlink_to(Path(pyspark.__file__).with_name(name))
     os.environ.setdefault("SPARK_HOME", str(home))
+
+
+@pytest.fixture(scope="session", autouse=True)
+def plain_captured_logs() -> Iterator[None]:
+    """pytest adds its one handler to each logger that does not propagate, as PySpark's do after a failed query. These
+    would give it their formatter, and `caplog.text` would be JSON in all later tests."""
+    from pyspark.logger import PySparkLogger
+
+    add_as_json = PySparkLogger.addHandler
+
+    def add_handler(logger: logging.Logger, handler: logging.Handler) -> None:
+        is_of_pytest = type(handler).__module__.startswith("_pytest")
+        (logging.Logger.addHandler if is_of_pytest else add_as_json)(logger, handler)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(PySparkLogger, "addHandler", add_handler)
+        yield
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -221,6 +221,10 @@ class LimitError(PbioError):
     """The data may well be valid, but exceeds a limit of this package. It is never tolerated as a corrupt file."""
 
 
+class StillOpenError(PbioError):
+    """A sender has a file open, and the store shows its end only once it is closed. A stream waits for that."""
+
+
 def after_record(ordinal: int) -> str:
     """The place after a number of records.
 

@@ -14,6 +14,7 @@ EXTRAS = {
     "s3": ("s3fs>=2024.12",),
     "azure": ("adlfs>=2026.2",),
     "gcs": ("gcsfs>=2024.12",),
+    "hdfs": ("hdfs-native>=0.14.7",),
     "viz": ("matplotlib>=3.9", "pandas>=2.2"),
     "polars": ("polars>=1.32.3", "cloudpickle>=3.1.2"),
     "bp5": ("blosc2>=2.5", "zfpy>=1.0.1"),

@@ -26,6 +26,7 @@ pytest_plugins = [
     "tests.command",
     "tests.adapter",
     "tests.kafka.fixtures",
+    "tests.hadoop.fixtures",
 ]
 
 # The short form says the same of the same code, so that what passes here passes everywhere; the long one looks further.

@@ -123,7 +123,7 @@ def test_unknown_protocols(url: str) -> None:
         locate(url)
 
 
-@pytest.mark.parametrize("url", ["hdfs://host:8020/a", "sftp://host/a"])
+@pytest.mark.parametrize("url", ["sftp://127.0.0.1:1/a"])
 def test_protocols_that_lack_something(url: str) -> None:
     with pytest.raises(PbioError, match=r"\[PBIO_(FILE_SYSTEM|MISSING_EXTRA)\]"):
         locate(url)

@@ -15,7 +15,7 @@ CHECK, TEST, MORE = TIERS = ("check", "test", "more")
 BUDGETS = {CHECK: 0.25, TEST: 2.0}
 DURATIONS = "tests/durations.json"
 
-SERVERS = ("brokers", "azure", "minio", "gcs", "hdfs", "browser")
+SERVERS = ("brokers", "azure", "minio", "gcs", "hdfs", "webhdfs", "browser")
 """A test that has one of these as a fixture or a parameter is marked `more`."""
 
 _running = []

@@ -14,7 +14,7 @@ from pbio_spark.cli.console import printable_lines
 from pbio_spark.errors import PbioError
 from pbio_spark.name_clashes import PACKAGES, find_clash
 from pbio_spark.spark.doctor import check_adapter, check_java, check_spark, check_workers
-from pbio_spark.storage.atomic import create_file, may_create
+from pbio_spark.storage.atomic import CREATING_STORES, create_file, may_create
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import open_to_write, opened
 from pbio_spark.storage.listing import find_entry, folder_entries
@@ -99,6 +99,8 @@ def _check_store(path: str) -> str:
             is_exclusive = may_create(fs) and not create_file(fs, probe, [b"again"])
         finally:
             fs.rm_file(probe)
+    if not may_create(fs):
+        return f"files can be read and written; keep channels and the state of streams {CREATING_STORES}"
     if not is_exclusive:
         reason = "files can be written, but no channels: the store cannot create a file only if it is new"
         hint = "keep channel spaces on a local disk, on NFS, or in a store that honours conditional requests"

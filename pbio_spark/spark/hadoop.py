@@ -1,6 +1,6 @@
 """Hadoop's settings for a source without the JVM adapter, which relays all of them.
 
-Planning knows those that `register` has found in the session, or else those of `core-site.xml`. Spark's own settings
+Planning knows those that `register` has found in the session, or else those of Hadoop's files. Spark's own settings
 reach only tasks, which can no longer follow them: they refuse a path that planning took for a local one.
 """
 
@@ -13,7 +13,7 @@ from typing import Any
 from pyspark import TaskContext
 
 from pbio_spark.options.parse import HADOOP, given_paths
-from pbio_spark.storage.hadoop import DEFAULT_FS, site_settings, wanted
+from pbio_spark.storage.hadoop import DEFAULT_FS, IS_PROXY, USER, acting_user, site_settings, wanted
 from pbio_spark.storage.locations import has_scheme
 from pbio_spark.storage.settings import default_to_error, is_local_default
 
@@ -24,7 +24,18 @@ def session_settings(spark: Any) -> dict[str, str]:
     """What a session has set for Hadoop's file systems, as far as its configuration shows."""
     settings = spark.conf.getAll
     at_start = {name.removeprefix(_OF_SPARK): value for name, value in settings.items() if name.startswith(_OF_SPARK)}
-    return wanted({**at_start, **settings})
+    return wanted({**at_start, **settings}) | _user_settings(spark)
+
+
+def _user_settings(spark: Any) -> dict[str, str]:
+    """The job's user, unless Python finds the same one by itself, or the session has no JVM to ask."""
+    if (jvm := getattr(spark, "_jvm", None)) is None:
+        return {}
+    user = jvm.org.apache.hadoop.security.UserGroupInformation.getCurrentUser()
+    name = user.getShortUserName()
+    if user.getRealUser() is not None:
+        return {USER: name, IS_PROXY: "true"}
+    return {} if name == acting_user({}) else {USER: name}
 
 
 def complete(options: MutableMapping[str, str], registered: dict[str, str]) -> str | None:

@@ -1,8 +1,9 @@
-"""Local disks and object stores, through fsspec.
+"""Local disks, object stores and HDFS, through fsspec.
 
 locations  from a path to its file system
 settings   the options `storage.*` and the default file system, bound to a path
 hadoop     Hadoop's settings as arguments of file systems
+hdfs       the clients of HDFS
 identity   which arguments are one identity, and when the ambient one has changed
 secrets    what errors must not quote
 errors     what a disk or a store raises, as PbioErrors

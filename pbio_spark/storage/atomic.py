@@ -1,7 +1,8 @@
 """Files that appear whole: created only if they are new, or replaced.
 
 On a local disk a file is written under another name, synced, and then linked to its name, which fails if the name is
-taken. Object stores do the same with a conditional request. Call everything here inside `translated`.
+taken. Object stores do the same with a conditional request, and HDFS with a rename. Call everything here inside
+`translated`.
 """
 
 from __future__ import annotations
@@ -14,12 +15,16 @@ from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
 from pbio_spark.errors import PbioError
+from pbio_spark.extras import install_hint
 from pbio_spark.storage.buckets import requests_of
 from pbio_spark.storage.errors import translated, uncertain
 from pbio_spark.storage.locations import is_local, protocols
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
+
+CREATING_STORES = f"on a local disk, on NFS, in S3, Azure or GCS, or on HDFS after {install_hint('hdfs')}"
+"""For hints: where a file can be created only if it is new."""
 
 
 def may_create(fs: AbstractFileSystem) -> bool:

@@ -8,10 +8,9 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass
 from functools import partial
-from typing import Self
+from typing import Any, Protocol, Self
 
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.buckets import Bucket
 from pbio_spark.storage.locations import full_path
 from pbio_spark.storage.pool import REQUESTS, submit
 from pbio_spark.storage.version import FileVersion
@@ -23,6 +22,16 @@ GAP = 256 << 10
 """A reader that leaves out fewer bytes still reads in order: they cost less than another request."""
 WINDOW, KEPT = 48 << 20, 16 << 20
 """How many bytes are held ahead of a reader, and behind it."""
+
+
+class RangeSource(Protocol):
+    """A bucket, or an open file of HDFS."""
+
+    @property
+    def fs(self) -> Any: ...
+
+    def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:
+        """Some bytes of a file, fewer at its end, and the version that they are of."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,7 +49,7 @@ class Download(ViewFile):
     Reading raises what the store's library raises, and PBIO_FILE_CHANGED for bytes of another version than the first.
     """
 
-    def __init__(self, bucket: Bucket, path: str, spans: Iterable[range] = ()) -> None:
+    def __init__(self, bucket: RangeSource, path: str, spans: Iterable[range] = ()) -> None:
         """`spans` are the bytes that will be read, in that order."""
         self._bucket, self.path = bucket, path
         self._expected = deque(part for span in _coalesced(list(spans)) for part in _parts(span))

@@ -225,13 +225,14 @@ def _refusal(path: str, error: BaseException) -> PbioError | None:
         of_store = _ACCOUNT if hasattr(error, "status_code") else "check the credentials, and what they may do"
     is_forbidden = type(error) is OSError and str(error).startswith("Forbidden")  # as gcsfs says it
     if of_store is not None or is_forbidden or isinstance(error, PermissionError) or number == errno.EROFS:
-        hint = of_store or "check who may read and write there, and whether it is read-only"
+        hint = of_store or _noted_hint(error) or "check who may read and write there, and whether it is read-only"
         return PbioError("PBIO_NO_PERMISSION", f"not permitted: {_said(error)}", file=path, hint=hint)
     if number == errno.EFBIG:
         hint = "write smaller files; the file system, or a limit of the process (`ulimit -f`), allows no larger ones"
         return PbioError("PBIO_NO_ROOM", f"no room: {_said(error)}", file=path, hint=hint)
     if number in (errno.ENOSPC, errno.EDQUOT):
         hint = "free some space and try again; in a channel space, `pbio space vacuum` may free some"
+        hint = _noted_hint(error) or hint
         return PbioError("PBIO_NO_ROOM", f"no room: {_said(error)}", file=path, hint=hint)
     return None
 
@@ -269,7 +270,12 @@ def _failure_hint(error: BaseException) -> str | None:
         return _REGION  # the library follows redirects that name no region for ever
     if known is None and isinstance(error, ValueError) and _is_raised_by_s3(error):
         return "check the endpoint (storage.endpoint_url, or AWS_ENDPOINT_URL): a URL such as https://host:9000"
-    return known
+    return known or _noted_hint(error)
+
+
+def _noted_hint(error: BaseException) -> str | None:
+    """What a file system of this package says to do about its error."""
+    return next(iter(getattr(error, "__notes__", ())), None)
 
 
 def _is_raised_by_s3(error: BaseException) -> bool:

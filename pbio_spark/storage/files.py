@@ -16,7 +16,7 @@ from pbio_spark.storage.compressed import FrameIndex, decompressed
 from pbio_spark.storage.download import Download
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.growing import GrowingFile
-from pbio_spark.storage.locations import AZURE, BUCKETS, full_path, is_local, locate, protocols
+from pbio_spark.storage.locations import AZURE, BUCKETS, HDFS, full_path, is_local, locate, protocols
 from pbio_spark.storage.upload import Upload
 from pbio_spark.storage.version import FileVersion
 
@@ -58,8 +58,16 @@ def opened_in(fs: AbstractFileSystem, plain: str, spans: Iterable[range] = ()) -
 
 def open_remote(fs: AbstractFileSystem, path: str, spans: Iterable[range] = ()) -> BinaryIO:
     """A file that is not on the local disk, to read. Raises what its library raises."""
-    bucket = bucket_of(fs)
-    return cast(BinaryIO, fs.open(path, "rb") if bucket is None else Download(bucket, path, spans).opened())
+    if (bucket := bucket_of(fs)) is not None:
+        return cast(BinaryIO, Download(bucket, path, spans).opened())
+    return cast(BinaryIO, fs.open(path, "rb", **({"spans": spans} if _is_own_hdfs(fs) else {})))
+
+
+def _is_own_hdfs(fs: AbstractFileSystem) -> bool:
+    """Whether it is one of this package's clients of HDFS, which fetch ahead, and write files whole."""
+    from pbio_spark.storage.hdfs.base import RenamingFileSystem
+
+    return isinstance(fs, RenamingFileSystem)
 
 
 def _open_file(path: str) -> BinaryIO:
@@ -161,19 +169,27 @@ def move_file(fs: AbstractFileSystem, source: str, target: str) -> None:
     elif (bucket := bucket_of(fs)) is not None:
         bucket.copy(source, target, bucket.head(source)["size"])
         bucket.remove([source])
-    elif any(sign in source + target for sign in _GLOB):
+    elif _has_globs(fs, source + target):
         fs.cp_file(source, target)
         fs.rm_file(source)
     else:
         fs.mv(source, target)
 
 
+def _has_globs(fs: AbstractFileSystem, names: str) -> bool:
+    """Whether a file system might take some plain names for globs."""
+    return HDFS.isdisjoint(protocols(fs)) and any(sign in names for sign in _GLOB)
+
+
 def write_hint(fs: AbstractFileSystem, path: str, data: bytes) -> FileVersion | None:
     """Write a file that appears whole, but need not survive a crash. Returns its version, if the store says."""
     if (bucket := bucket_of(fs)) is not None:
         return bucket.write(path, data)
-    fs.pipe_file(f"{path}.tmp", data)
-    move_file(fs, f"{path}.tmp", path)
+    if _is_own_hdfs(fs):
+        fs.pipe_file(path, data)
+    else:
+        fs.pipe_file(f"{path}.tmp", data)
+        move_file(fs, f"{path}.tmp", path)
     return None
 
 
@@ -220,7 +236,7 @@ def remove_folder(fs: AbstractFileSystem, folder: str) -> None:
                     bucket.remove([path])
         return
     fs.invalidate_cache()
-    if any(sign in folder for sign in _GLOB):
+    if _has_globs(fs, folder):
         for path in fs.find(folder):
             fs.rm_file(path)
         return

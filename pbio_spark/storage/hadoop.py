@@ -1,4 +1,4 @@
-"""Hadoop's settings for S3, Azure and GCS -> arguments of fsspec's file systems.
+"""Hadoop's settings for S3, Azure, GCS and HDFS -> arguments of fsspec's file systems.
 
 >>> hadoop_to_arguments({"fs.s3a.endpoint": "a.example", "fs.s3a.bucket.b.endpoint": "b.example"}, "s3a://b/data")
 {'endpoint_url': 'https://b.example'}
@@ -7,20 +7,33 @@
 from __future__ import annotations
 
 import os
+import pwd
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
+from functools import lru_cache
 from typing import Any
-from xml.etree import ElementTree
+from xml.etree import ElementInclude, ElementTree
 
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.locations import AZURE, GCS, S3
+from pbio_spark.storage.locations import AZURE, GCS, HDFS, S3
 
 DEFAULT_FS = "fs.defaultFS"
 USER = "user.name"
-"""Not a setting of Hadoop: the user in whose folder relative paths start."""
+"""Not a setting of Hadoop: the user of the job, in whose folder relative paths start."""
+IS_PROXY = "user.proxy"
+"""Not a setting of Hadoop: it is there if the job's user is not the one who has logged in."""
+USER_VARIABLE = "HADOOP_USER_NAME"
+SETTINGS = "hadoop"
+"""The argument of HDFS's clients that holds the settings of a session."""
+_OF_HDFS = re.compile(
+    r"fs\.(defaultFS$|viewfs\.mounttable\.|permissions\.umask-mode)"
+    r"|dfs\.(replication$|blocksize$|nameservices|ha\.namenodes\.|namenode\.rpc-address|data\.transfer\.protection)"
+    r"|dfs\.client\.(failover\.|use\.datanode\.hostname|socket-timeout|block\.write\.)"
+    r"|hadoop\.(rpc\.protection|security\.(authentication|key\.provider\.path|token\.service\.use_ip))"
+)
 _WANTED = re.compile(
-    r"fs\.(defaultFS$|s3a\.|azure\.|gs\.)|google\.cloud\."
+    rf"{_OF_HDFS.pattern}|fs\.(s3a|azure|gs)\.|google\.cloud\."
     r"|spark\.sql\.(files\.|sources\.partitionColumnTypeInference|streaming\.schemaInference)"
     r"|spark\.pbio\.strict$"
 )
@@ -33,16 +46,65 @@ def wanted(settings: Mapping[str, str]) -> dict[str, str]:
     return {name: value for name, value in settings.items() if _WANTED.match(name)}
 
 
+def process_user() -> str:
+    """The user that Hadoop's clients in this process act as by themselves."""
+    with suppress(KeyError):
+        return os.environ.get(USER_VARIABLE) or pwd.getpwuid(os.getuid()).pw_name
+    return os.environ.get("USER") or str(os.getuid())  # in a container, whose account may have no name
+
+
+def acting_user(settings: Mapping[str, str]) -> str:
+    """The user to act as on HDFS. A cluster tells its executors the job's user in SPARK_USER."""
+    return os.environ.get(USER_VARIABLE) or settings.get(USER) or os.environ.get("SPARK_USER") or process_user()
+
+
 def site_settings() -> dict[str, str]:
-    """The settings in the `core-site.xml` that Spark's launcher puts on the class path, if any."""
-    folders = [os.environ.get(name) for name in ("SPARK_CONF_DIR", "HADOOP_CONF_DIR", "YARN_CONF_DIR")]
+    """The settings in the files that Spark's launcher puts on the class path, if any."""
+    return _read_sites(_spark_folders())
+
+
+def client_settings() -> dict[str, str]:
+    """The settings for HDFS in those files, or else in the ones that Hadoop's commands and YARN's containers read."""
+    folders = [*_spark_folders(), *os.environ.get("CLASSPATH", "").split(os.pathsep)]
+    if home := os.environ.get("HADOOP_HOME"):
+        folders.append(f"{home}/etc/hadoop")
+    return _of_hdfs(_read_sites([folder for folder in folders if not folder.endswith((".jar", "*"))]))
+
+
+def _of_hdfs(settings: Mapping[str, str]) -> dict[str, str]:
+    return {name: value for name, value in settings.items() if _OF_HDFS.match(name) or name in (USER, IS_PROXY)}
+
+
+def _spark_folders() -> list[str]:
+    folders = [os.environ.get(name, "") for name in ("SPARK_CONF_DIR", "HADOOP_CONF_DIR", "YARN_CONF_DIR")]
     if not folders[0] and (home := os.environ.get("SPARK_HOME")):
         folders[0] = f"{home}/conf"
-    for folder in filter(None, folders):
-        with suppress(OSError, ElementTree.ParseError):
-            found = ElementTree.parse(f"{folder}/core-site.xml").iter("property")
-            return wanted({one.findtext("name", "").strip(): one.findtext("value", "") for one in found})
-    return {}
+    return folders
+
+
+def _read_sites(folders: Iterable[str]) -> dict[str, str]:
+    """The settings in the first `core-site.xml` and the first `hdfs-site.xml` of some folders."""
+    settings: dict[str, str] = {}
+    for name in ("core-site.xml", "hdfs-site.xml"):
+        for path in [f"{folder}/{name}" for folder in folders if folder]:
+            with suppress(OSError, SyntaxError):
+                settings |= _read_site(path, os.stat(path).st_mtime_ns)
+                break
+    return settings
+
+
+@lru_cache(8)
+def _read_site(path: str, modified_ns: int) -> dict[str, str]:
+    """The settings of a file and of those that it includes, in which `${name}` stands for another one of them."""
+    root = ElementTree.parse(path).getroot()
+    with suppress(OSError, SyntaxError):  # an included file may be optional
+        ElementInclude.include(root, base_url=os.path.abspath(path))
+    found = {one.findtext("name", "").strip(): one.findtext("value", "") for one in root.iter("property")}
+
+    def expand(value: str) -> str:
+        return re.sub(r"\$\{([^}]*)\}", lambda name: found.get(name[1], name[0]), value)
+
+    return {name: expand(value) for name, value in wanted(found).items()}
 
 
 def hadoop_to_arguments(hadoop: Mapping[str, str], url: str) -> dict[str, Any]:
@@ -70,6 +132,8 @@ def hadoop_to_arguments(hadoop: Mapping[str, str], url: str) -> dict[str, Any]:
         found = _azure(settings(f"fs.azure.*.{host}", "fs.azure.", client), host, protocol)
     elif protocol in GCS:
         found = _gcs(lambda name: first(f"fs.gs.{name}", f"google.cloud.{name}"))
+    elif protocol in HDFS:
+        found = {SETTINGS: _of_hdfs(hadoop)}
     return {name: value for name, value in found.items() if value}
 
 

@@ -29,11 +29,14 @@ if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
 S3, AZURE, GCS = frozenset({"s3", "s3a"}), frozenset({"az", "abfs", "abfss"}), frozenset({"gs", "gcs"})
+HDFS = frozenset({"hdfs", "viewfs", "webhdfs"})
 _EXTRAS = {**dict.fromkeys(S3, "s3"), **dict.fromkeys(AZURE, "azure"), **dict.fromkeys(GCS, "gcs")}
 BUCKETS = S3 | AZURE | GCS | {"adl", "oss", "r2"}
 """Protocols of object stores, which have buckets instead of folders."""
 _KEYS = BUCKETS | {"memory"}
 """Protocols that take a path for a key: each of its characters counts."""
+_MASKS = {"?": "\0q", "#": "\0h"}
+"""For characters that fsspec would end a path at. No path contains NUL."""
 _URL = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://(.*)", re.DOTALL)
 _FILE = re.compile(r"file:(?://([^/]*))?(.*)", re.DOTALL | re.IGNORECASE)
 _OF_SESSION = re.compile(r"/userFiles-[0-9a-f-]{36}/[0-9a-f-]{36}/?$")
@@ -59,7 +62,7 @@ class Location(str):
         return made
 
 
-_of_process: list[tuple[Mapping[str, Any], dict[str, type]]] = []
+_of_process: list[tuple[Mapping[str, Any], dict[str, object]]] = []
 
 
 @contextmanager
@@ -312,16 +315,40 @@ def _homes() -> set[str]:
 
 
 def _remote(text: str, storage_options: Mapping[str, Any]) -> tuple[AbstractFileSystem, str]:
-    import fsspec
-
     protocol, _, rest = text.partition("://")
     protocol = protocol.lower()
     url = f"{protocol}://{rest}"
+    kind = None if protocol in HDFS else _class_of(protocol, text)
+    store_kind = kind or protocol.replace("viewfs", "hdfs")
+    for arguments, store in _of_process:
+        if store.setdefault("kind", store_kind) == store_kind:
+            storage_options = overridden(arguments, storage_options)
+    remember(storage_options)
+    if kind is None:
+        from pbio_spark.storage.hdfs.clients import open_hdfs
+
+        fs, plain = open_hdfs(url, storage_options)
+    else:
+        fs, plain = _open_with_fsspec(kind, url, storage_options)
+    # In an object store the first name is the bucket; on the web it is the host.
+    names = [name for name in (rest if "http" in protocols(fs) else plain).split("/") if name not in ("", ".")]
+    depth = 0
+    for name in names:
+        depth += -1 if name == ".." else 1
+    if depth <= (0 if fs.root_marker or plain.startswith("/") else 1):
+        raise _refusal("the path is the root of a file system or bucket", text)
+    check_key(url)
+    return fs, plain
+
+
+def _class_of(protocol: str, text: str) -> Any:
+    import fsspec
+
     if protocol in _CHAINS:
         reason = f"the protocol {protocol} wraps another file; a path must be plain"
         raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=text, hint="unpack or copy the files, and name the copies")
     try:
-        kind = fsspec.get_filesystem_class(protocol)
+        return fsspec.get_filesystem_class(protocol)
     except ImportError as error:
         extra = _EXTRAS.get(protocol)
         hint = install_hint(extra) if extra else "install it where Spark's Python runs"
@@ -330,38 +357,37 @@ def _remote(text: str, storage_options: Mapping[str, Any]) -> tuple[AbstractFile
         reason = f"no file system opens the protocol {protocol}: {error}"
         hint = "use s3://, gs://, abfs:// or another protocol of fsspec, or a path on the local disk"
         raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=text, hint=hint) from None
-    for arguments, store in _of_process:
-        if store.setdefault("kind", kind) is kind:
-            storage_options = overridden(arguments, storage_options)
+
+
+def _open_with_fsspec(kind: Any, url: str, storage_options: Mapping[str, Any]) -> tuple[AbstractFileSystem, str]:
+    import fsspec
+
+    protocol, _, rest = url.partition("://")
     if protocol in AZURE | GCS:
         _check_arguments(kind, storage_options)
-    remember(storage_options)
     if protocol in BUCKETS:
         forget_outdated(kind)
         storage_options = without_configured(kind, storage_options)
+    # On the web a query belongs to the address, and in a bucket it may name a version of an object.
+    masks = {} if protocol in BUCKETS | {"http", "https"} else _MASKS
+    masked = url.translate(str.maketrans(masks))
     try:
-        made = kind._get_kwargs_from_urls(url)
+        made = kind._get_kwargs_from_urls(masked)
         if protocol in AZURE and not made and (host := rest.partition("/")[0].partition("@")[2]):  # of another cloud
             made = {"account_name": host.partition(".")[0], "account_host": host.replace(".dfs.", ".blob.")}
-        plain = str(kind._strip_protocol(url)).rstrip("/")
+        plain = str(kind._strip_protocol(masked)).rstrip("/")
         fs = fsspec.filesystem(protocol, **{**made, **storage_options})
         if protocol in AZURE:
             drop_ambient_azure(fs, storage_options)
     except Exception as error:
         reason = f"the file system of {protocol} cannot be used: {type(error).__name__}: {error}"
-        raise PbioError("PBIO_FILE_SYSTEM", hidden(reason), file=text) from error if hidden(reason) == reason else None
+        raise PbioError("PBIO_FILE_SYSTEM", hidden(reason), file=url) from error if hidden(reason) == reason else None
     if protocol in S3:  # whose library otherwise makes 10 connections
         fs.config_kwargs = {"max_pool_connections": REQUESTS, **fs.config_kwargs}
     if protocol in AZURE:
-        _check_azure(fs, made.get("account_name"), text)
-    # In an object store the first name is the bucket; on the web it is the host.
-    names = [name for name in (rest if "http" in protocols(fs) else plain).split("/") if name not in ("", ".")]
-    depth = 0
-    for name in names:
-        depth += -1 if name == ".." else 1
-    if depth <= (0 if kind.root_marker or plain.startswith("/") else 1):
-        raise _refusal("the path is the root of a file system or bucket", text)
-    check_key(url)
+        _check_azure(fs, made.get("account_name"), url)
+    for sign, mask in masks.items():
+        plain = plain.replace(mask, sign)
     return fs, plain
 
 
@@ -380,8 +406,9 @@ def _check_azure(fs: AbstractFileSystem, account: str | None, url: str) -> None:
         reason = f"the URL names the account {account!r}, but the settings lead to {reached!r}"
         hint = "check storage.connection_string, storage.account_name and AZURE_STORAGE_CONNECTION_STRING"
         raise PbioError("PBIO_BAD_PATH", reason, file=url, hint=hint)
-    if "#" in url:
-        raise PbioError("PBIO_BAD_PATH", "Azure's library ends a path at a #", file=url, hint="use names without it")
+    if "#" in url or url.rstrip("/").endswith("?"):
+        reason = "Azure's library ends a path at a #, and drops a ? at its end"
+        raise PbioError("PBIO_BAD_PATH", reason, file=url, hint="use names without them, and in a glob [^/] for the ?")
 
 
 def _refusal(reason: str, path: str) -> PbioError:

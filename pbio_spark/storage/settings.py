@@ -19,14 +19,14 @@ from typing import Any, Self
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.hadoop import DEFAULT_FS, USER, hadoop_to_arguments
 from pbio_spark.storage.identity import overridden
-from pbio_spark.storage.locations import AZURE, GCS, S3, Location, absolute, arguments_of, has_scheme
+from pbio_spark.storage.locations import AZURE, GCS, HDFS, S3, Location, absolute, arguments_of, has_scheme
 
 STORAGE = "storage"
 """The option that holds arguments for the file system, and the prefix of those that are one each."""
 _HIDDEN = "secret."
 """May stand before the name of an argument: Spark hides options with this word from its plans."""
 
-_FOLLOWED = S3 | AZURE | GCS | {"hdfs", "webhdfs"}
+_FOLLOWED = S3 | AZURE | GCS | HDFS
 """Protocols that mean the same to Hadoop and to fsspec."""
 _NUMBER = re.compile(r"port|(.*_)?(size|blocksize|timeout|time|retries|concurrency|replication|paths)")
 """Arguments whose digits are a number; others, such as a password, stay text."""
@@ -146,4 +146,4 @@ def _store(path: str) -> str:
     protocol, sign, _ = path.lower().partition("://")
     if not sign or "/" in protocol or protocol in ("file", "local"):
         return ""
-    return next((min(names) for names in (S3, AZURE, GCS) if protocol in names), protocol)
+    return next((min(names) for names in (S3, AZURE, GCS, {"hdfs", "viewfs"}) if protocol in names), protocol)

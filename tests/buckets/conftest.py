@@ -9,6 +9,7 @@ import pytest
 from tests.buckets import azurite
 from tests.buckets.watched import watching
 from tests.channels.conftest import bucket, endpoint
+from tests.hadoop.fixtures import unused_url
 
 __all__ = ["bucket", "endpoint"]
 
@@ -60,8 +61,10 @@ def azure(tmp_path_factory):
         yield server
 
 
-@pytest.fixture(params=["disk", "s3", "azure"])
+@pytest.fixture(params=["disk", "s3", "azure", "hdfs"])
 def store(request, tmp_path):
+    if request.param == "hdfs":
+        return Store(unused_url(request.getfixturevalue("hdfs")))
     if request.param == "s3":
         return on_s3(request.getfixturevalue("endpoint"))
     return on_azure(request.getfixturevalue("azure")) if request.param == "azure" else Store(str(tmp_path / "store"))

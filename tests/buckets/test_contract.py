@@ -16,12 +16,11 @@ from tests.buckets import servers
 from tests.buckets.conftest import Store, on_azure
 from tests.buckets.test_commit import AFTER, NEW, OLD, Folder
 from tests.buckets.watched import file_of
-from tests.hadoop import servers as hadoop
+from tests.hadoop.fixtures import unused_url
 from tests.spark.by_hand import save, stage
 
 ROW = {"Row": {"n": "int64"}}
 BUCKETS = ["azure", "minio", "gcs"]
-creating = pytest.mark.parametrize("store", ["disk", *BUCKETS], indirect=True)
 
 
 def serving(server):
@@ -33,16 +32,18 @@ def serving(server):
     return address
 
 
-minio, gcs, hdfs = map(serving, (servers.minio, servers.fake_gcs, hadoop.hdfs))
+minio, gcs = map(serving, (servers.minio, servers.fake_gcs))
 
 
-@pytest.fixture(params=["disk", *BUCKETS, pytest.param("hdfs", marks=pytest.mark.long)])
+@pytest.fixture(params=["disk", *BUCKETS, "hdfs", "webhdfs"])
 def store(request, tmp_path):
     if (kind := request.param) == "disk":
         return Store(str(tmp_path))
+    if kind in ("hdfs", "webhdfs"):
+        return Store(unused_url(request.getfixturevalue("hdfs"), kind))
     server, name = request.getfixturevalue(kind), uuid.uuid4().hex
-    if kind in ("azure", "hdfs"):
-        return on_azure(server) if kind == "azure" else Store(f"webhdfs://{server.web}/tmp/{name}")
+    if kind == "azure":
+        return on_azure(server)
     login = servers.MINIO_LOGIN if kind == "minio" else {"token": "anon"}
     options = {f"storage.{key}": value for key, value in {"endpoint_url": server, **login}.items()}
     return Store(f"{'s3' if kind == 'minio' else 'gs'}://bucket/{name}", options)
@@ -59,7 +60,6 @@ def test_a_batch_write_leaves_plain_files(store, mode):
     folder.check_plain(AFTER[mode])
 
 
-@creating
 @pytest.mark.parametrize("mode", ["append", "static"])
 def test_writes_at_once(store, mode):
     folder, writes = Folder(store.root, store.options), [[10 * n + 1, 10 * n + 2] for n in (2, 3, 4)]
@@ -93,14 +93,12 @@ def test_a_writer_that_fails_leaves_the_earlier_object(store):
     assert read(store) == [1, 6]
 
 
-@creating
 def test_a_repeated_batch_of_a_stream_appears_once(store):
     for batch in (0, 1, 1):
         stage(store.root, batch, pa.record_batch({"n": [batch]}), **store.options)()
     assert read(store) == [0, 1]
 
 
-@creating
 def test_publishers_at_once_lose_no_event(store):
     space = pbio.ChannelSpace.create(store.root, **store.options)
     channel = space.create_channel("rows", ROW)

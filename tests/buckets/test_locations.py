@@ -36,8 +36,6 @@ def test_files_are_read_from_the_server_that_the_url_names(tmp_path):
         rows = list(pb.read(urls, metadataColumn="at"))
         assert [(row["n"], row["at"]["file_path"]) for row in rows] == [(n + 1, f"{urls[n]}/a.ffs") for n in (0, 1)]
         assert list(pb.read(urls, modifiedAfter="2010-01-01T00:00:00")) == [{"n": 2}]
-        with pytest.raises(pb.PbioError, match="PBIO_CANNOT_CREATE"):  # it looks first, and writes then
-            pb.ChannelSpace.create(f"{urls[0]}/space")
 
 
 class Timeless(MemoryFileSystem):

@@ -1,4 +1,4 @@
-"""The same work on a local disk, in S3 and in Azure, which only options or Hadoop's settings lead to."""
+"""The same work on a local disk, on HDFS, and in S3 and Azure, which only options or Hadoop's settings lead to."""
 
 import base64
 import logging
@@ -128,7 +128,7 @@ def test_spark_writes_overwrites_and_reads(spark, store):
     assert list(pb.read(store.root, **store.options)) == [{"n": 3, "k": 1}]
 
 
-@pytest.mark.parametrize("store", sample(["azure", "s3", "disk"], 3), indirect=True)
+@pytest.mark.parametrize("store", sample(["azure", "s3", "disk", "hdfs"], 3), indirect=True)
 def test_streams_from_files_into_a_channel_and_out_of_it(spark, store, tmp_path):
     space, options = f"{store.root}/space", store.options
     pb.ChannelSpace.create(space, **options).create_channel("c", N)

@@ -14,6 +14,7 @@ from pbio_spark.channels.commits.commit import Data
 from tests.channels import consumer, producer
 from tests.channels.spaces import COUNT, again, everything
 from tests.children import end, start, wait_for_lines
+from tests.hadoop.fixtures import unused_url
 from tests.selection import LONG
 
 pytestmark = pytest.mark.kills
@@ -40,11 +41,15 @@ def check(space: ChannelSpace, producers: list[str], count: int) -> None:
         assert len(events) == count * len(producers)
 
 
-@pytest.mark.parametrize("store", ["disk", "bucket"])
-def test_processes_publish_to_one_space_at_once_while_its_store_fails(
-    tmp_path: Path, store: str, request: pytest.FixtureRequest
-) -> None:
-    root = str(tmp_path / "space") if store == "disk" else request.getfixturevalue("bucket")
+@pytest.fixture
+def root(tmp_path: Path, request: pytest.FixtureRequest) -> str:
+    if request.param == "hdfs":
+        return unused_url(request.getfixturevalue("hdfs"))
+    return str(tmp_path / "space") if request.param == "disk" else request.getfixturevalue("bucket")
+
+
+@pytest.mark.parametrize("root", ["disk", "bucket", "hdfs"], indirect=True)
+def test_processes_publish_to_one_space_at_once_while_its_store_fails(tmp_path: Path, root: str) -> None:
     space = space_with_channels(root)
     writers, batches, size, failures = (8, 250, 3, 20) if LONG else (3, 20, 3, 300)
     producers = [f"p{i}" for i in range(writers)]
@@ -60,8 +65,9 @@ def test_processes_publish_to_one_space_at_once_while_its_store_fails(
     assert sum(entry is not None and isinstance(entry.change, Data) for entry in entries) == writers * batches
 
 
-def test_processes_that_are_killed_lose_and_double_nothing(tmp_path: Path) -> None:
-    space = space_with_channels(str(tmp_path / "space"))
+@pytest.mark.parametrize("root", ["disk", "hdfs"], indirect=True)
+def test_processes_that_are_killed_lose_and_double_nothing(tmp_path: Path, root: str) -> None:
+    space = space_with_channels(root)
     chance = random.Random(7)
     producers = ["p0", "p1"]
     kept = {name: tmp_path / f"kept-{name}" for name in "ab"}

@@ -27,7 +27,7 @@ CALLS = 1_000 if LONG else 150
 OURS = (PbioError, MorphError, EcodeError)
 
 PATHS = (
-    *("", " ", ".", "..", "/", "~", "file:", "file:///", "s3://bucket", "memory://", "hdfs://host/x", "xyzzy://a/b"),
+    *("", " ", ".", "..", "/", "~", "file:", "file:///", "s3://bucket", "memory://", "viewfs://none/x", "xyzzy://a/b"),
     *(
         "good",
         "good/",

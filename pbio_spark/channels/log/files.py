@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TypeAlias, TypeVar, cast
 from pbio_spark.channels.layout import FOLDERS, is_own, is_temporary, new_temporary_path
 from pbio_spark.errors import PbioError
 from pbio_spark.keywords import check_storage_options
-from pbio_spark.storage.atomic import create_file, may_create, replace_file, sync_folder
+from pbio_spark.storage.atomic import CREATING_STORES, create_file, may_create, replace_file, sync_folder
 from pbio_spark.storage.buckets import requests_of
 from pbio_spark.storage.errors import definite, translated
 from pbio_spark.storage.files import list_names, make_folder, open_file, open_remote, remove_files
@@ -66,7 +66,7 @@ class Folder:
                 "PBIO_CANNOT_CREATE",
                 f"the file system ({' or '.join(sorted(names))}) cannot create a file only if it is new",
                 file=root,
-                hint="keep a channel space on a local disk, on NFS, or in S3, Azure or GCS",
+                hint=f"keep a channel space {CREATING_STORES}",
             )
         self._needs_probe = not self.is_local and "memory" not in names
 

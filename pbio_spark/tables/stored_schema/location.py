@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable
 
 from pbio_spark.errors import PbioError
-from pbio_spark.storage.atomic import create_file, may_create
+from pbio_spark.storage.atomic import CREATING_STORES, create_file, may_create
 from pbio_spark.storage.errors import into_what_is_there, translated
 from pbio_spark.storage.files import list_names, make_folder, opened_in
 from pbio_spark.storage.locations import full_path, locate
@@ -23,7 +23,7 @@ def update_schema(location: str, change: Callable[[StoredSchema], StoredSchema])
     """
     fs, folder = locate(location, use_listings_cache=False)
     if not may_create(fs):
-        hint = "keep the schema on a disk, or in a bucket of S3, Azure or Google Cloud Storage"
+        hint = f"keep the schema {CREATING_STORES}"
         reason = "this file system cannot create a file only if it is new"
         raise PbioError("PBIO_CANNOT_CREATE", reason, file=location, hint=hint)
     with into_what_is_there(location), translated(folder, fs):

@@ -25,7 +25,7 @@ import msgspec
 from morph import MorphError
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.tags import list_tags
-from pbio_spark.storage.atomic import create_file, may_create
+from pbio_spark.storage.atomic import CREATING_STORES, create_file, may_create
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, opened_in, remove_files, remove_folder
 from pbio_spark.storage.listing import FolderTree, PathEntry, find_file, map_requests
@@ -89,7 +89,7 @@ def plan_batch(path: str, options: Options, schema: pa.Schema) -> WriteJob:
     fs, root = locate(path)
     if not may_create(fs):
         reason = "this file system cannot create a file only if it is new, so a retried batch could appear twice"
-        hint = "write to a folder or a channel on a disk, or in a bucket of S3, Azure or Google Cloud Storage"
+        hint = f"write to a folder or a channel {CREATING_STORES}"
         raise PbioError("PBIO_USE_A_CHANNEL", reason, file=path, hint=hint)
     receipts = [entry for name, entry in _entries(fs, root).items() if name.endswith(".json")]
     with suppress(FileNotFoundError):  # another query has gone on

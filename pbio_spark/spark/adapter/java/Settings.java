@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import org.apache.hadoop.conf.Configuration;
+import org.apache.hadoop.security.UserGroupInformation;
 import org.apache.spark.sql.SparkSession;
 import org.apache.spark.sql.catalyst.util.DateTimeUtils;
 import org.apache.spark.sql.internal.SQLConf;
@@ -17,7 +18,12 @@ final class Settings {
     /** Both are filled in when the jar is compiled: the minor version of Spark, and a hash of these sources. */
     static final String SPARK = "@SPARK@", BUILD = "@BUILD@";
 
-    private static final String OF_FILE_SYSTEMS = "^fs\\.(defaultFS$|s3a\\.|azure\\.|gs\\.)|^google\\.cloud\\."
+    private static final String OF_FILE_SYSTEMS = "^fs\\.(s3a|azure|gs)\\.|^google\\.cloud\\."
+        + "|^fs\\.(defaultFS$|viewfs\\.mounttable\\.|permissions\\.umask-mode)"
+        + "|^dfs\\.(replication$|blocksize$|nameservices|ha\\.namenodes\\.|namenode\\.rpc-address"
+        + "|data\\.transfer\\.protection)"
+        + "|^dfs\\.client\\.(failover\\.|use\\.datanode\\.hostname|socket-timeout|block\\.write\\.)"
+        + "|^hadoop\\.(rpc\\.protection|security\\.(authentication|key\\.provider\\.path|token\\.service\\.use_ip))"
         + "|^spark\\.sql\\.(files\\.|sources\\.partitionColumnTypeInference|streaming\\.schemaInference)"
         + "|^spark\\.pbio\\.strict$";
     private static final Set WARNED = Collections.synchronizedSet(new HashSet());
@@ -57,13 +63,24 @@ final class Settings {
 
     /** What the session has set for file sources and Hadoop's file systems, and Hadoop's user, as JSON. */
     private static String hadoopSettings() {
+        try {
+            Class.forName("org.apache.hadoop.hdfs.HdfsConfiguration"); // Hadoop reads hdfs-site.xml only from then on
+        } catch (ClassNotFoundException missing) {
+            // This Spark has no client of HDFS, and so none of its settings.
+        }
         Configuration hadoop = SparkSession.active().sessionState().newHadoopConf();
         ObjectNode json = PythonSource.JSON.createObjectNode();
         for (Object key : hadoop.getValByRegex(OF_FILE_SYSTEMS).keySet()) {
             String[] sources = hadoop.getPropertySources((String) key);
-            boolean isDefault = sources != null && sources[sources.length - 1].equals("core-default.xml");
+            boolean isDefault = sources != null && sources[sources.length - 1].endsWith("-default.xml");
             if (!isDefault) json.put((String) key, hadoop.get((String) key));
         }
-        return json.put("user.name", org.apache.spark.util.Utils.getCurrentUserName()).toString();
+        try {
+            UserGroupInformation user = UserGroupInformation.getCurrentUser();
+            if (user.getRealUser() != null) json.put("user.proxy", "true");
+            return json.put("user.name", user.getShortUserName()).toString();
+        } catch (java.io.IOException error) {
+            throw new java.io.UncheckedIOException(error);
+        }
     }
 }

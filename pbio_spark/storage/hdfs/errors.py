@@ -1,0 +1,61 @@
+"""The exceptions of HDFS's servers -> the OSErrors that a disk would raise. A note says what to do.
+
+>>> exception_to_error("DSQuotaExceededException", "The DiskSpace quota of /a is exceeded").errno == errno.EDQUOT
+True
+"""
+
+from __future__ import annotations
+
+import errno
+
+_RIGHTS = (
+    "give this user the right with `hdfs dfs -chmod` or `-setfacl`; the user is the job's, unless storage.user or "
+    "HADOOP_USER_NAME names another"
+)
+_LOGIN = (
+    "if the cluster uses Kerberos, get a ticket with kinit, and set HADOOP_CONF_DIR to the folder of its settings; "
+    "a delegation token may have expired"
+)
+_QUOTA = "free some space, or have the quota raised; `hdfs dfs -count -q FOLDER` shows it"
+_KNOWN = {
+    "FileNotFoundException": (errno.ENOENT, ""),
+    "FileAlreadyExistsException": (errno.EEXIST, ""),
+    "ParentNotDirectoryException": (errno.ENOTDIR, ""),
+    "AccessControlException": (errno.EACCES, _RIGHTS),
+    "AuthorizationException": (errno.EACCES, _LOGIN),
+    "SecurityException": (errno.EACCES, _LOGIN),
+    "InvalidToken": (errno.EACCES, _LOGIN),
+    "SaslException": (errno.EACCES, _LOGIN),
+    "DSQuotaExceededException": (errno.EDQUOT, _QUOTA),
+    "NSQuotaExceededException": (errno.EDQUOT, _QUOTA),
+    "QuotaByStorageTypeExceededException": (errno.EDQUOT, _QUOTA),
+    "SafeModeException": (errno.EIO, "the name node takes no writes in safe mode: try again when it has left it"),
+    "StandbyException": (errno.EIO, "name the cluster by its name service, which leads to the active name node"),
+    "InvalidPathException": (errno.EIO, "names on HDFS must not contain a colon"),
+}
+
+
+class UnreachableError(OSError):
+    """A cluster does not answer."""
+
+    @classmethod
+    def at(cls, address: str, reason: str) -> OSError:
+        hint = "check the address, the network, and that the name node and the data nodes are running"
+        return _noted(cls(errno.EIO, f"HDFS at {address} does not answer: {reason}"), hint)
+
+
+def exception_to_error(name: str, message: str) -> OSError:
+    """The error for the class of a Java exception, without its package, and its message."""
+    message = message.partition("\n")[0]
+    if name == "AccessControlException" and "is not a directory" in message:
+        name = "ParentNotDirectoryException"
+    elif name == "AccessControlException" and "authentication is not enabled" in message:
+        name = "SecurityException"
+    number, hint = _KNOWN.get(name, (errno.EIO, ""))
+    return _noted(OSError(number, message if name in _KNOWN else f"{name}: {message}"), hint)
+
+
+def _noted(error: OSError, hint: str) -> OSError:
+    if hint:
+        error.add_note(hint)
+    return error

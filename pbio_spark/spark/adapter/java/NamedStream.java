@@ -59,7 +59,12 @@ abstract class NamedStream implements MicroBatchStream {
         return stream.planInputPartitions(start, end);
     }
 
-    public PartitionReaderFactory createReaderFactory() { return new CountedRead(stream.createReaderFactory(), ofTasks); }
+    public PartitionReaderFactory createReaderFactory() { return wrap(stream.createReaderFactory()); }
+
+    /** Spark's readers of rows, as readers of batches that report what they leave out. */
+    PartitionReaderFactory wrap(PartitionReaderFactory rows) {
+        return new CountedRead(RelayScan.toColumnar(rows, false), ofTasks);
+    }
 
     public void commit(Offset end) { stream.commit(end); }
 

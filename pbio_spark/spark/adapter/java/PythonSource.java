@@ -21,13 +21,13 @@ import org.apache.spark.sql.connector.read.PartitionReaderFactory;
 import org.apache.spark.sql.errors.QueryCompilationErrors;
 import org.apache.spark.sql.execution.datasources.v2.python.PythonDataSourceCreationResult;
 import org.apache.spark.sql.execution.datasources.v2.python.PythonDataSourceV2;
-import org.apache.spark.sql.execution.datasources.v2.python.PythonInputPartition;
 import org.apache.spark.sql.execution.datasources.v2.python.PythonTable;
 import org.apache.spark.sql.types.DataTypes;
 import org.apache.spark.sql.types.StructType;
 import org.apache.spark.sql.util.CaseInsensitiveStringMap;
 import org.apache.spark.unsafe.Platform;
 import scala.Option;
+import scala.Product;
 
 /**
  * Calls to a Python source.
@@ -146,6 +146,7 @@ final class PythonSource {
             return isSame;
         }
 
-        static byte[] pickled(InputPartition partition) { return ((PythonInputPartition) partition).pickedPartition(); }
+        /** The partitions of batches and of streams are case classes of an index, and then the pickle. */
+        static byte[] pickled(InputPartition partition) { return (byte[]) ((Product) partition).productElement(1); }
     }
 }

@@ -129,14 +129,17 @@ final class RelayScan implements SupportsPushDownRequiredColumns, SupportsPushDo
 
     public InputPartition[] planInputPartitions() { return plan().partitions; }
 
-    public PartitionReaderFactory createReaderFactory() { return new CountedRead(readers(), null); }
-
-    private PartitionReaderFactory readers() {
+    public PartitionReaderFactory createReaderFactory() {
         PartitionReaderFactory rows = plan().rows;
-        if (namesFiles) return new FileNames(rows);
+        if (namesFiles) return new CountedRead(new FileNames(rows), null);
+        return new CountedRead(toColumnar(rows, limit >= 0), null);
+    }
+
+    /** Readers of batches instead of rows, if the session and this Spark allow them. */
+    static PartitionReaderFactory toColumnar(PartitionReaderFactory rows, boolean isLimited) {
         if (!Settings.isSet("columnar")) return rows;
         try {
-            Object[] arguments = {rows, Boolean.valueOf(limit >= 0)};
+            Object[] arguments = {rows, Boolean.valueOf(isLimited)};
             Class columnar = Class.forName("pbio_spark.Columnar");
             return (PartitionReaderFactory) columnar.getConstructors()[0].newInstance(arguments);
         } catch (Throwable error) {

@@ -228,7 +228,7 @@ class Options:
     columns: tuple[str, ...] = option(
         values.names,
         (),
-        Scope.READ,
+        *READS,
         doc="The columns to read, with the types that they have without this option; `a.b` is a part of a structure. "
         "Others are not decoded, except in a lenient `mode`.",
     )

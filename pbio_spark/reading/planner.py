@@ -44,6 +44,7 @@ from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
+from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.reading.catalogue import Catalogue, ReaderType, order_versions
 from pbio_spark.reading.doubts.names import NO_FILES, FileHistories, find_name_doubts
 from pbio_spark.reading.doubts.report import check_meanings, report_doubts
@@ -160,6 +161,13 @@ class ReadPlanner:
         for summary in summaries:
             self._report_doubts(summary)
         return [self._prune(*pair) for pair in zip(compiled, summaries, strict=True)]
+
+    def push_down(self, pushdown: Pushdown | None) -> None:
+        """Prune later plans to other columns and rows, since the batches of a stream may need different ones."""
+        if pushdown != self.request.pushdown:
+            self.request = replace(self.request, pushdown=pushdown)
+            for compiled in self._compiled.values():
+                compiled.pruned = compiled.checked = None
 
     def find_types(self, formats: Sequence[Format]) -> list[ReaderType]:
         """What the reader's types mean for the records of some formats. Raises what `bind_request` raises."""

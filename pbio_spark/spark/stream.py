@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NoReturn
 from pyspark.sql.datasource import DataSourceStreamReader, InputPartition
 
 from pbio_spark.errors import PbioError
+from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.spark.adapter.metrics import with_counts
 from pbio_spark.spark.compat import (
     ReadAllAvailable,
@@ -41,11 +42,11 @@ _ended = threading.Event()
 """Whether Spark has ended this process; if not, but `stop` is called, the driver has died."""
 
 
-def stream_reader(follower: Callable[[], Follower], options: Iterable[str]) -> DataSourceStreamReader:
-    """The reader for a follower, or one that raises the error of making it."""
+def stream_reader(make_reader: Callable[[], StreamReader], options: Iterable[str]) -> DataSourceStreamReader:
+    """A new reader, or one that raises the error of making it."""
     try:
         refuse_trigger_limits(options)
-        return StreamReader(follower())
+        return make_reader()
     except PbioError as error:
         if not in_worker():
             raise
@@ -60,8 +61,10 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
     So a partition carries everything that its task needs.
     """
 
-    def __init__(self, follower: Follower) -> None:
+    def __init__(self, follower: Follower, columns: pa.Schema) -> None:
+        """`columns` are those of the DataFrame. The follower has more if the option `columns` leaves some out."""
         self._follower = follower
+        self._columns = columns
         follower.on_attach = stop_in_order
         self._first: Offset | None = None
         self._end: Offset | None = None
@@ -100,7 +103,7 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
 
     def partitions(self, start: Offset, end: Offset) -> list[InputPartition]:
         start = end.get(BEGAN, start) if start != end and isinstance(end, Mapping) else start
-        tasks = self._follower.tasks(_without_beginning(start), _without_beginning(end))
+        tasks = self._follower.tasks(_without_beginning(start), _without_beginning(end), Pushdown(self._columns), 0)
         return [InputPartition(task) for task in tasks]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:

@@ -6,6 +6,7 @@ Light to import, since Spark imports it in processes that may never use it; the 
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from copy import copy
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 
     from pbio_spark.pushdown.pruning import Pushdown
     from pbio_spark.spark.adapter.relay import Relayed
-    from pbio_spark.tables.base import Follower, Scan, Table
+    from pbio_spark.tables.base import Scan, Table
 
 
 class TableSource(DataSource):
@@ -98,8 +99,7 @@ class TableSource(DataSource):
         if self.table.chosen_columns:
             # A table in the catalog keeps the columns that the option chose when it was created.
             if self._inferred is None and self.schema().simpleString() != table.simpleString():
-                hint = "leave one of them out"
-                raise PbioError("PBIO_BAD_OPTION", "the schema differs from the option columns", hint=hint)
+                raise _other_columns()
             table = self._inferred
         columns = spark_to_arrow(table)
         if relayed is None:
@@ -115,15 +115,35 @@ class TableSource(DataSource):
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:  # noqa: N802 - Spark's name
         from pbio_spark.spark.arrow import spark_to_arrow
         from pbio_spark.spark.compat import refuse_empty_schema
-        from pbio_spark.spark.stream import stream_reader
+        from pbio_spark.spark.stream import StreamReader, stream_reader
 
-        def follow() -> Follower:
+        def make_reader() -> StreamReader:
             self.check_options(Scope.STREAM)
             refuse_empty_schema(schema)
-            return self.table.stream(spark_to_arrow(schema), is_projection=self._inferred is None)
+            table = columns = spark_to_arrow(schema)
+            if names := self.table.chosen_columns:
+                if self._inferred is not None:
+                    table = spark_to_arrow(self._inferred)
+                elif not _are_chosen(columns, names):  # a table in the catalog has both
+                    raise _other_columns()
+            return StreamReader(self.table.stream(table, is_projection=self._inferred is None), columns)
 
-        return stream_reader(follow, self.options)
+        return stream_reader(make_reader, self.options)
 
     def __getstate__(self) -> dict[str, Any]:
         """Each task gets a copy of a planned source, of which it needs only the name."""
         return {} if self._is_planned else self.__dict__
+
+
+def _are_chosen(schema: pa.Schema, names: Sequence[str]) -> bool:
+    """Whether a schema has the named columns and no others."""
+    from pbio_spark.pushdown.pruning import chosen
+
+    try:
+        return bool(chosen(schema, names) == schema)
+    except PbioError:
+        return False
+
+
+def _other_columns() -> PbioError:
+    return PbioError("PBIO_BAD_OPTION", "the schema differs from the option columns", hint="leave one of them out")

@@ -147,8 +147,14 @@ class Follower(Protocol):
         """How many files the planning of this run has passed over, by the name of the metric."""
         return {}
 
-    def tasks(self, start: Offset, end: Offset) -> list[Task]:
-        """The parts of the batch between two offsets. A batch that is planned again has the same rows."""
+    def tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None = None, parallelism: int = 0) -> list[Task]:
+        """The parts of the batch between two offsets. A batch that is planned again has the same rows.
+
+        Args:
+            pushdown: what the query needs of this batch; None for everything. No offset depends on it. The query
+                tests the rows again, so tasks may give some that do not meet the predicate.
+            parallelism: how many tasks can run at once, if known.
+        """
 
     def close(self, is_final: Callable[[], bool]) -> None:
         """The stream stops; `is_final`, which may block, says whether it was ended or its driver died."""

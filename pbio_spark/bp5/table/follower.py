@@ -20,6 +20,7 @@ from pbio_spark.bp5.table.plan import plan_parts, prepare_scan, read_parts, scan
 from pbio_spark.bp5.table.progress import FolderProgress, Progress, digest_of, json_to_progress, progress_to_json
 from pbio_spark.bp5.table.scan import DatasetScan, Scanned, is_file, scan_dataset
 from pbio_spark.errors import PbioError
+from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.tables.base import Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.files.listing import ListedFile
 
@@ -71,12 +72,12 @@ class FolderFollower(Follower):
         last = self._latest(reached, None, None)
         return end if last == reached else progress_to_json(last)
 
-    def tasks(self, start: Offset, end: Offset) -> list[Task]:
+    def tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None = None, parallelism: int = 0) -> list[Task]:
         with_steps = self._scanned(json_to_progress(start), json_to_progress(end))
         if not with_steps:
             return []
         scan = prepare_scan(DatasetScan(self._options, tuple(with_steps)), self._schema, is_stream=True)
-        wanted = scan_to_read_plan(scan, self._schema, is_stream=True)
+        wanted = scan_to_read_plan(scan, self._schema, is_stream=True, pushdown=pushdown)
         return [partial(read_parts, wanted, parts, self._options) for parts in plan_parts(scan, wanted)]
 
     def _latest(self, start: Progress, max_steps: int | None, max_bytes: int | None) -> dict[str, FolderProgress]:

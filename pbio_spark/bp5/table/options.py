@@ -65,7 +65,7 @@ class Bp5Options:
         values.names,
         (),
         *READS,
-        doc="For `elements`, the names of the columns that the rows of the arrays make. For other rows of a batch, the "
+        doc="For `elements`, the names of the columns that the rows of the arrays make. For other rows, the "
         "columns to read.",
     )
     predicate: Predicate | None = shared("predicate")  # noqa: RUF009 - a field
@@ -196,7 +196,7 @@ def parse_bp5_options(given: Mapping[str, str], *scopes: Scope) -> Bp5Options:
             f"toStep {options.to_step} comes before fromStep {options.from_step}",
             hint="swap the two",
         )
-    for name in ("column_attributes", "index_columns", *(() if Scope.READ in scopes else ("columns",))):
+    for name in ("column_attributes", "index_columns"):
         if getattr(options, name) and options.rows != "elements":
             raise _other_rows(option_name(name), options, "rows=elements has such columns; else leave it out")
     if options.variables and options.rows == "attributes":

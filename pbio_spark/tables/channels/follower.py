@@ -20,6 +20,7 @@ from pbio_spark.channels import (
 from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.options.options import Options
+from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.storage.backoff import Backoff
@@ -207,7 +208,7 @@ class ChannelFollower(Follower):
         events, size = log.backlog.count(reached, last) if reached.position < last else (0, 0)
         return {**self._to_json(reached.at(last)), UNREAD: {"records": events, "bytes": size}} if events else end
 
-    def tasks(self, start: Offset, end: Offset) -> list[Task]:
+    def tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None = None, parallelism: int = 0) -> list[Task]:
         log, planner, subscriber = self._open(start)
         has_other_names = any(self._fixed.get(name, key) != key for name, key in _stored_types(end).items())
         if self._keep_types(log, end) or has_other_names:
@@ -219,10 +220,11 @@ class ChannelFollower(Follower):
         pieces = log.pieces(self._resumed(start), last.position)
         # A failed batch is planned again without announcing its formats: the user has seen why it failed.
         known = first.formats if end == self._made else None
+        planner.push_down(pushdown)
         read = partial(read_events, self._root, fail_on_loss=self._options.fail_on_data_loss)
         return [
             partial(read, {type_id: planner.plans[type_id] for type_id, _ in task.ranges}, task)
-            for task in planner.partitions(pieces, known=known)
+            for task in planner.partitions(pieces, known=known, parallelism=parallelism)
         ]
 
     def close(self, is_final: Callable[[], bool]) -> None:

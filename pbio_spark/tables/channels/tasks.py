@@ -6,7 +6,7 @@ import logging
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from itertools import chain, groupby
 
@@ -26,6 +26,7 @@ from pbio_spark.columns import BlockFilter
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.options.options import Options
+from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.counters import COUNTERS
 from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
@@ -35,6 +36,7 @@ from pbio_spark.tables.channels.columns import ChannelColumns
 from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.files.planning import OPEN_COST
 from pbio_spark.tables.files.splits import gather
+from pbio_spark.tables.query.request import options_to_stream_pushdown
 from pbio_spark.tables.query.schema import announce, new_format
 from pbio_spark.tables.task_sizes import count_tasks, distribute
 
@@ -93,6 +95,12 @@ class ChannelTasks:
         self.plans: dict[str, ReadPlan] = {}
         if request.is_stream:  # report before the first event what the channels' types leave null
             self._plan(())
+
+    def push_down(self, pushdown: Pushdown | None) -> None:
+        """Have later tasks read only what a batch of a stream needs."""
+        needed = options_to_stream_pushdown(self._options, self._request.selection.schema, pushdown)
+        self._request = replace(self._request, pushdown=needed)
+        self._planner.push_down(needed)
 
     def partitions(
         self, ranges: Iterable[EventRange], *, known: frozenset[str] | None = None, parallelism: int = 0

@@ -21,7 +21,7 @@ from pbio_spark.formats.body.lookup3 import format_id
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.options.options import Options
-from pbio_spark.pushdown.pruning import leaves
+from pbio_spark.pushdown.pruning import Pushdown, leaves
 from pbio_spark.reading.catalogue import Catalogue, order_versions
 from pbio_spark.reading.doubts.names import FileHistories, counts_from_root, find_name_doubts
 from pbio_spark.reading.plan import ReadPlan
@@ -49,7 +49,7 @@ from pbio_spark.tables.files.planning import Split, pack
 from pbio_spark.tables.files.raw import list_with_layouts
 from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.tables.query.reader_types import ReaderTypes
-from pbio_spark.tables.query.request import options_to_catalogue, options_to_pushdown, options_to_request
+from pbio_spark.tables.query.request import options_to_catalogue, options_to_pushdown, options_to_request, options_to_stream_pushdown
 from pbio_spark.tables.query.schema import formats_with_records, is_wanted, new_format
 from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker
 
@@ -144,7 +144,7 @@ class FileStream(Follower):
     def count_left_out(self) -> dict[str, int]:
         return dict(Counter(self._follower.left_out.values()))
 
-    def tasks(self, start: Offset, end: Offset) -> list[Task]:
+    def tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None = None, parallelism: int = 0) -> list[Task]:
         if start == end:
             return []
         progress = self._progress(end, start)
@@ -161,13 +161,13 @@ class FileStream(Follower):
         read = partial(read_splits, options=self._options, opener=opener, is_stream=True)
         groups = pack(splits, self._options)
         try:
-            plans = self._plan_tasks(groups, progress)
+            plans = self._plan_tasks(groups, progress, pushdown)
         except PbioError:
             if is_latest:
                 raise
             # The batch has failed before. A format that has come since may say how its records fill the columns.
             self._catalogue.add(self._look_ahead())
-            plans = self._plan_tasks(groups, progress)
+            plans = self._plan_tasks(groups, progress, pushdown)
         return [partial(read, plan, group) for plan, group in zip(plans, groups, strict=True)]
 
     def _resume(self, progress: Progress) -> None:
@@ -315,7 +315,7 @@ class FileStream(Follower):
             self._planners[key] = ReadPlanner(request, self._catalogue)
         return self._planners[key]
 
-    def _plan_tasks(self, groups: Sequence[Sequence[Split]], progress: Progress) -> list[ReadPlan]:
+    def _plan_tasks(self, groups: Sequence[Sequence[Split]], progress: Progress, pushdown: Pushdown | None) -> list[ReadPlan]:
         """The batch is planned as a whole, so that no verdict depends on its tasks. Each gets its own converters."""
         described = dict.fromkeys(form for group in groups for split in group for form in split.formats)
         self._catalogue.add((*progress.bodies, *described))
@@ -326,7 +326,10 @@ class FileStream(Follower):
             formats, size=size, units=progress.units, earlier=self._formats_read(progress), kept=progress.references
         )
         folders = [tuple(name for name, _ in group[0].file.partition) for group in groups]
-        plans = {names: self._planner_for(names, progress).plan(summary) for names in dict.fromkeys(folders)}
+        planners = {names: self._planner_for(names, progress) for names in dict.fromkeys(folders)}
+        for planner in planners.values():
+            planner.push_down(options_to_stream_pushdown(self._options, self._schema, pushdown))
+        plans = {names: planner.plan(summary) for names, planner in planners.items()}
         return [_narrow(plans[names], group, progress) for names, group in zip(folders, groups, strict=True)]
 
 

@@ -108,6 +108,16 @@ def options_to_pushdown(options: PredicateOptions, table: pa.Schema, asked: Push
     return None if pushdown == Pushdown(table) else pushdown
 
 
+def options_to_stream_pushdown(options: Options, table: pa.Schema, asked: Pushdown | None) -> Pushdown | None:
+    """The same for a batch of a stream, whose query tests the rows again.
+
+    A stream reports how many bad records it has dropped, so in a lenient mode it skips none for the query's sake.
+    """
+    if asked is not None and options.mode != "FAILFAST":
+        asked = Pushdown(asked.schema)
+    return options_to_pushdown(options, table, asked)
+
+
 def _options_to_selection(
     options: Options, schema: pa.Schema, folders: Sequence[str], metadata_type: pa.StructType, is_projection: bool
 ) -> Selection:

@@ -29,7 +29,7 @@ class Stream:
         self, *paths: Path, offset: dict[str, Any] | None = None, schema: pa.Schema = SCHEMA, **options: str
     ) -> None:
         parsed = parse_bp5_options(options, Scope.STREAM)
-        self.reader = StreamReader(FolderFollower([str(path) for path in paths], parsed, schema))
+        self.reader = StreamReader(FolderFollower([str(path) for path in paths], parsed, schema), schema)
         self.offset = offset or self.reader.initialOffset()
 
     def batch(self, column: str = "t") -> list[Any]:

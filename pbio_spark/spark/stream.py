@@ -6,13 +6,14 @@ import signal
 import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, NoReturn
 
 from pyspark.sql.datasource import DataSourceStreamReader, InputPartition
 
 from pbio_spark.errors import PbioError
-from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.spark.adapter.metrics import with_counts
+from pbio_spark.spark.adapter.micro_batch import read_with_null_column, unwrap_query
 from pbio_spark.spark.compat import (
     ReadAllAvailable,
     ReadMaxBytes,
@@ -102,8 +103,11 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         return {**reported, LEFT_OUT: left_out} if left_out else reported
 
     def partitions(self, start: Offset, end: Offset) -> list[InputPartition]:
+        start, pushdown, parallelism = unwrap_query(start, self._columns)
         start = end.get(BEGAN, start) if start != end and isinstance(end, Mapping) else start
-        tasks = self._follower.tasks(_without_beginning(start), _without_beginning(end), Pushdown(self._columns), 0)
+        tasks = self._follower.tasks(_without_beginning(start), _without_beginning(end), pushdown, parallelism)
+        if self._columns.names and not pushdown.schema.names:
+            tasks = [partial(read_with_null_column, task) for task in tasks]
         return [InputPartition(task) for task in tasks]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:

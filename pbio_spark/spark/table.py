@@ -34,6 +34,9 @@ class TableSource(DataSource):
     relayed: Relayed | None = None
     """What the JVM adapter tells of a query."""
 
+    streamed: StructType | None = None
+    """The columns of a stream, if the adapter asks for a reader whose tasks send only some of them."""
+
     _inferred: StructType | None = None
     """All columns that `schema()` found; None if the user gave a schema."""
 
@@ -120,7 +123,7 @@ class TableSource(DataSource):
         def make_reader() -> StreamReader:
             self.check_options(Scope.STREAM)
             refuse_empty_schema(schema)
-            table = columns = spark_to_arrow(schema)
+            table = columns = spark_to_arrow(self.streamed or schema)
             if names := self.table.chosen_columns:
                 if self._inferred is not None:
                     table = spark_to_arrow(self._inferred)

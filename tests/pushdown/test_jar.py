@@ -82,7 +82,7 @@ def test_another_spark_reads_rows(spark, monkeypatch, tmp_path):
     monkeypatch.setattr(jar, "VERSION", (4, 99))
     with zipfile.ZipFile(jar.adapter_jar()) as archive:
         assert [name for name in archive.namelist() if name.endswith("/Relay.class")]
-        assert not [name for name in archive.namelist() if "Columnar" in name]
+        assert not [name for name in archive.namelist() if "Columnar" in name or "StreamPushdown" in name]
 
 
 @pytest.fixture

@@ -24,6 +24,9 @@ from pbio_spark.spark.compat import TESTED, VERSION
 
 SERVICE = "META-INF/services/org.apache.spark.sql.sources.DataSourceRegister"
 
+_FOR_TESTED = ("Columnar", "ColumnarVector", "StreamPushdown", "StreamPart")
+"""The classes that rely on how Spark keeps batches and counts a stream's rows. The adapter works without them."""
+
 _LOADER = """
 public class Loader extends ClassLoader {
     public Class loadClass(String name) throws ClassNotFoundException {
@@ -87,7 +90,7 @@ def _build_jar() -> bytes:
             if VERSION in TESTED:  # another Spark may keep or free batches in other ways
                 with suppress(Py4JError):  # the adapter warns when it misses the classes, and reads rows
                     classes = _compile(jvm, sources)
-            for_rows = {name: text for name, text in sources.items() if not name.startswith("Columnar")}
+            for_rows = {name: text for name, text in sources.items() if name not in _FOR_TESTED}
             try:
                 classes = classes or _compile(jvm, for_rows)
             except Py4JJavaError as error:  # whose text is in the JVM, which may end with this block

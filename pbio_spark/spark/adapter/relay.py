@@ -2,6 +2,7 @@
 
 The adapter calls `relayed` and `asked` by a pickle, the only message that Spark passes on for each scan. Both return a
 source. The last partition of its reader is a note with the answer, which the adapter reads and takes away.
+`streamed` is called in the same way, for the tasks of a stream.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.spark.adapter import guards
 from pbio_spark.spark.adapter.file_columns import read_with_file_columns
 from pbio_spark.spark.adapter.filters import filters_to_predicate
+from pbio_spark.spark.adapter.micro_batch import with_null_column
 from pbio_spark.spark.adapter.notices import check_build
 from pbio_spark.spark.arrow import spark_to_arrow
 from pbio_spark.spark.reader import BatchReader
@@ -58,6 +60,15 @@ def relayed(pickled_source: bytes, query_json: bytes, note: bytes) -> TableSourc
         snapshot=load(note).value[1] if note else None,
         keeps_snapshot=not note and not source.has_snapshot,
     )
+    return source
+
+
+def streamed(pickled_source: bytes, query_json: bytes) -> TableSource:
+    """A source whose stream has all columns of its table, although its tasks send only some."""
+    source: TableSource = pickle.loads(pickled_source)  # noqa: S301 - Spark's own pickles of our objects
+    query = json.loads(query_json)
+    check_build(query["build"])
+    source.streamed = StructType.fromJson(json.loads(query["table"]))
     return source
 
 
@@ -129,7 +140,7 @@ def _read_result(
     if is_count:
         return iter([pa.record_batch({"count": [sum(batch.num_rows for batch in batches)]})])
     if is_empty:
-        batches = (pa.record_batch({"none": pa.nulls(batch.num_rows)}) for batch in batches)
+        batches = with_null_column(batches)
     return batches if limit < 0 else _first(batches, limit)
 
 

@@ -49,7 +49,12 @@ from pbio_spark.tables.files.planning import Split, pack
 from pbio_spark.tables.files.raw import list_with_layouts
 from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.tables.query.reader_types import ReaderTypes
-from pbio_spark.tables.query.request import options_to_catalogue, options_to_pushdown, options_to_request, options_to_stream_pushdown
+from pbio_spark.tables.query.request import (
+    options_to_catalogue,
+    options_to_pushdown,
+    options_to_request,
+    options_to_stream_pushdown,
+)
 from pbio_spark.tables.query.schema import formats_with_records, is_wanted, new_format
 from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker
 
@@ -315,7 +320,9 @@ class FileStream(Follower):
             self._planners[key] = ReadPlanner(request, self._catalogue)
         return self._planners[key]
 
-    def _plan_tasks(self, groups: Sequence[Sequence[Split]], progress: Progress, pushdown: Pushdown | None) -> list[ReadPlan]:
+    def _plan_tasks(
+        self, groups: Sequence[Sequence[Split]], progress: Progress, pushdown: Pushdown | None
+    ) -> list[ReadPlan]:
         """The batch is planned as a whole, so that no verdict depends on its tasks. Each gets its own converters."""
         described = dict.fromkeys(form for group in groups for split in group for form in split.formats)
         self._catalogue.add((*progress.bodies, *described))

@@ -2,6 +2,7 @@ package pbio_spark;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -24,9 +25,19 @@ abstract class NamedStream implements MicroBatchStream {
     /** What tasks have left out, each with its partition; null if this Spark cannot show it. */
     CollectionAccumulator ofTasks;
 
+    /** Spark's readers of rows for the sets of columns that micro-batches have needed, by their schemas. */
+    Map readers = new HashMap();
+
     NamedStream(MicroBatchStream stream, String description) {
         this.stream = stream;
         this.description = description;
+    }
+
+    /** Another view of the same stream. */
+    NamedStream(NamedStream whole) {
+        this(whole.stream, whole.description);
+        ofTasks = whole.ofTasks;
+        readers = whole.readers;
     }
 
     /** Spark tells the kinds of streams by their interfaces, so the result has the same as the stream. */
@@ -48,6 +59,13 @@ abstract class NamedStream implements MicroBatchStream {
     }
 
     public String toString() { return description; }
+
+    /** A query's progress counts the rows of a scan for the source that equals its stream. */
+    public boolean equals(Object other) {
+        return other instanceof NamedStream && stream == ((NamedStream) other).stream;
+    }
+
+    public int hashCode() { return System.identityHashCode(stream); }
 
     public Offset initialOffset() { return stream.initialOffset(); }
 

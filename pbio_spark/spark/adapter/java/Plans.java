@@ -17,6 +17,8 @@ import scala.jdk.javaapi.CollectionConverters;
 final class Plans {
     static List toList(Seq values) { return CollectionConverters.asJava(values); }
 
+    static scala.collection.immutable.Seq toSeq(List values) { return CollectionConverters.asScala(values).toList(); }
+
     static Map toMap(Object map) { return CollectionConverters.asJava((scala.collection.Map) map); }
 
     /** An argument of a node by its name, for classes and interfaces that only some versions of Spark have. */

@@ -67,8 +67,18 @@ final class PythonSource {
 
     /** Plans a scan of a table that sends some columns, for the data that an earlier note describes. */
     Reply plan(CaseInsensitiveStringMap options, StructType table, StructType sent, ObjectNode query, byte[] note) {
-        byte[] source = provider.getOrCreateDataSourceInPython(name, options, Option.apply(table)).dataSource();
-        return call(name, "relayed", new byte[][] {source, bytes(query), note}, sent);
+        return call(name, "relayed", new byte[][] {pickled(options, table), bytes(query), note}, sent);
+    }
+
+    /** The source of a stream of a table, for tasks that send only some columns. */
+    PythonDataSourceCreationResult forStreamTasks(CaseInsensitiveStringMap options, StructType table, StructType sent) {
+        byte[] query = bytes(JSON.createObjectNode().put("table", table.json()));
+        byte[] call = pickle("streamed", new byte[][] {pickled(options, table), query});
+        return new PythonDataSourceCreationResult(call, sent);
+    }
+
+    private byte[] pickled(CaseInsensitiveStringMap options, StructType table) {
+        return provider.getOrCreateDataSourceInPython(name, options, Option.apply(table)).dataSource();
     }
 
     /** Asks a source with some options something other than rows. If it refuses, the statement fails. */

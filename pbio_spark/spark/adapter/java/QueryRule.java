@@ -14,7 +14,7 @@ import org.apache.spark.sql.catalyst.trees.TreeNode;
 
 /**
  * A rule of the optimiser that sees each plan whole, just before pushdown. It has statements checked before they run,
- * and tells scans what Spark does not tell a source.
+ * and tells scans and streams what Spark does not tell a source.
  */
 public final class QueryRule extends Rule {
     private static final ThreadLocal CURRENT = new ThreadLocal();
@@ -48,12 +48,13 @@ public final class QueryRule extends Rule {
         LogicalPlan checked = plan instanceof Command ? Statements.check(plan) : plan;
         Query query = new Query(plan);
         List nodes = Plans.nodes(plan);
-        boolean readsAdapter = false;
+        boolean readsAdapter = false, readsStream = false;
         for (Object node : nodes) {
             query.hasJoin |= node instanceof Join || node instanceof Subquery;
             RelayTable table = Plans.tableOf(node);
             readsAdapter |= table != null;
             boolean isStream = table != null && Plans.isStream(node);
+            readsStream |= isStream;
             if (isStream && ((QueryPlan) node).output().size() > table.schema.size()) refuseInStream(table);
         }
         if (readsAdapter) {
@@ -62,7 +63,16 @@ public final class QueryRule extends Rule {
             }
         }
         CURRENT.set(query);
-        return checked;
+        return readsStream ? pushIntoStreams(checked) : (TreeNode) checked;
+    }
+
+    private static TreeNode pushIntoStreams(LogicalPlan plan) {
+        try {
+            return ((Rule) Class.forName("pbio_spark.StreamPushdown").newInstance()).apply(plan);
+        } catch (ReflectiveOperationException error) {
+            Settings.warnOnce("The pbio adapter pushes nothing into streams on this Spark: " + error);
+            return plan;
+        }
     }
 
     private static void noteTablesBelow(TreeNode operator, Query query) {

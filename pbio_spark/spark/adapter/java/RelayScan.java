@@ -26,8 +26,8 @@ import org.apache.spark.sql.util.CaseInsensitiveStringMap;
 final class RelayScan implements SupportsPushDownRequiredColumns, SupportsPushDownV2Filters, SupportsPushDownLimit,
         SupportsPushDownAggregates, SupportsReportStatistics, SupportsRuntimeV2Filtering, Batch, Statistics {
     final RelayTable table;
-    private final PythonSource source;
-    private final CaseInsensitiveStringMap options;
+    final PythonSource source;
+    final CaseInsensitiveStringMap options;
     private final boolean isJoined, namesFiles;
 
     private final List pushed = new ArrayList();

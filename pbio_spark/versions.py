@@ -100,8 +100,9 @@ SUBSCRIBER = StoredFormat("subscriber", 1, "PBIO_BAD_LOG")
 ABSENCE = StoredFormat("note of a missing subscriber", 1, "PBIO_BAD_LOG")
 LIVE_ENTRY = StoredFormat("entry of a live process", 1, "PBIO_BAD_LOG")
 FOOTER = StoredFormat("footer", 1, "PBIO_BAD_INDEX")
-FILE_OFFSET = StoredFormat("offset of a file stream", 3, "PBIO_BAD_OFFSET")
-"""Version 1 identifies a file by its last record read; version 2 lacks the IDs of packed files."""
+FILE_OFFSET = StoredFormat("offset of a file stream", 4, "PBIO_BAD_OFFSET")
+"""Version 1 identifies a file by its last record read; version 2 lacks the IDs of packed files. Up to version 3, all
+digests are of SHA-256."""
 STORED_SCHEMA = StoredFormat("stored schema of a stream", 1, "PBIO_BAD_SCHEMA_LOCATION")
 CHANNEL_OFFSET = StoredFormat("offset of a channel stream", 1, "PBIO_BAD_OFFSET")
 BP5_OFFSET = StoredFormat("offset of a BP5 stream", 1, "PBIO_BAD_OFFSET")

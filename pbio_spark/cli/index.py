@@ -22,7 +22,7 @@ def index(
     leave out blocks in which no record passes a filter.
 
     The sidecar index of `a.ffs` is the hidden file `.a.ffs.outline`. It is valid until the file changes. A
-    folder also gets a summary of them, by which a query is planned without opening its files.
+    folder also gets a summary of them, by which a query or a stream is planned without reading its files.
     Checksums that a file has are compared and kept; --checksums makes them anew.
 
     \b

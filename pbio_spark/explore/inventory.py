@@ -255,7 +255,7 @@ def _count_file(inventory: Inventory, file: ListedFile, origin: Origin, store: F
 
     from pbio_spark.reading.walking.chunks import JUNK, OTHER_TAG, UNKNOWN_FORMAT, Chunker
     from pbio_spark.reading.walking.ulog import EVERY_TOPIC, ULogChunker
-    from pbio_spark.tables.files.indexing import chunker_of
+    from pbio_spark.tables.files.chunking import chunker_of
 
     name = origin.name
     unknown = junk = other_tags = 0

@@ -1,8 +1,12 @@
 """Streams continue from the checkpoints of each release: every row arrives once."""
 
+import shutil
+
 import pytest
+from typer.testing import CliRunner
 
 import pbio_spark as pbio
+from pbio_spark.cli import app
 from tests.releases.conftest import since
 from tests.releases.reading import COLUMNS, numbers, offset
 from tests.releases.store import LATER, append, copy_stream, copy_to_folder, feed, store_receipt, store_schema
@@ -51,6 +55,24 @@ def test_a_file_continues_under_any_name(root, name):
     assert rows == [4, 5, 6, 7, 8, 9]
     append(path, 10)
     assert batch(root, end)[0] == [10]
+
+
+@pytest.mark.parametrize("is_indexed", [False, True])
+def test_digests_of_earlier_releases_go_on_beside_stored_ones(root, is_indexed):
+    folder = root / "folder/day=1"
+    append(folder / "a.ffs", 4)
+    shutil.copy(folder / "a.ffs", folder / "b.ffs")
+    (folder / "a.ffs").unlink()
+    feed(root, "folder", 5)
+    if is_indexed:
+        assert CliRunner().invoke(app, ["index", str(root / "folder")]).exit_code == 0
+    rows, end = batch(root, offset(root, 1))
+    assert rows == [4, 5]
+    for name in ("a.ffs", "b.ffs"):
+        shutil.copy(folder / name, folder / f"moved-{name}")
+        (folder / name).unlink()
+    append(folder / "moved-b.ffs", 6)
+    assert batch(root, end)[0] == [6]
 
 
 def test_another_file_of_the_same_name_is_read_from_its_start(root):

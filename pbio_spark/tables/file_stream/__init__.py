@@ -2,12 +2,15 @@
 
 stat            the identity of a file object, and whether it may have changed
 digest          a digest of what was read of a file
+indexed         the digests that sidecar indexes and summaries have
 packed_offsets  many files -> few bytes
 progress        the offsets of a stream
 matching        files that were read <-> existing files
 archives        a log that is being compressed beside its original
 queue           whose turn it is, under a limit
 advance         how far one file can be read now
+walks           the same as work for a thread or an executor, by the file's index if it has one
+backlog         many such walks at once
 folders         the files of a stream's paths at one moment
 meanings        what the columns have meant at an offset
 renames         the records that `formatName` misses under their new name

@@ -3,27 +3,34 @@
 The digest covers the bytes of all records, in order, and nothing else: neither index blocks, which an appending writer
 overwrites, nor comments. It is a chain over blocks of at least 4 MB, cut where a record ends. So it does not depend on
 the batches in which records were read, and hashing can resume at the last block but one.
+
+The hash is XXH3, which costs a writer little. Releases up to 1.3.0 used SHA-256, and a file that they began keeps it.
 """
 
 from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
+from copy import copy
 from dataclasses import dataclass
 from itertools import pairwise
 from typing import BinaryIO
 
 import msgspec
 import numpy as np
+import xxhash
 
 from ecode.native.table import address_of
 from pbio_spark.formats import Format
 from pbio_spark.reading.walking.chunks import Chunk
-from pbio_spark.tables.files.indexing import chunker_of
+from pbio_spark.tables.files.chunking import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.wire.hints.sidecar import StoredDigest
 
 BLOCK = 4 << 20
 DIGITS = 24
+XXH3 = "x"
+"""What precedes the digits of a digest, unless they are of SHA-256."""
 HEAD_BYTES, HEAD_DIGITS = 4096, 8
 """How many bytes of the first record distinguish most files."""
 
@@ -54,27 +61,37 @@ class Mark(msgspec.Struct, frozen=True, array_like=True):
     digest: str
     base: Base = START
 
+    @property
+    def is_sha256(self) -> bool:
+        return bool(self.digest) and not self.digest.startswith(XXH3)
+
 
 class Digest:
-    """The digest of the records of a file, as they are read."""
+    """The digest of the records of a file, as they are read or written.
 
-    def __init__(self, base: Base = START, head: str = "") -> None:
+    Attributes:
+        bases: of the block at which hashing began, and of all later ones.
+    """
+
+    def __init__(self, base: Base = START, head: str = "", *, is_sha256: bool = False) -> None:
         """
         Args:
             head: of the first record, if that is before the base.
         """
-        self.head = head
-        self._before = base
-        self._begin(base)
+        self.head, self._is_sha256 = head, is_sha256
+        self.bases: list[Base] = []
+        self.begin_block(base)
 
-    def _begin(self, base: Base) -> None:
-        self._base = base
-        self._hash = hashlib.sha256(bytes.fromhex(base.chain))
+    def begin_block(self, base: Base) -> None:
+        """Go on at the start of the next block."""
+        self.bases.append(base)
+        chain = bytes.fromhex(base.chain)
+        self._hash = hashlib.sha256(chain) if self._is_sha256 else xxhash.xxh3_128(chain)
         self._size = 0
 
     def copy(self) -> Digest:
-        twin = Digest(self._base, self.head)
-        twin._before, twin._hash, twin._size = self._before, self._hash.copy(), self._size
+        twin = copy(self)
+        twin.bases, twin._hash = self.bases.copy(), self._hash.copy()
         return twin
 
     def add(self, chunk: Chunk, start: int, stop: int) -> None:
@@ -82,8 +99,7 @@ class Digest:
         ends = chunk.ends - address_of(chunk.data)
         sizes = np.cumsum(ends[start:stop] - chunk.positions[start:stop])
         if chunk.ordinal + start == 0 and stop > start and chunk.refused is None:
-            first = chunk.data[chunk.positions[0] : min(ends[0], chunk.positions[0] + HEAD_BYTES)]
-            self.head = hashlib.sha256(first.data).hexdigest()[:HEAD_DIGITS]
+            self.head = _head_of(chunk.data[chunk.positions[0] : ends[0]].data)
         begin, before = start, 0
         while begin < stop:
             end = min(start + int(np.searchsorted(sizes, before + BLOCK - self._size)) + 1, stop)
@@ -91,8 +107,25 @@ class Digest:
             self._size += int(sizes[end - start - 1]) - before
             begin, before = end, int(sizes[end - start - 1])
             if self._size >= BLOCK:
-                self._before = self._base
-                self._begin(Base(chunk.offset + int(ends[end - 1]), chunk.ordinal + end, self._hash.hexdigest()))
+                self.begin_block(Base(chunk.offset + int(ends[end - 1]), chunk.ordinal + end, self._hash.hexdigest()))
+
+    def add_items(self, items: memoryview, bounds: np.ndarray, offset: int, ordinal: int) -> None:
+        """Add the next records as an encoder has made them, without gaps.
+
+        Args:
+            bounds: where each of them begins in `items`, and where the last one ends.
+            offset, ordinal: of the first of them in the file.
+        """
+        begin, count = 0, len(bounds) - 1
+        if count and not ordinal:
+            self.head = _head_of(items[: bounds[1]])
+        while begin < count:
+            end = min(int(np.searchsorted(bounds, int(bounds[begin]) + BLOCK - self._size)), count)
+            self._hash.update(items[bounds[begin] : bounds[end]])
+            self._size += int(bounds[end] - bounds[begin])
+            begin = end
+            if self._size >= BLOCK:
+                self.begin_block(Base(offset + int(bounds[end]), ordinal + end, self._hash.hexdigest()))
 
     def _feed(self, chunk: Chunk, ends: np.ndarray, start: int, stop: int) -> None:
         """Hash records, contiguous ones together; for a record too large for memory, hash its size."""
@@ -105,7 +138,34 @@ class Digest:
             self._hash.update(chunk.data[chunk.positions[first] : ends[end - 1]].data)
 
     def mark(self, offset: int, ordinal: int) -> Mark:
-        return Mark(offset, ordinal, self._hash.hexdigest()[:DIGITS], self._before)
+        digits = self._hash.hexdigest()[:DIGITS]
+        return Mark(offset, ordinal, digits if self._is_sha256 else XXH3 + digits, self.bases[-2:][0])
+
+    def to_stored(self, offset: int, ordinal: int, stamp: str = "") -> StoredDigest:
+        """The digest of a whole file, whose last record ends at a place, for its file index."""
+        blocks = tuple((base.offset, base.ordinal, base.chain) for base in self.bases[1:])
+        return StoredDigest(stamp, self.head, offset, ordinal, self.mark(offset, ordinal).digest, blocks)
+
+
+def _head_of(record: memoryview) -> str:
+    return hashlib.sha256(record[:HEAD_BYTES]).hexdigest()[:HEAD_DIGITS]
+
+
+class DigestMaker:
+    """Makes the digest for a file index from the chunks of a walk over the whole file."""
+
+    def __init__(self) -> None:
+        self._digest, self._end = Digest(), (0, 0)
+
+    def add(self, chunk: Chunk) -> None:
+        if chunk.error is not None:
+            return
+        count = len(chunk.ends)
+        self._digest.add(chunk, 0, count)
+        self._end = chunk.offset + int(chunk.ends[-1]) - address_of(chunk.data), chunk.ordinal + count
+
+    def made(self, stamp: str) -> StoredDigest:
+        return self._digest.to_stored(*self._end, stamp)
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,20 +189,20 @@ def read_marks(
     offsets: Sequence[int],
     base: Base = START,
     formats: Iterable[Format] = (),
-    head: str = "",
     heads: frozenset[str] = frozenset(),
+    *,
+    is_sha256: bool = False,
 ) -> Marks:
     """The marks of a file at some places, ascending, after a base.
 
     Args:
         formats: known beforehand.
-        head: of the file, if the base is not its start.
-        heads: of the candidate files; if it is none of them, no mark is found. Empty: any file.
+        heads: of the candidate files; if it is none of them, no mark is found. Empty, or after a base: any file.
 
     Raises PBIO_NOT_FFS, or what is wrong with a format body.
     """
     chunker = chunker_of(source, file, formats)
-    digest = Digest(base, head)
+    digest = Digest(base, is_sha256=is_sha256)
     marks_by_offset: dict[int, Mark] = {}
     for chunk in chunker.chunks(base.offset, offsets[-1], base.ordinal):
         if chunk.error is not None:
@@ -156,6 +216,6 @@ def read_marks(
                 done = row + 1
                 marks_by_offset[offset] = digest.mark(offset, chunk.ordinal + done)
         digest.add(chunk, done, len(ends))
-        if heads and digest.head not in heads:
+        if heads and not base.offset and digest.head not in heads:
             return Marks({}, digest, {})
     return Marks(marks_by_offset, digest, {form.id: form for form in chunker.formats})

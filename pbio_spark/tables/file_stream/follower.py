@@ -10,8 +10,9 @@ import logging
 import math
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
+from itertools import accumulate
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -20,15 +21,18 @@ from pbio_spark.options.options import Options, Unstated
 from pbio_spark.reading.planner import InputSummary
 from pbio_spark.reading.planning.own_transforms import list_linked_names
 from pbio_spark.reading.walking.raw import junk_to_error
-from pbio_spark.tables.file_stream.advance import ABANDONED, Advance, advance, formats_before
+from pbio_spark.tables.file_stream.advance import ABANDONED, Advance, formats_before
 from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
-from pbio_spark.tables.file_stream.digest import Digest, Mark, read_marks
+from pbio_spark.tables.file_stream.backlog import walk_in_threads
+from pbio_spark.tables.file_stream.digest import Mark
 from pbio_spark.tables.file_stream.folders import Folders
+from pbio_spark.tables.file_stream.indexed import IndexedFiles
 from pbio_spark.tables.file_stream.matching import SAME_TIME, Comparer, Matched, match
 from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, read_to
 from pbio_spark.tables.file_stream.queue import FileQueue
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_files
-from pbio_spark.tables.files.indexing import HEAD, chunker_of
+from pbio_spark.tables.file_stream.walks import FileWalk
+from pbio_spark.tables.files.chunking import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.raw import check_finished
 from pbio_spark.tables.files.splits import FILE_ERRORS, is_corrupt_file
@@ -46,6 +50,23 @@ NAMED = 20
 log = logging.getLogger("pbio_spark.source")
 
 
+@dataclass(frozen=True, slots=True)
+class _Survey:
+    """What one check has found, before any new record is read.
+
+    Attributes:
+        start: the offset, without the rows that its batch has missed.
+        waiting: the files with bytes after their marks, in the order of their turns.
+        began: the monotonic time of the check.
+    """
+
+    start: Progress
+    stats: Sequence[FileStat]
+    matched: Matched
+    waiting: Sequence[FileWalk]
+    began: float
+
+
 class FileFollower:
     """Checks the files of a stream, and caches what it found between checks."""
 
@@ -54,7 +75,8 @@ class FileFollower:
         self._options = options
         self._formats: dict[str, Mapping[bytes, Format]] = {}
         """By the digest of what was read of a file, its known formats."""
-        self._comparer = Comparer(self._formats_of)
+        self._indexed = IndexedFiles()
+        self._comparer = Comparer(self._formats_of, self._indexed.find)
         self._seen: dict[tuple[str, int], bool] = {}
         """The stamps of settled files with nothing after an offset, and whether they end inside a record."""
         self._missed: set[tuple[str, str]] = set()
@@ -90,49 +112,73 @@ class FileFollower:
 
         Raises PBIO_ROWS_GONE, PBIO_SEVERAL_FORMATS, and with `mode` FAILFAST the errors of files.
         """
+        given, survey = start, self._survey(start)
+        start, stats, matched = survey.start, survey.stats, survey.matched
+        taken = self._take(survey, max_files, max_bytes)
+        gone = {(file.key, file.to.digest) for file in matched.gone}
+        # Of files in a folder that is gone nothing is known; a file that has returned is missed no longer.
+        self._missed = self._missed & gone if self.folders.absent else gone
+        self._pause = 0.0 if taken else min(LONGEST_IDLE, IDLE * (time.monotonic() - survey.began))
+        pairs = [(origin, stat) for stat in stats if (origin := matched.origins.get(stat.path)) is not None]
+        # A file whose object has other records, or none, has left it: later files are not its copies.
+        objects = {stat.id for stat in stats if stat.is_unique}
+        left = any(file.id in objects and file.to.digest for file in matched.gone)
+        is_changed = start is not given or not self._late.issubset(start.late)
+        lost = any(file.has_more for file in matched.gone)
+        if not (taken or lost or left or is_changed or any(self._is_news(*pair) for pair in pairs)):
+            return start
+        return self._next(start, stats, matched, taken)
+
+    def _survey(self, start: Progress) -> _Survey:
         time.sleep(self._pause)
         began = time.monotonic()
-        start, given = self._take_back_missed(start), start
+        start = self._take_back_missed(start)
         stats, matched = self._look(start)
         if not start.files:
             check_finished([stat.file for stat in stats if time.time() - stat.file.modified > ABANDONED], self._options)
-        lost = [file for file in matched.gone if file.has_more]
-        for file in lost:
+        for file in (file for file in matched.gone if file.has_more):
             refuse_loss(replace(file, start=None), options=self._options)
             self.left_out[file.key] = "missingFiles"
         self._report_returned(matched)
         self._find_late(start, [stat for stat in stats if stat.path not in matched.origins])
-        taken: dict[str, Advance] = {}
-        room = max_bytes
-        left_over: list[tuple[FileStat, int]] = []
+        waiting: list[FileWalk] = []
         is_being_archived = self._archives.look(stats)
         for stat in self._queue.order(stats):
             origin = matched.origins.get(stat.path)
             if origin is None and (stat.key in self._late or is_being_archived(stat)):
                 continue
+            if stat.file.size > (0 if origin is None else origin.to.offset):
+                end = stat.file.size if self._fixed is None else self._fixed.get(stat.id or stat.path, 0)
+                waiting.append(self._walk_of(stat, origin, min(end, stat.file.size)))
+        return _Survey(start, stats, matched, waiting, began)
+
+    def _take(self, survey: _Survey, max_files: int | None, room: int | None) -> dict[str, Advance]:
+        """By path, the parts of files that the next batch reads."""
+        walked = walk_in_threads(self._select_unindexed(survey, max_files, room))
+        taken: dict[str, Advance] = {}
+        left_over: list[tuple[FileStat, int]] = []
+        for walk in survey.waiting:
+            stat, origin = walk.stat, survey.matched.origins.get(walk.stat.path)
             if len(taken) == max_files or (room is not None and room <= 0):
-                offset = 0 if origin is None else origin.to.offset
-                if stat.file.size > offset and (stat.stamp, offset) not in self._seen:
-                    left_over.append((stat, offset))
-            elif (step := self._advance(stat, origin, room)) is not None:
+                if (stat.stamp, walk.start.offset) not in self._seen:
+                    left_over.append((stat, walk.start.offset))
+            elif (step := self._advance(walk, origin, room, walked.get(stat.path))) is not None:
                 taken[stat.path] = step
                 room = None if room is None else room - (step.to.offset - step.start.offset)
                 if not step.is_all:
                     left_over.append((stat, step.to.offset))
         self._queue.keep(left_over)
         self.unread = len(left_over), sum(stat.file.size - offset for stat, offset in left_over)
-        gone = {(file.key, file.to.digest) for file in matched.gone}
-        # Of files in a folder that is gone nothing is known; a file that has returned is missed no longer.
-        self._missed = self._missed & gone if self.folders.absent else gone
-        self._pause = 0.0 if taken else min(LONGEST_IDLE, IDLE * (time.monotonic() - began))
-        pairs = [(origin, stat) for stat in stats if (origin := matched.origins.get(stat.path)) is not None]
-        # A file whose object has other records, or none, has left it: later files are not its copies.
-        objects = {stat.id for stat in stats if stat.is_unique}
-        left = any(file.id in objects and file.to.digest for file in matched.gone)
-        is_changed = start is not given or not self._late.issubset(start.late)
-        if not (taken or lost or left or is_changed or any(self._is_news(*pair) for pair in pairs)):
-            return start
-        return self._next(start, stats, matched, taken)
+        return taken
+
+    def _select_unindexed(self, survey: _Survey, max_files: int | None, room: int | None) -> list[FileWalk]:
+        """The files that have to be read, of those that the limits surely let the next batch take to their ends."""
+        new = [walk for walk in survey.waiting if (walk.stat.stamp, walk.start.offset) not in self._seen]
+        walks = [walk for walk in new if walk.size > 0][:max_files]
+        totals = accumulate(walk.size for walk in walks)
+        walks = [walk for walk, total in zip(walks, totals, strict=True) if room is None or total < room]
+        self._indexed.load([walk.stat for walk in walks])
+        return [walk for walk in walks if not walk.is_covered_by(self._indexed.find(walk.stat))]
 
     def _take_back_missed(self, start: Progress) -> Progress:
         """An offset without the rows that its batch did not find, so that their file is read if it returns."""
@@ -161,13 +207,19 @@ class FileFollower:
 
     def _look(self, start: Progress) -> tuple[list[FileStat], Matched]:
         """The existing files and what was read of them; twice, if a file may have moved during the listing."""
-        stats = self.folders.look(start)
+        stats = self._list(start)
         matched = self.match(start.files, stats)
         has_archive = any(is_unfinished(stat) and stat.path not in matched.origins for stat in stats)
         if any(file.has_more or (has_archive and not file.is_gone) for file in matched.gone):
-            stats = self.folders.look(start)
+            stats = self._list(start)
             matched = self.match(start.files, stats)
         return stats, matched
+
+    def _list(self, progress: Progress) -> list[FileStat]:
+        stats = self.folders.look(progress)
+        done = {file.stamp for file in progress.files if not (file.is_fresh or file.has_more or file.start)}
+        self._indexed.expect([stat for stat in stats if stat.stamp not in done])
+        return stats
 
     def match(self, files: Sequence[FileProgress], stats: Sequence[FileStat]) -> Matched:
         """Match read files to existing files."""
@@ -180,6 +232,9 @@ class FileFollower:
     def formats_of(self, mark: Mark, stat: FileStat) -> Mapping[bytes, Format]:
         """The known formats of a file before a mark."""
         if mark.digest not in self._formats:
+            indexed = self._indexed.find(stat)
+            if indexed is not None and (indexed.is_uniform or indexed.end.offset == mark.offset):
+                return indexed.formats
             with open_unchanged(stat) as source:
                 open_chunker = partial(chunker_of, source, stat.file, topics=self._options.format_name)
                 self._formats[mark.digest] = formats_before(open_chunker, mark.offset)
@@ -214,7 +269,7 @@ class FileFollower:
             if not matched.gone and all(origin.start is not None for origin in matched.origins.values()):
                 self._were_found = {(file.key, file.to): True for file in batch}
                 return _together(batch, seen, matched)
-        stats = self.folders.look(end)
+        stats = self._list(end)
         matched = self.match(end.files, stats)
         located = _together(batch, stats, matched)
         by_path = {stat.path: stat for stat in stats}
@@ -232,7 +287,7 @@ class FileFollower:
 
     def has_damage(self, stat: FileStat, file: FileProgress) -> bool:
         """Whether the damage after the read part of a file still exists."""
-        step = self._read_on(stat, file, stat.file.size, None)
+        step = self._walk_of(stat, file, stat.file.size).run(None)
         return step is not None and step.damage is not None and step.to.offset == file.to.offset
 
     def _is_replaced(self, file: FileProgress, stat: FileStat | None, origin: FileProgress | None) -> bool:
@@ -246,7 +301,7 @@ class FileFollower:
         if stat is None or not (is_taken_back or (origin is None and file.start == NOWHERE)):
             return False
         try:
-            step = self._read_on(stat, origin, stat.file.size, 1)
+            step = self._walk_of(stat, origin, stat.file.size).run(1)
         except FileNotFoundError:
             return False
         except PbioError as error:
@@ -258,25 +313,18 @@ class FileFollower:
     def _formats_of(self, mark: Mark) -> Iterable[Format]:
         return self._formats.get(mark.digest, {}).values()
 
-    def _advance(self, stat: FileStat, origin: FileProgress | None, room: int | None) -> Advance | None:
-        """How far a file can be read now; None if it cannot."""
-        end = stat.file.size
-        if self._fixed is not None:
-            end = min(end, self._fixed.get(stat.id or stat.path, 0))
-        start = NOWHERE if origin is None else origin.to
-        has_all = (
-            origin is not None
-            and not (origin.has_more or origin.is_fresh)
-            and origin.stamp == stat.stamp
-            and stat.file.size == start.offset
-        )
-        if has_all or end <= start.offset:
+    def _advance(
+        self, walk: FileWalk, origin: FileProgress | None, room: int | None, walked: Advance | None
+    ) -> Advance | None:
+        """How far a file can be read now; None if it cannot. `walked` is the result of its walk, if that has run."""
+        stat, start, end = walk.stat, walk.start, walk.end
+        if end <= start.offset:
             return None
         if (stat.stamp, start.offset) in self._seen:
             self._report_cut(stat, origin, end - start.offset)
             return None
         try:
-            step = self._read_on(stat, origin, end, room)
+            step = walked or walk.run(room, self._indexed.find(stat))
         except FileNotFoundError:
             return None
         except PbioError as error:
@@ -306,21 +354,9 @@ class FileFollower:
             self._seen[stat.stamp, to.offset] = cut is not None or junk > 0
         return None if step is None or step.is_empty else step
 
-    def _read_on(self, stat: FileStat, origin: FileProgress | None, end: int, room: int | None) -> Advance | None:
-        with open_unchanged(stat) as source:
-            open_chunker = partial(chunker_of, source, stat.file, topics=self._options.format_name)
-            if origin is None:
-                return advance(open_chunker, stat.file, end, NOWHERE, Digest(), {}, room)
-            mark, formats = origin.to, self._formats.get(origin.to.digest, {})
-            if not mark.digest:
-                return advance(open_chunker, stat.file, end, mark, Digest(), {}, room)
-            if mark.base.offset and not formats:
-                formats = formats_before(open_chunker, min(mark.base.offset, HEAD))
-            read = read_marks(source, stat.file, [mark.offset], mark.base, formats.values(), origin.head)
-            reread = read.by_offset.get(mark.offset)
-            if reread is None or reread.digest != mark.digest:
-                return None  # overwritten since the check: the next check finds out
-            return advance(open_chunker, stat.file, end, mark, read.digest, {**formats, **read.formats}, room)
+    def _walk_of(self, stat: FileStat, origin: FileProgress | None, end: int) -> FileWalk:
+        start, head = (NOWHERE, "") if origin is None else (origin.to, origin.head)
+        return FileWalk(stat, start, end, head, self._formats.get(start.digest, {}), self._options.format_name)
 
     def _next(
         self, start: Progress, stats: Sequence[FileStat], matched: Matched, taken: Mapping[str, Advance]

@@ -24,6 +24,7 @@ from cachetools import FIFOCache
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.digest import START, Mark, read_marks
+from pbio_spark.tables.file_stream.indexed import IndexedFile
 from pbio_spark.tables.file_stream.progress import FileProgress, read_to
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged
 from pbio_spark.tables.files.splits import FILE_ERRORS
@@ -39,12 +40,17 @@ log = logging.getLogger("pbio_spark.source")
 class Comparer:
     """Compares what was read with existing files, and caches results for settled files."""
 
-    def __init__(self, formats_of: Callable[[Mark], Iterable[Format]] = lambda mark: ()) -> None:
+    def __init__(
+        self,
+        formats_of: Callable[[Mark], Iterable[Format]] = lambda mark: (),
+        indexed: Callable[[FileStat], IndexedFile | None] = lambda stat: None,
+    ) -> None:
         """
         Args:
             formats_of: the known formats of the records up to a mark.
+            indexed: what the index of a file says of its records.
         """
-        self._formats_of = formats_of
+        self._formats_of, self._indexed = formats_of, indexed
         self._known: FIFOCache[tuple[str, int, str, bool], bool] = FIFOCache(MEMORY)
 
     def is_same(self, stat: FileStat, file: FileProgress, mark: Mark, *, whole: bool) -> bool:
@@ -75,22 +81,34 @@ class Comparer:
             except PbioError as error:
                 if error.code not in FILE_ERRORS:
                     raise
-                digests = {}
+                digests = set()
             for n, file in unknown.items():
-                known[n] = digests.get(file.to.offset) == file.to.digest
+                known[n] = (file.to.offset, file.to.digest) in digests
                 if not stat.is_fresh:
                     self._known[keys[n]] = known[n]
         return [n for n, is_same in known.items() if is_same]
 
-    def _digests(self, stat: FileStat, files: Sequence[FileProgress], *, whole: bool) -> dict[int, str]:
-        """By offset, the digests of a file at the places where read files ended."""
+    def _digests(self, stat: FileStat, files: Sequence[FileProgress], *, whole: bool) -> set[tuple[int, str]]:
+        """The offsets and digests of a file at the places where read files ended, as far as it may be one of them."""
+        digests: set[tuple[int, str]] = set()
+        if (indexed := self._indexed(stat)) is not None:
+            end = indexed.end
+            digests.add((end.offset, end.digest))
+            alike = (file for file in files if file.head == indexed.head)
+            files = [file for file in alike if file.to.offset != end.offset or file.to.is_sha256]
+        for is_sha256 in (False, True):
+            if hashed_alike := [file for file in files if file.to.is_sha256 == is_sha256]:
+                digests |= self._read_digests(stat, hashed_alike, whole=whole)
+        return digests
+
+    def _read_digests(self, stat: FileStat, files: Sequence[FileProgress], *, whole: bool) -> set[tuple[int, str]]:
         offsets = sorted({file.to.offset for file in files})
-        base, head = (START, "") if whole else (files[0].to.base, files[0].head)
+        base = START if whole else files[0].to.base
         formats = self._formats_of(files[0].to) if base.offset else ()
         with open_unchanged(stat) as source:
             heads = frozenset(file.head for file in files)
-            marks = read_marks(source, stat.file, offsets, base, formats, head, heads)
-        return {offset: mark.digest for offset, mark in marks.by_offset.items()}
+            marks = read_marks(source, stat.file, offsets, base, formats, heads, is_sha256=files[0].to.is_sha256)
+        return {(offset, mark.digest) for offset, mark in marks.by_offset.items()}
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,6 @@
 """What a stream remembers of completely read files, packed to about 55 bytes per file, and of formats, as text.
 
->>> row = ("c0ffee" * 2, "0b" * 8, "f00d" * 4, "beadbead", "0123456789ab" * 2, 1764280000, 4096, 17, False)
+>>> row = ("c0ffee" * 2, "0b" * 8, "f00d" * 4, "beadbead", "0123456789ab" * 2, 1764280000, 4096, 17, 0)
 >>> unpack(pack([row])) == [row]
 True
 """
@@ -18,11 +18,11 @@ import numpy as np
 
 from pbio_spark.formats import Format
 
-Row: TypeAlias = "tuple[str, str, str, str, str, int, int, int, bool]"
-"""Key of the path, ID, stamp, head, digest, modification in microseconds, offset, ordinal, whether the file is gone."""
+Row: TypeAlias = "tuple[str, str, str, str, str, int, int, int, int]"
+"""Key of the path, ID, stamp, head, digest, modification in microseconds, offset, ordinal, and a byte of flags."""
 
 _TEXTS = (6, 8, 8, 4, 12)
-_NUMBERS = ("<u8", "<u8", "<u8", "?")
+_NUMBERS = ("<u8", "<u8", "<u8", "u1")
 _LIMIT = 1 << 30
 
 NO_ID = "00" * 8

@@ -1,7 +1,7 @@
 """Offsets of a stream over a folder: which files have been read, and how far, as readable JSON.
 
-    {"version": 3, "names": ["reading"], "formats": ["0200..."], "watermark": 1764280000.25, "files": {
-        "/data/a.ffs": {"from": [0, 0, ""], "to": [4096, 17, "9f86..."], "head": "d081884c", "id": "98406e.18ec306b...",
+    {"version": 4, "names": ["reading"], "formats": ["0200..."], "watermark": 1764280000.25, "files": {
+        "/data/a.ffs": {"from": [0, 0, ""], "to": [4096, 17, "x9f8..."], "head": "d081884c", "id": "98406e.18ec306b...",
                         "stamp": "c58f02ba9b249e71", "modified": 1764280000.25}}, "remembered": "eJxjYG..."}
 
 `to` is the end of a record, the number of records up to there, and their digest, which identifies the file. If a batch
@@ -24,12 +24,14 @@ import msgspec
 
 from morph.units import NO_UNITS, Units
 from pbio_spark.formats import Format
-from pbio_spark.tables.file_stream.digest import Mark
+from pbio_spark.tables.file_stream.digest import XXH3, Mark
 from pbio_spark.tables.file_stream.packed_offsets import NO_ID, Row, pack, pack_bodies, unpack, unpack_bodies
 from pbio_spark.tables.file_stream.stat import key_of, short_id
 from pbio_spark.versions import FILE_OFFSET, reading_offset
 
 SHOWN = 100
+_IS_GONE, _IS_XXH3 = 1, 2
+"""The flags of a packed file."""
 
 NOWHERE = Mark(0, 0, "")
 """Before the first record of a file."""
@@ -194,8 +196,9 @@ def _mark_to_json(mark: Mark) -> list[Any]:
 
 def _to_row(file: FileProgress) -> Row:
     mark, modified = file.to, int(file.modified * 1e6)
-    names = file.key, file.id or NO_ID, file.stamp or NO_ID, file.head, mark.digest
-    return *names, modified, mark.offset, mark.ordinal, file.is_gone
+    names = file.key, file.id or NO_ID, file.stamp or NO_ID, file.head, mark.digest.removeprefix(XXH3)
+    flags = _IS_GONE * file.is_gone | _IS_XXH3 * mark.digest.startswith(XXH3)
+    return *names, modified, mark.offset, mark.ordinal, flags
 
 
 def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
@@ -204,10 +207,10 @@ def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
         stored = msgspec.convert(stored_json, _Stored)
         files = [_file_from_json(path, file) for path, file in stored.files.items()]
         rows = unpack(stored.remembered, has_ids=stored.version > 2)
-        for key, id_, stamp, head, digest, modified, offset, ordinal, is_gone in rows:
-            mark = Mark(offset, ordinal, digest)
+        for key, id_, stamp, head, digest, modified, offset, ordinal, flags in rows:
+            mark = Mark(offset, ordinal, XXH3 + digest if flags & _IS_XXH3 else digest)
             known = "" if id_ == NO_ID else id_
-            files.append(FileProgress(key, mark, head, known, stamp, modified / 1e6, is_gone=is_gone))
+            files.append(FileProgress(key, mark, head, known, stamp, modified / 1e6, is_gone=bool(flags & _IS_GONE)))
         if not math.isfinite(stored.watermark):
             raise ValueError(f"the watermark is {stored.watermark}")
         units = Units(tuple((tuple(path), unit) for *path, unit in stored.units))

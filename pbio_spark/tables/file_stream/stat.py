@@ -5,8 +5,8 @@ object in a store by its ETag. Neither proves that the bytes are those that were
 in place. The stamp does, as it also includes size and times. But clocks have a resolution: until a file has been left
 alone for `SETTLED` seconds it counts as fresh, and what was read of it is compared again.
 
-Sizes are those of plain bytes, so a compressed file is read once in each state. In a store, only a file with the suffix
-of a codec is opened for that.
+Sizes are those of plain bytes, so a compressed file without an index is read once in each state. In a store, only a
+file with the suffix of a codec is opened for that.
 """
 
 from __future__ import annotations
@@ -32,6 +32,7 @@ from pbio_spark.storage.files import opened, opened_as_stored
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.tables.files.summaries import summarized_indexes
 from pbio_spark.wire.hints.sidecar import read_sidecar
 
 SETTLED = 2.0
@@ -142,7 +143,29 @@ _settled_frames = cached(LRUCache(1 << 17), key=lambda file, stamp: stamp, lock=
 
 def stat_files(files: Iterable[ListedFile]) -> list[FileStat]:
     """The files that now have the names of listed files."""
-    return [stat for file in files if (stat := stat_file(file)) is not None]
+    return [stat for file in _with_summarized_frames(list(files)) if (stat := stat_file(file)) is not None]
+
+
+_summarized: LRUCache[tuple[str, str], FrameIndex | None] = LRUCache(1 << 17)
+"""By the path and the stamp of a compressed file, the frames that a summary has for it."""
+_summarized_lock = Lock()
+
+
+def _with_summarized_frames(files: list[ListedFile]) -> list[ListedFile]:
+    """The files, with the frames of the compressed ones that the summaries of their folders have."""
+    keys = {
+        number: (file.path, file.version.stamp)
+        for number, file in enumerate(files)
+        if file.summaries and file.frames is None and codec_of_name(file.path) is not None
+    }
+    with _summarized_lock:
+        new = [number for number, key in keys.items() if key not in _summarized]
+        indexes = summarized_indexes([files[number] for number in new], is_stream=True)
+        for number in new:
+            index = indexes.get(files[number].path)
+            _summarized[keys[number]] = None if index is None else index.frames
+        frames = {number: _summarized.get(key) for number, key in keys.items()}
+    return [replace(file, frames=frames[number]) if frames.get(number) else file for number, file in enumerate(files)]
 
 
 @contextmanager

@@ -5,6 +5,7 @@ by_name        a table for each record name
 listing        paths -> files
 unfinished     files that unfinished writes hide
 partitions     `k=v` folders -> columns
+chunking       a file -> the walk over its records
 indexing       files -> what is known without decoding: formats, places to split
 summaries      the same from the summaries of folders
 raw            the same for files of raw records

@@ -29,8 +29,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.options.options import Options, fails_on_truncation
 from pbio_spark.reading.ranges import RangeFinder
-from pbio_spark.reading.request import BatchLimits
-from pbio_spark.reading.walking.chunkers import StructChunker, choose_chunker
+from pbio_spark.reading.walking.chunkers import choose_chunker
 from pbio_spark.reading.walking.chunks import Chunk, Chunker, Resumption
 from pbio_spark.reading.walking.ulog import ULogChunker
 from pbio_spark.storage.compressed import Decompressed, decompressed, frames_of
@@ -39,6 +38,8 @@ from pbio_spark.storage.locations import locate
 from pbio_spark.storage.pool import Threads, at_once
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import PARTITION_BYTES
+from pbio_spark.tables.file_stream.digest import DigestMaker
+from pbio_spark.tables.files.chunking import CHUNKS
 from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.files.raw import raw_file_index
 from pbio_spark.tables.files.summaries import summarized_indexes
@@ -68,8 +69,6 @@ THREADS = 8
 
 SAMPLED = 64
 """How many files of a folder are read for a first idea of its formats: all would slow down every append."""
-CHUNKS = BatchLimits(1 << 16, 8 << 20)
-"""What a walk reads at once, in bytes."""
 
 _Found = tuple[FileIndex, PbioError | None]
 
@@ -275,14 +274,14 @@ def index_file(
     Args:
         store: the store for formats that the file does not describe.
         resync: whether the walk resumes after damage, at the next sound item.
-        ranged: whether to record the ranges of values, which a complete file with sound records allows.
+        ranged: whether to record the ranges of values and the digest, which a complete, sound file allows.
         points_of: the points to use, which must be item boundaries; by default they are chosen.
     """
     counts = Counter[int]()
     points: list[SplitPoint] = list(points_of or ())
     error: PbioError | None = None
     chunker = Chunker(source, file.path, (), store, CHUNKS, resumption=Resumption(search=resync))
-    finder = RangeFinder(with_texts=True)
+    finder, maker = RangeFinder(with_texts=True), DigestMaker()
     size = sys.maxsize if file.frames is None and isinstance(source, Decompressed) else file.size
     try:
         for chunk in chunker.chunks(0, size if stop is None else min(stop, size), 0):
@@ -296,6 +295,7 @@ def index_file(
                 points.append(SplitPoint(chunk.offset + int(chunk.positions[row]), ordinal))
             if ranged:
                 finder.add(chunk, chunker.formats, [point.offset for point in points])
+                maker.add(chunk)
     except PbioError as caught:
         error = caught
     file, formats = replace(file, frames=file.frames or frames_of(source)), tuple(chunker.formats)
@@ -303,7 +303,8 @@ def index_file(
     found_of = tuple(counts[number] for number in range(len(formats)))
     ranges = finder.made(formats, len(points) + 1) if ranged and is_whole else ()
     file_index = FileIndex(file.size, file.modified, formats, found_of, tuple(points), is_whole, ranges=ranges)
-    return _made(replace(file_index, frames=file.frames), source), error
+    digest = maker.made(file.version.stamp) if ranged and is_whole else None
+    return _made(replace(file_index, frames=file.frames, digest=digest), source), error
 
 
 def _count_formats(chunk: Chunk) -> dict[int, int]:
@@ -318,18 +319,6 @@ def _next_point(points: Sequence[SplitPoint], source: BinaryIO) -> int:
     """The least offset of the next point: reading a compressed file can start only where a frame does."""
     least = (points[-1].offset if points else 0) + STEP
     return (source.find_next_frame(least) or sys.maxsize) if isinstance(source, Decompressed) else least
-
-
-def chunker_of(
-    source: BinaryIO,
-    file: ListedFile,
-    formats: Iterable[Format] = (),
-    store: FormatStore | None = None,
-    topics: Collection[str] | None = None,
-) -> Chunker | StructChunker:
-    """What finds the records of an open file, whose formats are known or described in it."""
-    of_structs = choose_chunker(source, file.path, file.raw, CHUNKS, topics)
-    return of_structs or Chunker(source, file.path, tuple(formats), store, CHUNKS)
 
 
 def _made(file_index: FileIndex, source: BinaryIO) -> FileIndex:

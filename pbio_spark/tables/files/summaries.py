@@ -19,17 +19,25 @@ from pbio_spark.wire.hints.summary import ENTRY, Summarized, list_segments, read
 
 SMALL = 1 << 20
 """The bytes of a summary that is read for any number of files. A larger one must cost less than opening them."""
+PER_FILE, SHARE = 4 << 10, 256
+"""A stream asks in each batch, so it reads only so many bytes for each new file, and one for each `SHARE` in it."""
 
 log = logging.getLogger("pbio_spark.source")
 
 
-def summarized_indexes(files: Sequence[ListedFile]) -> dict[str, FileIndex]:
+def summarized_indexes(files: Sequence[ListedFile], *, is_stream: bool = False) -> dict[str, FileIndex]:
     """File indexes by the paths of files. Without a summary, or with one that cannot be read, there are none."""
     below: defaultdict[str, dict[str, ListedFile]] = defaultdict(dict)
     for file in files:
         for folder in file.summaries if file.raw is None else ():
             below[folder][file.path[len(folder) + 1 :]] = file
-    summaries = at_once(lambda folder: _read_summary(folder, SMALL + ENTRY * len(below[folder])), below)
+
+    def read(folder: str) -> list[Summarized]:
+        if is_stream:
+            return _read_summary(folder, sum(PER_FILE + file.version.size // SHARE for file in below[folder].values()))
+        return _read_summary(folder, SMALL + ENTRY * len(below[folder]))
+
+    summaries = at_once(read, below)
     indexes: dict[str, FileIndex] = {}
     for listed, summary in zip(below.values(), summaries, strict=True):
         for path, stamp, sidecar, index in summary:

@@ -1,4 +1,4 @@
-"""A file of a folder that is being written, and what its file index needs: split points, checksums and ranges."""
+"""A file of a folder that is being written, and what its file index needs: split points, sums, ranges and a digest."""
 
 from __future__ import annotations
 
@@ -15,8 +15,10 @@ from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
 from pbio_spark.reading.ranges import RangeMaker, limited
 from pbio_spark.storage.codecs import codec_of_name
+from pbio_spark.storage.compressed import LARGEST_EXPANDED
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import abandon, make_folder, open_to_write
+from pbio_spark.tables.file_stream.digest import Digest
 from pbio_spark.wire import ITEM_HEAD
 from pbio_spark.wire.hints.sidecar import STEP, FileIndex, Sampler, SplitPoint
 from pbio_spark.wire.writer import ItemWriter
@@ -54,6 +56,7 @@ class OutputFile:
         self._points: list[SplitPoint] = []
         self._summed, self._sums = options.checksums, [0]
         self._ranges = RangeMaker(form, ranged, with_texts=True) if ranged is not None else None
+        self._digest = Digest() if ranged is not None else None
         self._file, codec = open_to_write(fs, full), codec_of_name(path)
         self._sampler = Sampler(self._file)
         stored = self._file if ranged is None else cast(BinaryIO, self._sampler)
@@ -71,6 +74,7 @@ class OutputFile:
         else:
             rows = self._crossings(encoded, self._points[-1].offset if self._points else 0)
             self._look_at(encoded, rows)
+            self._add_to_digest(items, encoded.offsets)
             for row, end in zip(rows, encoded.offsets[rows].tolist(), strict=True):
                 self._items.add(self.format, items[start:end])
                 self._points.append(SplitPoint(self._size, self.records + row))
@@ -79,6 +83,13 @@ class OutputFile:
                 start = end
             self._items.add(self.format, items[start:])
         self.records += len(encoded.offsets) - 1
+
+    def _add_to_digest(self, items: memoryview, bounds: np.ndarray) -> None:
+        """A file with a huge record gets no digest, since a stream may hash only the size of that record."""
+        if len(items) > LARGEST_EXPANDED and np.diff(bounds).max() > LARGEST_EXPANDED:
+            self._digest = None
+        if self._digest is not None:
+            self._digest.add_items(items, bounds, self._size, self.records)
 
     def _look_at(self, encoded: Encoded, crossings: Sequence[int]) -> None:
         """Collect the ranges of values, block by block."""
@@ -113,7 +124,10 @@ class OutputFile:
         formats, counts = (self.format, *history), (self.records, *(0 for _ in history))
         ranges = limited([maker.made(len(points) + 1) for maker in (self._ranges, *map(RangeMaker, history))])
         samples, sums = self._sampler.samples, tuple(self._sums) if self._summed else ()
-        return FileIndex(self._size, 0, formats, counts, points, True, samples, sums, ranges, self._items.frames)
+        digest = None if self._digest is None else self._digest.to_stored(self._size, self.records)
+        return FileIndex(
+            self._size, 0, formats, counts, points, True, samples, sums, ranges, self._items.frames, digest
+        )
 
     @property
     def size(self) -> int:

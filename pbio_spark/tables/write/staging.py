@@ -55,7 +55,8 @@ def place_files(
     In a bucket they are copied, many at once; the originals go when the staging folder is removed.
 
     Args:
-        moved: files that are only indexed, if they are still there.
+        moved: files that are only indexed, if they are still there. They may have been changed since, so they get no
+            digest.
     """
     bucket = bucket_of(fs)
 
@@ -68,7 +69,10 @@ def place_files(
         size = bucket.head(source)["size"] if file.index is None else file.index.stored_size
         return _index_placed(fs, root, file, bucket.copy(source, target, size))
 
-    placed = map_requests(fs, place, files) + map_requests(fs, lambda file: _index_placed(fs, root, file), moved)
+    def index(file: StagedFile) -> Summarized | None:
+        return _index_placed(fs, root, replace(file, index=file.index and replace(file.index, digest=None)))
+
+    placed = map_requests(fs, place, files) + map_requests(fs, index, moved)
     return [file for file in placed if file is not None]
 
 
@@ -83,5 +87,5 @@ def _index_placed(
         if (placed := find_file(fs, target)) is None:
             return None
         version = placed.version
-    index = replace(file.index, modified=version.modified)
+    index = file.index.placed(version)
     return Summarized(file.path, version.stamp, write_sidecar(fs, target, index) if file.sidecar else "", index)

@@ -5,7 +5,7 @@ package
 make: `.reading.ffs.outline` belongs to `reading.ffs`. It is a hint: it counts only while it is intact (it has a digest
 of itself), the file has the size and the time of modification that it names, and the bytes at the start, at the end and
 at the places to split are those of the indexed file. It may say what values the records hold between these places.
-That of a compressed file also locates its frames.
+That of a compressed file also locates its frames. For streams it has a digest of the file's records.
 """
 
 from __future__ import annotations
@@ -15,11 +15,13 @@ import logging
 import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from hashlib import sha256
 from itertools import pairwise
-from typing import TYPE_CHECKING, Any, BinaryIO
+from typing import TYPE_CHECKING, Annotated, Any, BinaryIO
+
+import msgspec
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -87,6 +89,23 @@ class ChecksumBlock:
             )
 
 
+class StoredDigest(msgspec.Struct, frozen=True, array_like=True):
+    """What a stream would find by reading all records of a file; see `tables.file_stream.digest`.
+
+    Attributes:
+        stamp: the `FileVersion.stamp` of the only state of the file for which it counts.
+        end, records: the offset after the last record, and the number of records.
+        blocks: of each block but the first, its offset, the ordinal of its first record, and the chain before it.
+    """
+
+    stamp: str
+    head: Annotated[str, msgspec.Meta(pattern="^([0-9a-f]{8})?$")]
+    end: int
+    records: int
+    digest: Annotated[str, msgspec.Meta(pattern="^x[0-9a-f]{24}$")]
+    blocks: tuple[tuple[int, int, Annotated[str, msgspec.Meta(pattern="^[0-9a-f]{32}$")]], ...]
+
+
 @pickled_as_call
 @dataclass(frozen=True, slots=True)
 class FileIndex:
@@ -102,6 +121,7 @@ class FileIndex:
         sums: CRC-32 of all bytes before the first point, between points, and after the last; () without checksums.
         ranges: of each format, what its records hold in each of these blocks; () without.
         frames: of a compressed file. If they were not looked for, `size` is that of the file as it is stored.
+        digest: of its records, if a writer or `pbio index` has made the file index.
     """
 
     size: int
@@ -114,6 +134,7 @@ class FileIndex:
     sums: tuple[int, ...] = ()
     ranges: tuple[Ranges, ...] = ()
     frames: FrameIndex | None = None
+    digest: StoredDigest | None = field(default=None, compare=False)
 
     @property
     def stored_size(self) -> int:
@@ -121,6 +142,11 @@ class FileIndex:
 
     def is_of(self, version: FileVersion) -> bool:
         return (self.stored_size, self.modified) == (version.size, version.modified)
+
+    def placed(self, version: FileVersion) -> FileIndex:
+        """The file index of a file that was written, once that has its final name and with it a version."""
+        digest = self.digest and msgspec.structs.replace(self.digest, stamp=version.stamp)
+        return replace(self, modified=version.modified, digest=digest)
 
     @property
     def blocks(self) -> tuple[ChecksumBlock, ...]:
@@ -243,6 +269,8 @@ def file_index_to_json(file_index: FileIndex) -> str:
         said["ranges"] = [ranges_to_json(one) for one in file_index.ranges]
     if file_index.frames is not None:
         said["frames"] = {"stored": file_index.frames.stored, "starts": list(map(list, file_index.frames.starts))}
+    if file_index.digest is not None:
+        said["stream"] = msgspec.to_builtins(file_index.digest)
     return json.dumps({**said, "digest": _digest(said)})
 
 
@@ -268,6 +296,7 @@ def file_index_from_json(text: str | bytes) -> FileIndex | None:
             sums=tuple(int(found) for found in said.get("sums", ())),
             ranges=_ranges(said.get("ranges"), len(said["formats"]), len(said["points"]) + 1),
             frames=checked_frames(int(said["size"]), **said["frames"]) if "frames" in said else None,
+            digest=msgspec.convert(said.get("stream"), StoredDigest | None),
         )
         for format in file_index.formats:  # noqa: A001
             format.verify_id()

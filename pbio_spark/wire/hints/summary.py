@@ -28,7 +28,7 @@ from pbio_spark.storage.listing import FolderTree, PathEntry, map_requests
 from pbio_spark.storage.locations import full_path
 from pbio_spark.versions import SUMMARY, LaterVersionError
 from pbio_spark.wire.hints.ranges import Path, Ranges
-from pbio_spark.wire.hints.sidecar import FileIndex, SplitPoint, checked_frames
+from pbio_spark.wire.hints.sidecar import FileIndex, SplitPoint, StoredDigest, checked_frames
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
@@ -81,6 +81,8 @@ class _Entry(msgspec.Struct, array_like=True, gc=False):
     ranges: tuple[tuple[bytes, bytes, bytes, bytes, bytes, bytes], ...]
     """Of each format: counts, least, most, nans, first and last."""
     frames: tuple[int, tuple[tuple[int, int], ...]] | None
+    digest: StoredDigest | None = None
+    """Releases up to 1.3.0 ignore it."""
 
 
 class _Body(msgspec.Struct):
@@ -110,6 +112,7 @@ def segment_to_bytes(files: Iterable[Summarized]) -> bytes:
             index.sums,
             tuple((own.counts, own.least, own.most, own.nans, own.first, own.last) for own in index.ranges),
             None if index.frames is None else (index.frames.stored, index.frames.starts),
+            index.digest,
         )
         entries.append(entry)
     body = msgspec.msgpack.encode(_Body([(form.id, form.body) for form in formats], list(layouts), entries))
@@ -150,9 +153,8 @@ def _entry_to_file(entry: _Entry, formats: tuple[Format, ...], layout: _Layout) 
     if not (is_sound and len(entry.sums) in (0, blocks) and all(own.has_blocks(blocks) for own in ranges)):
         raise ValueError(entry.path)
     frames = entry.frames and checked_frames(entry.size, *entry.frames)
-    index = FileIndex(
-        entry.size, entry.modified, formats, entry.counts, points, True, entry.samples, entry.sums, ranges, frames
-    )
+    details = entry.samples, entry.sums, ranges, frames, entry.digest
+    index = FileIndex(entry.size, entry.modified, formats, entry.counts, points, True, *details)
     return Summarized(os.fsdecode(entry.path), entry.stamp, entry.sidecar, index)
 
 

@@ -1,0 +1,85 @@
+"""`FileWalk`: finds the next part of one file, by its index as far as it has one, and otherwise by reading it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, replace
+from functools import partial
+
+from pbio_spark.formats import Format
+from pbio_spark.tables.file_stream.advance import Advance, advance, formats_before
+from pbio_spark.tables.file_stream.digest import Digest, Mark, read_marks
+from pbio_spark.tables.file_stream.indexed import IndexedFile
+from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged
+from pbio_spark.tables.files.chunking import chunker_of
+from pbio_spark.tables.files.indexing import HEAD
+
+
+@dataclass(frozen=True, slots=True)
+class FileWalk:
+    """A file, and what has been read of it.
+
+    Attributes:
+        start: where reading resumes.
+        end: the bytes of the file that count.
+        head, formats: as far as they are known before `start`.
+        topics: those that are wanted of a ULog file.
+    """
+
+    stat: FileStat
+    start: Mark
+    end: int
+    head: str
+    formats: Mapping[bytes, Format]
+    topics: Collection[str]
+
+    @property
+    def size(self) -> int:
+        return self.end - self.start.offset
+
+    def run(self, room: int | None, indexed: IndexedFile | None = None) -> Advance | None:
+        """The next part, of about `room` bytes; None if the file no longer has what was read.
+
+        Raises FileNotFoundError, and what `advance` raises.
+        """
+        if indexed is None or not self.is_covered_by(indexed):
+            return self._read(room)
+        if room is None or indexed.end.offset - self.start.offset <= room:
+            return Advance(self.start, indexed.end, indexed.head, indexed.formats, indexed.used, True, None, None)
+        return self._read_last_block(room, indexed)
+
+    def is_covered_by(self, indexed: IndexedFile | None) -> bool:
+        """Whether the index of the file says which formats the records after `start` have."""
+        if indexed is None:
+            return False
+        is_known = indexed.is_uniform or not self.start.offset
+        return is_known and self.start.offset <= indexed.end.offset <= self.end == self.stat.file.size
+
+    def _read(self, room: int | None) -> Advance | None:
+        file, mark, formats = self.stat.file, self.start, self.formats
+        with open_unchanged(self.stat) as source:
+            open_chunker = partial(chunker_of, source, file, topics=self.topics)
+            if not mark.digest:
+                return advance(open_chunker, file, self.end, mark, Digest(), {}, room)
+            if mark.base.offset and not formats:
+                formats = formats_before(open_chunker, min(mark.base.offset, HEAD))
+            read = read_marks(source, file, [mark.offset], mark.base, formats.values(), is_sha256=mark.is_sha256)
+            read.digest.head = read.digest.head or self.head
+            reread = read.by_offset.get(mark.offset)
+            if reread is None or reread.digest != mark.digest:
+                return None  # overwritten since the check: the next check finds out
+            return advance(open_chunker, file, self.end, mark, read.digest, {**formats, **read.formats}, room)
+
+    def _read_last_block(self, room: int, indexed: IndexedFile) -> Advance | None:
+        """A part that a limit ends inside the file: only the block in which it ends is read."""
+        limit = self.start.offset + room
+        *before, base = [base for base in indexed.bases if base.offset < limit]
+        if not (indexed.is_uniform and before):
+            return self._read(room)
+        digest = Digest(before[-1], indexed.head)
+        digest.begin_block(base)
+        with open_unchanged(self.stat) as source:
+            open_chunker = partial(chunker_of, source, self.stat.file)
+            mark = digest.mark(base.offset, base.ordinal)
+            step = advance(open_chunker, self.stat.file, self.end, mark, digest, indexed.formats, limit - base.offset)
+        return replace(step, start=self.start) if step.used else self._read(room)

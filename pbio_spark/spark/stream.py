@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, NoReturn
 from pyspark.sql.datasource import DataSourceStreamReader, InputPartition
 
 from pbio_spark.errors import PbioError
+from pbio_spark.spark.adapter.errands import exchange_errands, unwrap_start
 from pbio_spark.spark.adapter.metrics import with_counts
 from pbio_spark.spark.adapter.micro_batch import read_with_null_column, unwrap_query
 from pbio_spark.spark.compat import (
@@ -87,7 +88,11 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
 
     def latestOffset(self, start: Offset, limit: ReadLimit) -> Offset:  # noqa: N802
         limits = TriggerLimits() if isinstance(limit, ReadAllAvailable) else self._follower.limits
-        end = self._follower.latest_offset(begin := _without_beginning(start), limits)
+        message, start = start, unwrap_start(start)
+        begin = _without_beginning(start)
+        if (errands := exchange_errands(self._follower, message, begin, limits)) is not None:
+            return errands
+        end = self._follower.latest_offset(begin, limits)
         is_first = self._follower.has_moving_start and begin == self._first
         self._end = start if end == begin else {**end, BEGAN: begin} if is_first else end
         return self._end

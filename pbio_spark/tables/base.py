@@ -33,6 +33,9 @@ LEFT_OUT = "leftOut"
 Task: TypeAlias = "Callable[[], Iterator[pa.RecordBatch]]"
 """Reads a part of a micro-batch. It is pickled, with everything that it needs."""
 
+Errand: TypeAlias = "Callable[[], Any]"
+"""A part of planning a micro-batch that another machine can do. It is pickled, as is its result."""
+
 
 class Table(Protocol):
     """An input with its options. Spark pickles it after `schema()`, and calls the other methods on the copy.
@@ -133,6 +136,17 @@ class Follower(Protocol):
 
     def stop_growing(self) -> None:
         """Consider the input complete as it is now."""
+
+    def find_errands(self, start: Offset, limits: TriggerLimits) -> list[Errand]:
+        """Begin the work of `latest_offset`, which must follow with the same arguments, and return what others can do.
+
+        If there is anything, the results go to `accept_errands` in between.
+        """
+        return []
+
+    def accept_errands(self, results: Sequence[Any]) -> None:
+        """Take the results of the errands, in their order."""
+        return
 
     def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
         """The offset up to which a batch can read; `start` if there is nothing. After that, the next call pauses."""

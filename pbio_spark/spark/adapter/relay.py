@@ -23,6 +23,7 @@ from ecode.tracebacks import CodedError
 from pbio_spark.options.parse import HADOOP, paths_of
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.spark.adapter import guards
+from pbio_spark.spark.adapter.errands import ERRANDS, RESULT, run_errand
 from pbio_spark.spark.adapter.file_columns import read_with_file_columns
 from pbio_spark.spark.adapter.filters import filters_to_predicate
 from pbio_spark.spark.adapter.micro_batch import with_null_column
@@ -85,6 +86,18 @@ def asked(question_json: bytes) -> DataSource:
 class _Answer(DataSource):
     def reader(self, schema: StructType) -> BatchReader:
         return BatchReader(Scan(pa.schema([]), iter, [(_encode(self.options), ())]))
+
+
+def sent_on_errands(message_json: bytes) -> DataSource:
+    """A source with a task for each errand of a stream's planner."""
+    return _Errands(json.loads(message_json))
+
+
+class _Errands(DataSource):
+    def reader(self, schema: StructType) -> BatchReader:
+        errands = self.options.pop(ERRANDS)  # Spark sends the source to every task
+        tasks = [(work, ()) for work in (*errands, _encode({}))]
+        return BatchReader(Scan(pa.schema([(RESULT, pa.string())]), run_errand, tasks))
 
 
 def _encode(answer: dict[str, Any]) -> str:

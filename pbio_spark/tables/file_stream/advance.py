@@ -101,7 +101,9 @@ def advance(
             # The limit may coincide with the last record: only the next chunk tells whether another follows.
             count, is_full, is_all = int(records[last]) + 1, True, last == len(records) - 1
         if count:
-            used |= set(np.unique(chunk.formats[:count]).tolist())
+            numbers = chunk.formats[:count]
+            is_uniform = numbers.min() == numbers.max()  # as in most chunks, and sooner seen than the distinct values
+            used |= set((numbers[:1] if is_uniform else np.unique(numbers)).tolist())
             digest.add(chunk, 0, count)
             to = digest.mark(int(ends[count - 1]), chunk.ordinal + count)
         if not is_all:

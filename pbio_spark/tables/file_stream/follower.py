@@ -13,6 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import accumulate
+from typing import Any
 
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
@@ -21,9 +22,10 @@ from pbio_spark.options.options import Options, Unstated
 from pbio_spark.reading.planner import InputSummary
 from pbio_spark.reading.planning.own_transforms import list_linked_names
 from pbio_spark.reading.walking.raw import junk_to_error
+from pbio_spark.tables.base import PARTITION_BYTES, Errand
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance, formats_before
 from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
-from pbio_spark.tables.file_stream.backlog import walk_in_threads
+from pbio_spark.tables.file_stream.backlog import FileBacklog
 from pbio_spark.tables.file_stream.digest import Mark
 from pbio_spark.tables.file_stream.folders import Folders
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
@@ -56,14 +58,18 @@ class _Survey:
 
     Attributes:
         start: the offset, without the rows that its batch has missed.
+        is_taken_back: whether there are such rows.
         waiting: the files with bytes after their marks, in the order of their turns.
+        backlog: those of them that can be walked at once.
         began: the monotonic time of the check.
     """
 
     start: Progress
+    is_taken_back: bool
     stats: Sequence[FileStat]
     matched: Matched
     waiting: Sequence[FileWalk]
+    backlog: FileBacklog
     began: float
 
 
@@ -90,6 +96,8 @@ class FileFollower:
         """The new formats in the most recently planned batch."""
         self._stats: dict[str, FileStat] = {}
         """By path, the files of that batch, as seen then."""
+        self._begun: _Survey | None = None
+        """The check that `find_errands` has made for the next call of `latest`."""
         self._pause = 0.0
         self._queue, self._archives = FileQueue(), ArchiveWatch()
         self.unread = 0, 0
@@ -107,13 +115,22 @@ class FileFollower:
         """Consider the files complete as they are now."""
         self._fixed = {stat.id or stat.path: stat.file.size for stat in self.folders.files_there()}
 
+    def find_errands(self, start: Progress, max_files: int | None, max_bytes: int | None) -> list[Errand]:
+        """Check the files for the next call of `latest`, and return the walks that other machines should make."""
+        self._begun = self._survey(start, max_files, max_bytes)
+        return self._begun.backlog.to_errands(self._options.max_partition_bytes or PARTITION_BYTES)
+
+    def accept_errands(self, results: Sequence[Any]) -> None:
+        assert self._begun is not None
+        self._begun.backlog.accept(results)
+
     def latest(self, start: Progress, max_files: int | None, max_bytes: int | None) -> Progress:
         """The offset up to which a batch from `start` can read; `start` itself if there is nothing to read.
 
         Raises PBIO_ROWS_GONE, PBIO_SEVERAL_FORMATS, and with `mode` FAILFAST the errors of files.
         """
-        given, survey = start, self._survey(start)
-        start, stats, matched = survey.start, survey.stats, survey.matched
+        survey, self._begun = self._begun or self._survey(start, max_files, max_bytes), None
+        stats, matched = survey.stats, survey.matched
         taken = self._take(survey, max_files, max_bytes)
         gone = {(file.key, file.to.digest) for file in matched.gone}
         # Of files in a folder that is gone nothing is known; a file that has returned is missed no longer.
@@ -123,16 +140,16 @@ class FileFollower:
         # A file whose object has other records, or none, has left it: later files are not its copies.
         objects = {stat.id for stat in stats if stat.is_unique}
         left = any(file.id in objects and file.to.digest for file in matched.gone)
-        is_changed = start is not given or not self._late.issubset(start.late)
+        is_changed = survey.is_taken_back or not self._late.issubset(start.late)
         lost = any(file.has_more for file in matched.gone)
         if not (taken or lost or left or is_changed or any(self._is_news(*pair) for pair in pairs)):
             return start
-        return self._next(start, stats, matched, taken)
+        return self._next(survey.start, stats, matched, taken)
 
-    def _survey(self, start: Progress) -> _Survey:
+    def _survey(self, given: Progress, max_files: int | None, max_bytes: int | None) -> _Survey:
         time.sleep(self._pause)
         began = time.monotonic()
-        start = self._take_back_missed(start)
+        start = self._take_back_missed(given)
         stats, matched = self._look(start)
         if not start.files:
             check_finished([stat.file for stat in stats if time.time() - stat.file.modified > ABANDONED], self._options)
@@ -150,11 +167,12 @@ class FileFollower:
             if stat.file.size > (0 if origin is None else origin.to.offset):
                 end = stat.file.size if self._fixed is None else self._fixed.get(stat.id or stat.path, 0)
                 waiting.append(self._walk_of(stat, origin, min(end, stat.file.size)))
-        return _Survey(start, stats, matched, waiting, began)
+        backlog = FileBacklog(self._select_unindexed(waiting, max_files, max_bytes))
+        return _Survey(start, start is not given, stats, matched, waiting, backlog, began)
 
     def _take(self, survey: _Survey, max_files: int | None, room: int | None) -> dict[str, Advance]:
         """By path, the parts of files that the next batch reads."""
-        walked = walk_in_threads(self._select_unindexed(survey, max_files, room))
+        walked = survey.backlog.walk()
         taken: dict[str, Advance] = {}
         left_over: list[tuple[FileStat, int]] = []
         for walk in survey.waiting:
@@ -171,9 +189,9 @@ class FileFollower:
         self.unread = len(left_over), sum(stat.file.size - offset for stat, offset in left_over)
         return taken
 
-    def _select_unindexed(self, survey: _Survey, max_files: int | None, room: int | None) -> list[FileWalk]:
+    def _select_unindexed(self, waiting: Sequence[FileWalk], max_files: int | None, room: int | None) -> list[FileWalk]:
         """The files that have to be read, of those that the limits surely let the next batch take to their ends."""
-        new = [walk for walk in survey.waiting if (walk.stat.stamp, walk.start.offset) not in self._seen]
+        new = [walk for walk in waiting if (walk.stat.stamp, walk.start.offset) not in self._seen]
         walks = [walk for walk in new if walk.size > 0][:max_files]
         totals = accumulate(walk.size for walk in walks)
         walks = [walk for walk, total in zip(walks, totals, strict=True) if room is None or total < room]

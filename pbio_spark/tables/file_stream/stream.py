@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 import pyarrow as pa
 
@@ -28,7 +28,7 @@ from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.storage.locations import among
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.tables.base import UNREAD, Follower, Offset, Task, TriggerLimits
+from pbio_spark.tables.base import UNREAD, Errand, Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.file_stream.follower import FileFollower, refuse_loss
 from pbio_spark.tables.file_stream.matching import Comparer, match
 from pbio_spark.tables.file_stream.meanings import find_changes, find_meanings, find_wrong_tags, warn_of_lost_columns
@@ -109,6 +109,8 @@ class FileStream(Follower):
         self._renamed: list[Format] = []
         """The renamed records that the batch before it is the first to leave out."""
         self._migrated: tuple[object, Progress] | None = None
+        self._begun: Progress | None = None
+        """The start of the batch whose planning `find_errands` has begun."""
 
     @cached_property
     def _catalogue(self) -> Catalogue:
@@ -120,8 +122,18 @@ class FileStream(Follower):
     def stop_growing(self) -> None:
         self._follower.stop_growing()
 
-    def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
+    def find_errands(self, start: Offset, limits: TriggerLimits) -> list[Errand]:
         before = self._progress(start, start)
+        self._resume(before)
+        errands = self._follower.find_errands(before, limits.items, limits.size)
+        self._begun = before
+        return errands
+
+    def accept_errands(self, results: Sequence[Any]) -> None:
+        self._follower.accept_errands(results)
+
+    def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
+        before, self._begun = self._begun or self._progress(start, start), None
         self._resume(before)
         latest = self._follower.latest(before, limits.items, limits.size)
         if latest is before:

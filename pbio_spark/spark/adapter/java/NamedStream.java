@@ -121,7 +121,7 @@ abstract class NamedStream implements MicroBatchStream {
 
         public ReadLimit getDefaultReadLimit() { return limited.getDefaultReadLimit(); }
 
-        public Offset latestOffset(Offset start, ReadLimit limit) { return limited.latestOffset(start, limit); }
+        public Offset latestOffset(Offset start, ReadLimit limit) { return Errands.latestOffset(limited, start, limit); }
 
         public Offset reportLatestOffset() { return reported = limited.reportLatestOffset(); }
 

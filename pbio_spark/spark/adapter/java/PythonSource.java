@@ -98,7 +98,7 @@ final class PythonSource {
         return message.put("build", Settings.BUILD).toString().getBytes(StandardCharsets.UTF_8);
     }
 
-    private static Reply call(String name, String function, byte[][] arguments, StructType sent) {
+    static Reply call(String name, String function, byte[][] arguments, StructType sent) {
         PythonDataSourceV2 callee = new Created(new PythonDataSourceCreationResult(pickle(function, arguments), sent));
         callee.setShortName(name);
         PythonTable table = (PythonTable) callee.getTable(sent, new Transform[0], new HashMap());

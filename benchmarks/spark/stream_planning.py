@@ -1,0 +1,125 @@
+"""Planning a stream of files: the driver's share of their bytes, and what the stored digest costs a write.
+
+The planner is called as Spark calls it, in this process, with the inference of a stored schema. The bucket is that of
+`buckets`. `PBIO_BENCH_BYTES` says how many bytes of records there are; the disk, and then moto, must hold them.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tempfile
+from collections.abc import Callable, Iterator
+from functools import partial
+from multiprocessing import get_context
+from pathlib import Path
+from unittest.mock import patch
+
+import numpy as np
+import pyarrow as pa
+from pyspark.sql.datasource import CaseInsensitiveDict
+
+import pbio_spark as pbio
+from benchmarks import Row, in_turns
+from benchmarks.spark.buckets import Bucket, serve
+from pbio_spark.spark.compat import ReadAllAvailable
+from pbio_spark.spark.datasource import PbioDataSource
+from pbio_spark.tables.write.file import OutputFile
+
+BYTES = int(float(os.environ.get("PBIO_BENCH_BYTES", "5e8")))
+FILES = max(4, BYTES // 125_000_000)
+COLUMNS, RECORD = 10, 104
+"""The columns of a row, and the bytes of its item in a file."""
+SHARE, REPEATS = 0.05, 5
+
+
+def rows() -> Iterator[Row]:
+    values = np.random.default_rng(1).random((COLUMNS, BYTES // FILES // RECORD))
+    table = pa.table({f"v{number}": column for number, column in enumerate(values)})
+    with tempfile.TemporaryDirectory() as root:
+        yield from _write(table, Path(root, "written"))
+        _fill(table.slice(0, 1000), f"{root}/small")
+        _plan(f"{root}/small")  # the imports are not counted
+        yield from _on_disk(table, Path(root, "large"))
+    yield from _in_bucket(table)
+
+
+def _fill(table: pa.Table, folder: str, **options: str) -> None:
+    for _ in range(FILES):
+        pbio.write(table, folder, mode="append", **options)
+
+
+def _plan(folder: str, **options: str) -> None:
+    """Plan the first batch of a new query, which has all files."""
+    with tempfile.TemporaryDirectory() as state:
+        source = PbioDataSource(CaseInsensitiveDict({"path": folder, "schemaLocation": state, **options}))
+        reader = source.streamReader(source.schema())
+        start = reader.initialOffset()
+        end = reader.latestOffset(start, ReadAllAvailable())
+        if len(end["files"]) != FILES or not reader.partitions(start, end):
+            raise ValueError(f"the batch lacks files of {folder}")
+
+
+def _write(table: pa.Table, folder: Path) -> Iterator[Row]:
+    def write() -> None:
+        pbio.write(table, folder)
+        shutil.rmtree(folder)
+
+    def write_without() -> None:
+        with patch.object(OutputFile, "_add_to_digest", lambda *given: None):
+            write()
+
+    times = in_turns({"with": write, "without": write_without}, 2 * REPEATS)
+    yield Row("write a file", "without the digest", times["with"], times["without"], len(table), "rows", goal=1 / 1.1)
+
+
+def _to_share(what: str, read: int, size: int) -> Row:
+    what = f"{what}: {read / size:.3%} of {size / 1e6:,.0f} MB"
+    return Row(what, f"{SHARE:.0%} of the files", read, SHARE * size, unit="bytes", goal=1)
+
+
+def _count_read(work: Callable[[], object]) -> int:
+    """The bytes that this process reads for some work, as Linux counts them."""
+    counters = Path("/proc/self/io")
+    before = int(counters.read_text().split()[1])
+    work()
+    return int(counters.read_text().split()[1]) - before
+
+
+def _on_disk(table: pa.Table, folder: Path) -> Iterator[Row]:
+    plan = partial(_plan, str(folder))
+    for compression in ("zstd", "none"):
+        shutil.rmtree(folder, ignore_errors=True)
+        _fill(table, str(folder), compression=compression)
+        size = sum(path.stat().st_size for path in folder.glob("part-*"))
+        yield _to_share(f"read from a disk, compression {compression}", _count_read(plan), size)
+    indexed = in_turns({"indexed": plan}, REPEATS)["indexed"]
+    shutil.rmtree(folder / "_pbio_summary")
+    for path in folder.glob(".*.outline"):
+        path.unlink()
+    cores = pa.cpu_count()
+
+    def plan_on_one_core() -> None:
+        pa.set_cpu_count(1)
+        plan()
+        pa.set_cpu_count(cores)
+
+    times = in_turns({"all cores": plan, "one core": plan_on_one_core}, 2)
+    yield Row("plan with indexes", "without them", indexed, times["all cores"], size, "B")
+    yield Row(f"plan without indexes, on {cores} cores", "one core", times["all cores"], times["one core"], size, "B")
+
+
+def _in_bucket(table: pa.Table) -> Iterator[Row]:
+    os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
+    context = get_context("spawn")
+    ports, counts = context.Queue(), context.Array("q", 2)
+    server = context.Process(target=serve, args=(ports, counts), daemon=True)
+    server.start()
+    try:
+        bucket = Bucket(ports.get(), counts)
+        _fill(table, "s3://bucket/large", **bucket.options)
+        requests, read = bucket.count(partial(_plan, "s3://bucket/large", **bucket.options))
+        yield _to_share("read from a bucket", read, FILES * len(table) * RECORD)
+        yield Row(f"plan {FILES} files in a bucket", "", requests, None, unit="requests")
+    finally:
+        server.kill()

@@ -15,6 +15,7 @@ from pbio_spark.reading.walking.chunkers import StructChunker
 from pbio_spark.reading.walking.chunks import JUNK, UNKNOWN_FORMAT, Chunker
 from pbio_spark.reading.walking.raw_frames import FrameChunker
 from pbio_spark.tables.file_stream.digest import Digest, Mark
+from pbio_spark.tables.files.chunking import count_formats
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.wire import TruncatedError
 
@@ -101,9 +102,7 @@ def advance(
             # The limit may coincide with the last record: only the next chunk tells whether another follows.
             count, is_full, is_all = int(records[last]) + 1, True, last == len(records) - 1
         if count:
-            numbers = chunk.formats[:count]
-            is_uniform = numbers.min() == numbers.max()  # as in most chunks, and sooner seen than the distinct values
-            used |= set((numbers[:1] if is_uniform else np.unique(numbers)).tolist())
+            used.update(count_formats(chunk.formats[:count]))
             digest.add(chunk, 0, count)
             to = digest.mark(int(ends[count - 1]), chunk.ordinal + count)
         if not is_all:

@@ -30,7 +30,7 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.options.options import Options, fails_on_truncation
 from pbio_spark.reading.ranges import RangeFinder
 from pbio_spark.reading.walking.chunkers import choose_chunker
-from pbio_spark.reading.walking.chunks import Chunk, Chunker, Resumption
+from pbio_spark.reading.walking.chunks import Chunker, Resumption
 from pbio_spark.reading.walking.ulog import ULogChunker
 from pbio_spark.storage.compressed import Decompressed, decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
@@ -39,7 +39,7 @@ from pbio_spark.storage.pool import Threads, at_once
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.file_stream.digest import DigestMaker
-from pbio_spark.tables.files.chunking import CHUNKS
+from pbio_spark.tables.files.chunking import CHUNKS, count_formats
 from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.files.raw import raw_file_index
 from pbio_spark.tables.files.summaries import summarized_indexes
@@ -286,7 +286,7 @@ def index_file(
     try:
         for chunk in chunker.chunks(0, size if stop is None else min(stop, size), 0):
             error = chunk.error or error
-            counts.update(_count_formats(chunk))
+            counts.update(count_formats(chunk.formats))
             while points_of is None:
                 row = int(np.searchsorted(chunk.positions, _next_point(points, source) - chunk.offset))
                 if row == len(chunk.positions):
@@ -305,14 +305,6 @@ def index_file(
     file_index = FileIndex(file.size, file.modified, formats, found_of, tuple(points), is_whole, ranges=ranges)
     digest = maker.made(file.version.stamp) if ranged and is_whole else None
     return _made(replace(file_index, frames=file.frames, digest=digest), source), error
-
-
-def _count_formats(chunk: Chunk) -> dict[int, int]:
-    """The number of entries of each format; most chunks have one, and need no sorting."""
-    if (least := int(chunk.formats.min())) == chunk.formats.max():
-        return {least: len(chunk.formats)}
-    numbers, records = np.unique(chunk.formats, return_counts=True)
-    return dict(zip(numbers.tolist(), records.tolist(), strict=True))
 
 
 def _next_point(points: Sequence[SplitPoint], source: BinaryIO) -> int:

@@ -187,6 +187,22 @@ class Struct(_Caching):
     def __hash__(self) -> int:
         return self._hash
 
+    def __eq__(self, other: object) -> bool:
+        """Caches are asked about a wide type once for each of its fields, so the last equal fields are remembered."""
+        if not isinstance(other, Struct):
+            return NotImplemented
+        if self.name != other.name:
+            return False
+        if other.fields is not self._last_equal[0]:
+            if other.fields != self.fields:
+                return False
+            self._last_equal[0] = other.fields
+        return True
+
+    @cached_property
+    def _last_equal(self) -> list[tuple[Field, ...]]:
+        return [self.fields]
+
     @cached_property
     def _hash(self) -> int:
         return hash((self.name, self.fields))

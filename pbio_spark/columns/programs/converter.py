@@ -27,6 +27,7 @@ from ecode.typed_to_numba.kernel import PROGRESS
 from ecode.types import Record
 from morph.chains.conform import conform
 from morph.chains.hops import Hop, route_to_hops, with_presence
+from morph.chains.narrowing import narrow
 from morph.chains.route import RecordRoute
 from morph.effects import programs_to_effects, unwritten_paths
 from morph.refusals import NOT_NULLABLE, find_refusal
@@ -115,7 +116,7 @@ def _without_own_programs(
 
 @reporting_gaps()
 def _group_to_converter(form: Format, route: RecordRoute, group: ColumnGroup) -> ProgramConverter:
-    route, fields = conform(route, group.fields), {path[0] for path in group.fields}
+    route, fields = conform(narrow(route, group.fields), group.fields), {path[0] for path in group.fields}
     assert route.reached is not None
     hops = route_to_hops(form.record, route, fields, fills_columns=True)
     filled = _output(hops[-1].program)  # which may be a twin of the type that is reached

@@ -6,14 +6,16 @@ pointers and layouts are then the business of the plain decoder.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 import pyarrow as pa
 
 from ecode.in_a_row import EACH
 from ecode.types import Array, Basic, Field, Pointer, Ref, Struct, Type
 from morph.analysis.slots import record_to_slots
+from morph.chains.narrowing import MANY
 from morph.chains.route import RecordRoute
 from morph.effects import Copy, Linear, Unwritten, can_trap, origins
 from morph.planning.plans import FormatPlan
@@ -50,6 +52,13 @@ class SplitColumns:
     computed: tuple[ColumnGroup, ...] = ()
 
 
+class _Leaf(NamedTuple):
+    """The field of a value; and its part of the column and the keys around it, each with the path of its field."""
+
+    field: Path
+    parts: dict[Path, Path]
+
+
 def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitColumns:
     """Which columns need the transforms of a route. Raises what `format_to_plan` raises."""
     spec, plan = route.fill(spec), route.plan
@@ -62,12 +71,14 @@ def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitCo
     nodes = list(map(tracer.trace, columns))
     for column, node in zip(columns, nodes, strict=True):
         for part, field in _find_parts(column, (), is_whole=bool(node or plan.route)):
-            if node or (len(part) > 1 and tracer.trace(*tracer.map(pruned(spec.schema, [part])))):
-                direct.append(part)
+            if node or (len(part.path) > 1 and tracer.can_trace([part.path])):
+                direct.append(part.path)
             else:
+                passed, others = _divide(part, field, tracer)
+                direct += passed
                 # The steps of an array may be written again for null elements, which no other column must prevent.
                 is_apart = has_null_items and pa.types.is_nested(column.arrow)
-                groups.setdefault((is_apart, *_choose_group(plan, route, field)), {})[part] = field
+                groups.setdefault((is_apart, *_choose_group(plan, route, field)), {}).update(others)
     schema = pruned(spec.schema, direct) if groups else spec.schema
     nodes = list(map(tracer.trace, tracer.map(schema))) if groups else nodes
     computed = (
@@ -77,15 +88,46 @@ def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitCo
     return SplitColumns(format_to_plan(form, replace(spec, schema=schema), list(filter(None, nodes))), tuple(computed))
 
 
-def _find_parts(node: Mapped, above: Path, *, is_whole: bool = False) -> Iterator[tuple[Path, Path]]:
+def _find_parts(node: Mapped, above: Path, *, is_whole: bool = False) -> Iterator[tuple[Mapped, Path]]:
     """The parts of a column that can be decoded apart, each with the path of its field."""
-    field, inner = above if node.field is None else (*above, node.field.name), node
-    while inner.rule in (FieldRule.POINTER, FieldRule.LIST):
-        inner = inner.parts[0]
+    field, inner = above if node.field is None else (*above, node.field.name), _find_core(node)
     if is_whole or inner.rule is not FieldRule.STRUCT or not inner.parts:
-        yield node.path, field
+        yield node, field
     else:
         yield from (pair for part in inner.parts for pair in _find_parts(part, field))
+
+
+def _find_core(node: Mapped) -> Mapped:
+    while node.rule in (FieldRule.POINTER, FieldRule.LIST):
+        node = node.parts[0]
+    return node
+
+
+def _divide(node: Mapped, field: Path, tracer: _Tracer) -> tuple[list[Path], dict[Path, Path]]:
+    """The values in a part that pass its programs by, if they are many; and the others, with the paths of their fields.
+
+    The programs still decide what is null and how long lists are, so they keep at least one value.
+    """
+    leaves = list(_find_leaves(node, field, {}))
+    passed = [leaf for leaf in leaves if len(leaves) > MANY and tracer.is_passed(leaf)]
+    passed = passed[1:] if len(passed) == len(leaves) else passed
+    if len(passed) < MANY:
+        return [], {node.path: field}
+    others = {part: own for leaf in leaves if leaf not in passed for part, own in leaf.parts.items()}
+    return [part for leaf in passed for part in leaf.parts], others
+
+
+def _find_leaves(node: Mapped, field: Path, keys: dict[Path, Path]) -> Iterator[_Leaf]:
+    """The values in a part, also those in maps, whose keys are needed with them."""
+    inner = _find_core(node)
+    parts = inner.parts if inner.rule in (FieldRule.STRUCT, FieldRule.MAP) else ()
+    fields = [field if part.field is None else (*field, part.field.name) for part in parts]
+    if inner.rule is FieldRule.MAP:
+        yield from _find_leaves(parts[1], fields[1], {**keys, parts[0].path: fields[0]})
+    elif parts and all(part.field for part in parts):
+        yield from (leaf for part, own in zip(parts, fields, strict=True) for leaf in _find_leaves(part, own, keys))
+    else:
+        yield _Leaf(field, {node.path: field, **keys})
 
 
 def _choose_group(plan: FormatPlan, route: RecordRoute, field: Path) -> tuple[object, bool]:
@@ -114,7 +156,7 @@ class _Tracer:
     def __init__(self, plan: FormatPlan, route: RecordRoute, spec: ColumnSpec) -> None:
         self._plan, self._record, self._spec, self._presentation = plan, plan.record, spec, spec.presentation
         self._reached = plan.reached.flattened() if plan.route else plan.reached
-        self._origins = origins(route.programs) if plan.route else {}
+        self._origins = dict(origins(route.programs) if plan.route else {})
         touched = {path[0] for path in plan.foreign}
         self._untouched = {
             field.name: field for field in plan.record.fields if not (plan.route or field.name in touched)
@@ -125,6 +167,18 @@ class _Tracer:
             return map_columns(self._reached, replace(self._spec, schema=schema))
         except PbioError as error:
             raise error.at(format=self._reached.name) from None
+
+    def can_trace(self, parts: Collection[Path]) -> bool:
+        return self.trace(*self.map(pruned(self._spec.schema, parts))) is not None
+
+    def is_passed(self, leaf: _Leaf) -> bool:
+        """Whether a value is its stored namesake. The structures around it then count as their namesakes, too."""
+        effect = self._plan.effect_at(leaf.field)
+        if not (isinstance(effect, Copy) and effect.source == leaf.field):
+            return False
+        for depth in range(1, len(leaf.field)):
+            self._origins.setdefault(leaf.field[:depth], leaf.field[:depth])
+        return self.can_trace(leaf.parts)
 
     def trace(self, column: Mapped) -> Mapped | None:
         is_own = column.field is None or self._untouched.get(column.field.name) == column.field

@@ -116,13 +116,16 @@ def _rows_of(decoded: Decoded) -> Int64s:
 
 
 def _zip(arrays: Sequence[pa.Array], type_: pa.DataType) -> pa.Array:
-    """One array of structures, or of lists of them, from arrays that each have some of their parts.
+    """One array of structures, or of lists or maps of them, from arrays that each have some of their parts.
 
     It is null where all are. The first list that is there gives the length; one of another length gives nulls.
+    A map is made by programs, which come first, and gets only further parts of its values from the stored fields.
     """
     if len(arrays) == 1:
         return arrays[0]
     are_valid = [array.is_valid().to_numpy(zero_copy_only=False) for array in arrays]
+    if pa.types.is_map(type_):
+        are_valid = [are_valid[0] & is_valid for is_valid in are_valid]
     validity, count = bitmap(np.logical_or.reduce(are_valid)), len(arrays[0])
     if pa.types.is_struct(type_):
         parts = [dict(zip((part.name for part in array.type), array.flatten(), strict=True)) for array in arrays]
@@ -131,9 +134,20 @@ def _zip(arrays: Sequence[pa.Array], type_: pa.DataType) -> pa.Array:
     offsets = [array.offsets.to_numpy() if count else np.zeros(1, np.int32) for array in arrays]
     lengths = np.select(are_valid, list(map(np.diff, offsets)), 0)
     ends = np.concatenate(([0], np.cumsum(lengths))).astype(np.int32)
-    within = np.arange(ends[-1]) - np.repeat(ends[:-1], lengths)
-    items = []
-    for array, own, is_valid in zip(arrays, offsets, are_valid, strict=True):
-        are_missing = np.repeat(~is_valid | (np.diff(own) != lengths), lengths)
-        items.append(array.values.take(pa.array(np.repeat(own[:-1], lengths) + within, mask=are_missing)))
-    return pa.Array.from_buffers(type_, count, [validity, pa.py_buffer(ends)], children=[_zip(items, type_.value_type)])
+    items = [_take_items(*parts, lengths) for parts in zip(arrays, offsets, are_valid, strict=True)]
+    if pa.types.is_map(type_):
+        values = _zip([entries.flatten()[1] for entries in items], type_.item_type)
+        child = pa.Array.from_buffers(type_.field(0).type, len(values), [None], children=[items[0].field(0), values])
+    else:
+        child = _zip(items, type_.value_type)
+    return pa.Array.from_buffers(type_, count, [validity, pa.py_buffer(ends)], children=[child])
+
+
+def _take_items(array: pa.Array, offsets: np.ndarray, is_valid: np.ndarray, lengths: np.ndarray) -> pa.Array:
+    """The items of lists that should have some lengths; a list that is null or has another length gives nulls."""
+    is_other = np.diff(offsets) != lengths
+    if not is_other.any() and not lengths[~is_valid].any():
+        return array.values[offsets[0] : offsets[-1]]
+    within = np.arange(lengths.sum()) - np.repeat(np.cumsum(lengths) - lengths, lengths)
+    are_missing = np.repeat(~is_valid | is_other, lengths)
+    return array.values.take(pa.array(np.repeat(offsets[:-1], lengths) + within, mask=are_missing))

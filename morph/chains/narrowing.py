@@ -1,0 +1,122 @@
+"""`narrow`: a route without the nested fields that its programs only pass on, and that some columns do not show.
+
+A program is sliced by its outermost statements, so a loop over structures would be compiled with a branch for each of
+their fields. Here the lines that copy such a field to itself are removed, and the field with them:
+
+    for (i = 0; i < new.n; i++) {                     for (i = 0; i < new.n; i++) {
+        old.c[i].net = new.c[i].gross - 1;      ->        old.c[i].net = new.c[i].gross - 1;
+        old.c[i].note = new.c[i].note;                }
+    }
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+
+import ecode
+from ecode.typed import CopyRecord, walk
+from ecode.types import Basic, Pointer, Record, Struct, references
+from morph.chains.route import RecordRoute
+from morph.effects import Computed, parameter_type, programs_to_effects
+from morph.planning.plans import FormatPlan
+from morph.units import Path, record_to_fields, record_to_leaves, struct_at
+
+MANY = 4
+"""So many fields that are only passed on cost more time to compile than it takes to leave them out."""
+
+_PASSING = re.compile(
+    r"""
+    (?<=[;{}]) \n [ ]*
+    (?P<guard> if [ ] \(present\( [\w.\[\]]+ \)\) [ ] )?
+    [\w.\[\]]+ \. (?P<name>\w+) [ ]=[ ] \w+ (?P<place> (?: \.\w+ (?:\[\w+\])* )* \.(?P=name) ) ;
+    (?(guard) \n [ ]* else [ ] unset\( [\w.\[\]]+ \.(?P=name) \) ; )
+    (?=\n) (?!\s*else\b)
+    """,
+    re.VERBOSE,
+)
+"""The lines by which generated programs copy a field to its namesake, with its null or without."""
+
+
+def narrow(route: RecordRoute, shown: Collection[Path]) -> RecordRoute:
+    """A route that gives the same values to some fields of its `reached`; itself if little can be left out."""
+    plan = route.plan
+    if plan is None:
+        return route
+    programs = {program for _, program in route.steps.values()}
+    idle = set(_list_unneeded(plan, shown))
+    for program in programs if len(idle) >= MANY else ():
+        idle -= _find_used(program, idle)
+    types = [plan.record, plan.reached, *(param.type for program in programs for param in program.params)]
+    idle = {path for path in idle if all(isinstance(type_, Record) and _can_drop(type_, path) for type_ in types)}
+    if len(idle) < MANY:
+        return route
+    narrowed = {program: found for program in programs if (found := _narrow_program(program, idle))}
+    if len(narrowed) < len(programs):
+        return route
+    steps = {hop: (name, narrowed[program]) for hop, (name, program) in route.steps.items()}
+    transforms = tuple(steps[hop] for hop in plan.route)
+    sources = {path: source for path, source in plan.sources.items() if path not in idle}
+    end = plan.end and (_without(plan.end[0], idle), plan.end[1])
+    plan = FormatPlan(_without(plan.record, idle), sources, plan.route, end)
+    return replace(route, transforms=transforms, steps=steps, plan=plan, reached=plan.reached)
+
+
+def _list_unneeded(plan: FormatPlan, shown: Collection[Path]) -> Iterator[Path]:
+    """The stored fields inside the same columns as the shown ones, from which none of these is taken directly."""
+    needed = set(shown)
+    for path, source in plan.select(shown).sources.items():
+        needed.add(source.field or path)
+        if not (isinstance(source.effect, Computed) and source.route):
+            needed.update(source.effect.sources)
+    columns = {path[:1] for path in shown}
+    for path in record_to_leaves(plan.record):
+        if len(path) > 1 and path[:1] in columns and needed.isdisjoint(path[:n] for n in range(len(path) + 1)):
+            yield path
+
+
+def _find_used(program: ecode.Program, paths: set[Path]) -> set[Path]:
+    """Those of some fields that a program may do more with than pass them on."""
+    if any(isinstance(node, CopyRecord) for node in walk(program.checked.body)):
+        return paths
+    words = set(re.findall(r"\w+", _remove_passing(program.source, paths)))
+    return {path for path in paths if path[-1] in words or not path[-1].isidentifier()}
+
+
+def _remove_passing(text: str, paths: Collection[Path]) -> str:
+    def keep_others(lines: re.Match[str]) -> str:
+        path = tuple(re.findall(r"\.(\w+)", lines["place"]))
+        return "" if path in paths else lines[0]
+
+    return _PASSING.sub(keep_others, text)
+
+
+def _can_drop(record: Record, path: Path) -> bool:
+    """Whether a type lacks a field, or has it as one value that sizes no array, in a structure of no other field."""
+    fields = record_to_fields(record)
+    if path not in fields:
+        return True
+    type_, holder = fields[path].type, struct_at(record, path[:-1])
+    is_single = isinstance(type_.target if isinstance(type_, Pointer) else type_, Basic)
+    uses = sum(holder.name in references(field.type) for field in fields.values())
+    return is_single and path[-1] not in holder.controls and uses == 1 and holder is not record.structs[0]
+
+
+def _without(record: Record, paths: Collection[Path]) -> Record:
+    dropped = {(struct_at(record, path[:-1]).name, path[-1]) for path in paths if path in record_to_fields(record)}
+    structs = (Struct(s.name, tuple(f for f in s.fields if (s.name, f.name) not in dropped)) for s in record.structs)
+    return Record(tuple(structs))
+
+
+def _narrow_program(program: ecode.Program, paths: Collection[Path]) -> ecode.Program | None:
+    """None unless the analysis confirms that the other fields keep their effects."""
+    params = [replace(param, type=_without(parameter_type(program, param.mode), paths)) for param in program.params]
+    returns = program.checked.returns if isinstance(program.checked.returns, Basic) else None
+    try:
+        narrowed = ecode.compile(_remove_passing(program.source, paths), params, returns)
+    except ecode.EcodeError:
+        return None
+    before, after = programs_to_effects([program]), programs_to_effects([narrowed])
+    others = record_to_leaves(parameter_type(narrowed, ecode.Mode.OUT))
+    return narrowed if all(before.get(path) == after.get(path) for path in others) else None

@@ -15,7 +15,9 @@ from functools import partial
 from itertools import accumulate
 from typing import Any
 
-from pbio_spark.errors import PbioError
+from cachetools import FIFOCache
+
+from pbio_spark.errors import PbioError, StillOpenError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.options.options import Options, Unstated
@@ -88,6 +90,8 @@ class FileFollower:
         self._missed: set[tuple[str, str]] = set()
         """Keys and digests of the files that were missing at the last check."""
         self._told: set[tuple[str, int]] = set()
+        self._awaited: FIFOCache[str, bool] = FIFOCache(REMEMBERED)
+        """The keys of the files that have been reported as open."""
         self._fixed: dict[str, int] | None = None
         """The final sizes of files, by ID or else path, once files are considered complete."""
         self.summary = InputSummary()
@@ -344,6 +348,11 @@ class FileFollower:
         try:
             step = walked or walk.run(room, self._indexed.find(stat))
         except FileNotFoundError:
+            return None
+        except StillOpenError:
+            if stat.key not in self._awaited:
+                log.warning("%s is read when its sender has closed it", stat.path)
+            self._awaited[stat.key] = True
             return None
         except PbioError as error:
             if not (is_corrupt_file(error) and self._options.ignore_corrupt_files):

@@ -11,6 +11,8 @@ of a check decides how many candidates are compared, and how much of them is rea
 A file that was missed before can return under its path, as the same object, or with its size and time; a new file with
 the same beginning is a new file. If its object returns with other records (it was copied and truncated between checks),
 it is no longer missed, and any file can be it.
+
+A file that cannot be read until its sender closes it counts as the one that had its path, unless another file is that.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from dataclasses import dataclass, replace
 
 from cachetools import FIFOCache
 
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import PbioError, StillOpenError
 from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.digest import START, Mark, read_marks
 from pbio_spark.tables.file_stream.indexed import IndexedFile
@@ -52,6 +54,8 @@ class Comparer:
         """
         self._formats_of, self._indexed = formats_of, indexed
         self._known: FIFOCache[tuple[str, int, str, bool], bool] = FIFOCache(MEMORY)
+        self.still_open: set[str] = set()
+        """The paths of the files that could not be compared, since their senders have them open."""
 
     def is_same(self, stat: FileStat, file: FileProgress, mark: Mark, *, whole: bool) -> bool:
         """Whether a file has the records that were read of another, up to a mark.
@@ -77,6 +81,9 @@ class Comparer:
             try:
                 digests = self._digests(stat, list(unknown.values()), whole=whole)
             except FileNotFoundError:
+                return []
+            except StillOpenError:
+                self.still_open.add(stat.path)
                 return []
             except PbioError as error:
                 if error.code not in FILE_ERRORS:
@@ -157,12 +164,14 @@ class _Matching:
         self._origins: dict[str, FileProgress] = {}
 
     def run(self) -> Matched:
+        self._comparer.still_open.clear()
         self._by_stamp()
         if self._files and self._stats:
             self._by_evidence(lambda n, s: self._is_here(n, s) and self._is_object(n, s), whole=False)
             self._by_evidence(self._is_unique_object, whole=False)
             self._by_evidence(self._is_here, whole=True)
             self._by_content()
+            self._by_path_if_open()
             self._take_back()
         return Matched(self._origins, list(self._files.values()))
 
@@ -219,6 +228,12 @@ class _Matching:
             same_content = self._comparer.which(stat, [self._files[number] for number in likely]) if likely else None
             if same_content is not None:
                 self._take(likely[same_content], stat)
+
+    def _by_path_if_open(self) -> None:
+        """Closing a file changes its stamp, so it is compared before any more of it is read."""
+        for number, stat in self._pairs(self._is_here):
+            if stat.path in self._comparer.still_open:
+                self._take(number, stat)
 
     def _may_be(self, file: FileProgress, stat: FileStat) -> bool:
         if file.to.offset > stat.file.size:

@@ -24,7 +24,7 @@ from typing import BinaryIO
 
 from cachetools import LRUCache, cached
 
-from pbio_spark.errors import LimitError, PbioError
+from pbio_spark.errors import LimitError, PbioError, StillOpenError
 from pbio_spark.storage.codecs import codec_of_name
 from pbio_spark.storage.compressed import Decompressed, FrameIndex, decompressed
 from pbio_spark.storage.errors import translated
@@ -102,7 +102,7 @@ def stat_file(file: ListedFile) -> FileStat | None:
     tag = file.version.identity
     stamp = _short(f"{tag or file.path}|{file.version.size}|{file.modified!r}", 16)
     stat = FileStat(file, short_id(tag), bool(tag), stamp, time.time() - file.modified < SETTLED)
-    with suppress(FileNotFoundError):
+    with suppress(FileNotFoundError, StillOpenError):  # the plain size of an open one is unknown until it is closed
         return stat if codec_of_name(file.path) is None else _with_frames(stat)
     return None
 

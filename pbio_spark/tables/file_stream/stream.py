@@ -14,7 +14,7 @@ import pyarrow as pa
 
 from morph.units import Path, same_unit
 from pbio_spark.doubts import report_doubt
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import PbioError, StillOpenError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.body.lookup3 import format_id
@@ -26,6 +26,7 @@ from pbio_spark.reading.catalogue import Catalogue, order_versions
 from pbio_spark.reading.doubts.names import FileHistories, counts_from_root, find_name_doubts
 from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.locations import among
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import UNREAD, Errand, Follower, Offset, Task, TriggerLimits
@@ -60,6 +61,8 @@ from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker
 
 log = logging.getLogger("pbio_spark.source")
 
+CLOSING = 120.0
+"""How many seconds a task waits for a sender to close a file whose rows are planned."""
 ATTEMPTS = 5
 """How often to search for a file that is repeatedly renamed."""
 
@@ -380,7 +383,14 @@ class _Finder:
         """The file of a split, wherever it is now. Raises PBIO_ROWS_GONE, or FileNotFoundError if tolerated."""
         assert isinstance(split, FollowedSplit)
         with ExitStack() as stack:
-            yield self._found(split, stack)
+            yield self._found_closed(split, stack)
+
+    def _found_closed(self, split: FollowedSplit, stack: ExitStack) -> BinaryIO:
+        """A sender may have opened the file again since the batch was planned."""
+        for _ in Backoff(0.2, 2.0).attempts(CLOSING):
+            with suppress(StillOpenError):
+                return self._found(split, stack)
+        return self._found(split, stack)
 
     def _found(self, split: FollowedSplit, stack: ExitStack) -> BinaryIO:
         for _ in range(ATTEMPTS):

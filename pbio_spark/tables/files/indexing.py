@@ -24,7 +24,7 @@ from typing import BinaryIO
 import numpy as np
 
 from ecode.native.cache import folder, write_whole
-from pbio_spark.errors import PbioError
+from pbio_spark.errors import PbioError, StillOpenError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.options.options import Options, fails_on_truncation
@@ -98,6 +98,10 @@ def index_files(
     def file_index(file: ListedFile) -> FileIndex:
         try:
             indexed, error = _file_index(file, file.path in walked, options, store, is_read=file.path not in unread)
+        except StillOpenError:
+            if options.truncated_tail in (None, "error") and not options.ignore_missing_files:
+                raise
+            return FileIndex(file.size, file.modified, (), (), (), False)  # its task decides
         except FileNotFoundError:
             indexed = FileIndex(file.size, file.modified, (), (), (), False)
             error = PbioError(

@@ -12,7 +12,7 @@ from typing import BinaryIO, TypeVar
 
 import pyarrow as pa
 
-from pbio_spark.errors import LimitError, PbioError
+from pbio_spark.errors import LimitError, PbioError, StillOpenError
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.options.options import Options
 from pbio_spark.reading.counters import COUNTERS
@@ -146,6 +146,10 @@ def read_split(
             ) from None
         log.warning("%s has vanished since it was listed", path)
         COUNTERS["missingFiles"] += 1
+    except StillOpenError:
+        if is_stream or options.truncated_tail in (None, "error"):
+            raise
+        log.warning("%s is left out, since a sender still has it open", path)
     except PbioError as error:
         # Damage between records is handled elsewhere; this file is not an FFS file, or a format body is broken.
         is_tolerated = options.ignore_corrupt_files and is_corrupt_file(error)

@@ -46,7 +46,7 @@ nav:
   - Reading and writing: [python.md, spark.md, streams.md, c-logs.md, bp5.md]
   - Changing records: [versions.md, changes.md]
   - Events: [channels.md, code.md, kafka.md, gateways.md]
-  - Production: [operating.md, speed.md, upgrading.md, changelog.md]
+  - Production: [operating.md, hdfs.md, speed.md, upgrading.md, changelog.md]
   - Notebooks:
       - notebooks/01-evolving-formats.md
       - notebooks/02-channels.md

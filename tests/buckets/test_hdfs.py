@@ -129,6 +129,13 @@ def test_files_follow_the_settings_or_else_the_cluster(hdfs, protocol, site, set
     assert read(f"{root}/a/b") == list(range(30_000))
 
 
+@pytest.mark.parametrize("setting", [{"fs.permissions.umask-mode": "999"}, {"dfs.blocksize": "large"}])
+def test_a_setting_that_hadoop_would_refuse_is_named(hdfs, site, setting):
+    site(setting)
+    with pytest.raises(pbio.PbioError, match=rf"PBIO_BAD_OPTION.*{next(iter(setting))}"):
+        write(unused_url(hdfs), 1)
+
+
 def test_a_name_service_leads_past_a_dead_name_node(hdfs, site):
     nodes = {"dfs.namenode.rpc-address.lake.a": "127.0.0.1:1", "dfs.namenode.rpc-address.lake.b": hdfs.rpc}
     site({"fs.defaultFS": "hdfs://lake", "dfs.nameservices": "lake", "dfs.ha.namenodes.lake": "a,b", **nodes})

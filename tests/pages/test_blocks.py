@@ -21,6 +21,7 @@ RUN_BY = {
     "docs/channels.md": {"bash python": "tests/pages/test_channels.py"},
     "docs/code.md": {"python": "tests/pages/test_eager_handlers.py", "ecode": "tests/ecode/test_pages.py"},
     "docs/gateways.md": {"bash python toml": "tests/pages/test_gateways.py"},
+    "docs/hdfs.md": {"python": "tests/buckets/test_hdfs_in_spark.py"},
     "docs/internals/maxmatch.md": {"pycon": "tests/pages/test_matching.py"},
     "docs/internals/spec/log.md": {"pycon": HERE},
     "docs/kafka.md": {"python sh": "tests/kafka/test_page.py"},

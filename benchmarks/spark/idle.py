@@ -13,6 +13,7 @@ from pyspark.sql.datasource import (
     InputPartition,
     WriterCommitMessage,
 )
+from pyspark.sql.streaming.datasource import SupportsTriggerAvailableNow
 
 
 class Idle(DataSource):
@@ -44,6 +45,25 @@ class IdleReader(DataSourceStreamReader):
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
         yield pa.record_batch({"sent": pa.array([partition.value], pa.int64())})
+
+
+class Single(Idle):
+    """A source of one event, for the trigger `availableNow`."""
+
+    @classmethod
+    def name(cls) -> str:
+        return "single"
+
+    def streamReader(self, schema: Any) -> IdleReader:  # noqa: N802
+        return SingleReader()
+
+
+class SingleReader(IdleReader, SupportsTriggerAvailableNow):
+    def prepareForTriggerAvailableNow(self) -> None:  # noqa: N802
+        pass
+
+    def latestOffset(self, start: Any, limit: Any) -> dict[str, int]:  # noqa: N802
+        return {"events": 1}
 
 
 class IdleWriter(DataSourceStreamArrowWriter):

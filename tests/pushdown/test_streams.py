@@ -1,6 +1,8 @@
 """Streams read only the columns and rows that a query needs, and store what they would store for all of them."""
 
 import json
+import subprocess
+import sys
 
 import pytest
 from pyspark.errors import StreamingQueryException
@@ -141,3 +143,23 @@ def test_a_schema_must_have_the_columns_of_the_option(spark, tmp_path):
     assert run(reader.load(str(tmp_path / "in"), columns="name"), tmp_path / "a")[0] == [("n1",)]
     with pytest.raises(StreamingQueryException, match="PBIO_BAD_OPTION"):
         run(reader.load(str(tmp_path / "in"), columns="n"), tmp_path / "b")
+
+
+PLAN = """
+import sys
+from pyspark.sql.datasource import CaseInsensitiveDict
+from pbio_spark.spark.compat import ReadAllAvailable
+from pbio_spark.spark.datasource import PbioDataSource
+
+options = {"path": sys.argv[1], "channel": "c", "startingOffsets": "earliest", "predicate": "n > 1 AND name <> 'n'"}
+source = PbioDataSource(CaseInsensitiveDict(options))
+reader = source.streamReader(source.schema())
+start = reader.initialOffset()
+print(len(reader.partitions(start, reader.latestOffset(start, ReadAllAvailable()))), "pandas" in sys.modules)
+"""
+
+
+def test_planning_with_a_predicate_does_not_import_pandas(tmp_path):
+    """Each query plans in a new process, and its first batch would wait for that."""
+    deliver("channel", tmp_path / "in", range(3))
+    assert subprocess.check_output([sys.executable, "-c", PLAN, tmp_path / "in"], text=True) == "1 False\n"

@@ -87,7 +87,8 @@ def with_pushdown(plan: ReadPlan, pushdown: Pushdown, *, fused: bool) -> ReadPla
     pruned_plan = replace(plan, selection=selection, pushdown=pushdown, converters=rejected)
     plan = with_converters(pruned_plan, formats, fused=fused, shared=plan_to_shared(plan))
     predicate = rewritten(pushdown.predicate, lambda one: one if one.path[0] in data.names else TRUE)
-    nulls = {one.path: pa.scalar(None) for one in conditions(predicate)}
+    # `pa.scalar` would import pandas, for which the first batch of each stream would wait.
+    nulls = {one.path: pa.NA for one in conditions(predicate)}
     if predicate == TRUE or (mode == "PERMISSIVE" and assuming(predicate, nulls) != FALSE):
         return plan  # the row of a bad record, which has only nulls, may be wanted
     return _with_predicate(plan, formats, predicate, fused=fused)

@@ -17,7 +17,8 @@ look_up() {
         choices="apt-get:python3.13-venv apt-get:python3.12-venv apt-get:python3.11-venv apt-get:python3.14-venv
             dnf:python3.13 dnf:python3.12 dnf:python3.11 dnf:python3.14 apk:python3 brew:python@3.13" ;;
     python*-venv) what="the venv module of ${1%-venv}" choices="apt-get:$1" ;;
-    mvn) what="Maven, for the tests' Kafka broker" choices="apt-get:maven dnf:maven apk:maven brew:maven" ;;
+    mvn) what="Maven, for the tests' Kafka broker and HDFS" choices="apt-get:maven dnf:maven apk:maven brew:maven" ;;
+    kinit) what="kinit, for the tests of Kerberos" choices="apt-get:krb5-user dnf:krb5-workstation apk:krb5" ;;
     npm) what="npm, for the tests' emulator of Azure" choices="apt-get:npm dnf:npm apk:npm brew:node" ;;
     go) what="Go, for the tests' emulator of GCS" choices="apt-get:golang-go dnf:golang apk:go brew:go" ;;
     g++) what="gcc, for the tests' C programs" choices="apt-get:g++ dnf:gcc-c++ apk:g++ brew:gcc" ;;

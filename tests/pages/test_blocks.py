@@ -28,6 +28,7 @@ RUN_BY = {
     "docs/operating.md": {
         "pycon": "tests/spark/files/test_compression.py",
         "python": "tests/spark/test_session.py tests/buckets/test_stores.py",
+        "sh": "tests/hadoop/cluster.py",
     },
     "docs/python.md": {"pycon": "tests/values/test_python_types.py"},
     "docs/reference/api.md": {"pycon": "tests/pages/test_api.py"},

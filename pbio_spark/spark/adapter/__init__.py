@@ -7,6 +7,7 @@ relay         the Python end: the queries and questions that the JVM sends
 filters       Spark's filters -> predicates
 guards        the statements on tables that are refused, before anything changes
 file_columns  `_metadata` and `input_file_name()`
+micro_batch   the columns and filters that the JVM sends for each batch of a stream
 errands       work that the planner of a stream hands to executors
 metrics       what a task has read, written and left out, for the JVM
 notices       says once that the adapter is missing or outdated

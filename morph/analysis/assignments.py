@@ -41,6 +41,7 @@ from ecode.typed import (
     Negate,
     Parameter,
     Place,
+    Present,
     Read,
     Return,
     Statement,
@@ -103,13 +104,25 @@ def program_to_writes(checked: TypedProgram, *, by_bits: bool = False) -> list[W
         by_bits: see `find_tested`. What counts as a copy without it decides the text of stored transforms.
     """
     statements = checked.body.statements if isinstance(checked.body, Block) else (checked.body,)
-    copies = list(filter(None, map(_find_plain_copy, statements)))
-    if len(copies) == len(statements):  # as most steps of a long history are
-        return copies
+    copies = list(map(_find_copy, statements))
+    if all(copies):  # as most steps of a long history or of a wide table are
+        return [write for writes_of_one in copies for write in writes_of_one]
     program = fold_constants(checked)
     program = replace(program, body=without_pointees(program.body))
     has_jumps = "goto" in program.source and any(isinstance(node, Goto) for node in walk(program.body))
     return list(_Writes(program, by_bits=by_bits).of_statement(program.body, _Scope(is_certain=not has_jumps)))
+
+
+def _find_copy(statement: Statement) -> tuple[Write, ...]:
+    """The writes of a plain copy or of `if (present(new.b)) old.a = new.b; else unset(old.a);`; else empty."""
+    if not isinstance(statement, If):
+        return (copy,) if (copy := _find_plain_copy(statement)) else ()
+    copy, test, otherwise = _find_plain_copy(statement.then), statement.condition, statement.otherwise
+    unset = otherwise.expression if isinstance(otherwise, Evaluate) else None
+    if not (copy and isinstance(test, Present) and isinstance(unset, Unset) and len(copy.path) == 1):
+        return ()
+    tested, nulled = _key(test.place, Mode.IN), _key(unset.place, Mode.OUT)
+    return (copy, Write(copy.path, null_with=copy.source)) if (tested, nulled) == (copy.source, copy.path) else ()
 
 
 def _find_plain_copy(statement: Statement) -> Write | None:
@@ -120,7 +133,8 @@ def _find_plain_copy(statement: Statement) -> Write | None:
     to, source, type_ = static_path(node.place), static_path(node.value.place), node.place.type
     if not (to and source and isinstance(type_, Basic) and type_ == node.value.place.type and to[0] != source[0]):
         return None
-    return Write(to[1:], source[1:], () if type_ == STRING else (Operation("as", type_),) * 2, is_whole=True)
+    operations = () if type_ == STRING else (Operation("as", type_),) * 2
+    return Write(to[1:], source[1:], operations, is_whole=True, is_in_place=True)
 
 
 @dataclass(slots=True)

@@ -263,3 +263,18 @@ def test_many_renames_are_guessed() -> None:
     assert [(change.kind, change.new and change.new.name) for change in changes] == [
         (ChangeKind.RENAMED, field.name) for field in new.record.fields
     ]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "if (present(new.a)) old.a = new.a; else unset(old.a); old.b = new.b;",
+        "if (present(new.b)) old.a = new.b; else unset(old.a);",
+        "if (present(new.b)) old.a = new.a; else unset(old.a);",
+        "if (present(new.a)) old.a = new.a; else unset(old.b);",
+    ],
+)
+def test_guarded_copies_have_the_same_effects_beside_any_other_statement(text):
+    record = with_masks(pbio.parse_record({"r": {"a": "*int", "b": "*int"}}))
+    alone, beside = (compile_transform(f"{{ {start}{text} }}", record, record) for start in ("", "int unused; "))
+    assert programs_to_effects([alone]) == programs_to_effects([beside])

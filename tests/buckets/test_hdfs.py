@@ -211,6 +211,15 @@ def test_a_missing_right_names_the_user_and_changes_nothing(hdfs, protocol):
 
 
 @both_clients
+def test_an_overwrite_does_not_pass_over_a_partition_that_it_cannot_list(hdfs, protocol):
+    pbio.write(pa.table({"n": [1], "k": [1]}), url := unused_url(hdfs, protocol), partitionColumns="k")
+    administer(hdfs, f"{url}/k=1", "SETPERMISSION", permission=700)
+    administer(hdfs, f"{url}/k=1", "SETOWNER", owner="ann")
+    with pytest.raises(pbio.PbioError, match="PBIO_NO_PERMISSION"):
+        pbio.write(pa.table({"n": [2], "k": [2]}), url, mode="overwrite", partitionColumns="k")
+
+
+@both_clients
 @pytest.mark.parametrize("quota", [{"storagespacequota": 1000}, {"namespacequota": 1}])
 def test_a_full_quota_is_no_room_and_changes_nothing(hdfs, protocol, quota):
     write(url := unused_url(hdfs, protocol), 1)

@@ -23,6 +23,11 @@ def url_to_path(url: str) -> str:
     return posixpath.normpath("/" + path.lstrip("/"))
 
 
+def _raise_unless_missing(error: OSError) -> None:
+    if not isinstance(error, FileNotFoundError):
+        raise error
+
+
 class RenamingFileSystem(AbstractFileSystem):  # type: ignore[misc]
     """A subclass gives the requests. Names are plain, never globs, and nothing is cached."""
 
@@ -49,6 +54,10 @@ class RenamingFileSystem(AbstractFileSystem):  # type: ignore[misc]
         with suppress(FileNotFoundError, NotADirectoryError):
             return bool(self.info(path))
         return False
+
+    def walk(self, path: str, *given: Any, **named: Any) -> Any:
+        """Unlike fsspec's own, it passes over no folder that cannot be listed, unless that has vanished."""
+        return super().walk(path, *given, **{**named, "on_error": _raise_unless_missing})
 
     def pipe_file(self, path: str, value: bytes, mode: str = "overwrite", **_: Any) -> None:
         """Write a file under a temporary name, and rename it. With the mode `create`, one of racing writers wins."""

@@ -112,6 +112,9 @@ class OpenLog:
         self._sent += self._file.write(self._local.read_bytes()[self._sent :])
         self._file.hsync()
 
+    def rename(self, name):
+        self._client.rename(self._path, f"{self._path.rpartition('/')[0]}/{name}")
+
     def close(self):
         self._file.close()
         self._file = None
@@ -129,7 +132,8 @@ def test_a_stream_waits_for_an_open_log_and_reads_the_other_files(spark, hdfs, t
     first.send(1), first.close()
     second.send(2)
     assert run() == [1]
-    first.send(3), second.close()  # the first one is opened again, which hides what has been read of it
+    # The first one is opened again, which hides what has been read of it, and gets another name.
+    first.send(3), first.rename("rotated.ffs"), second.close()
     assert run() == [1, 2]
     first.send(4), first.close()
     assert run() == [1, 2, 3, 4]

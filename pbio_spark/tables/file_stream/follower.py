@@ -294,6 +294,9 @@ class FileFollower:
         stats = self._list(end)
         matched = self.match(end.files, stats)
         located = _together(batch, stats, matched)
+        for path in self._comparer.still_open.intersection(stat.path for _, stat in located):
+            reason = "the rows of an unfinished batch cannot be found while a sender has the file open"
+            raise StillOpenError("PBIO_FILE_CHANGED", reason, file=path, hint="restart the query when it is closed")
         by_path = {stat.path: stat for stat in stats}
         there = {file for file, _ in located}
         for file in batch:
@@ -443,7 +446,7 @@ class FileFollower:
             is_gone=False,
         )
         is_all = stat.file.size == origin.to.offset or (stat.stamp, origin.to.offset) in self._seen
-        if is_all and not stat.is_fresh:
+        if is_all and not stat.is_fresh and stat.path not in self._comparer.still_open:
             now = replace(now, stamp=stat.stamp, is_fresh=False, has_more=False)
         return now
 

@@ -12,7 +12,8 @@ A file that was missed before can return under its path, as the same object, or 
 the same beginning is a new file. If its object returns with other records (it was copied and truncated between checks),
 it is no longer missed, and any file can be it.
 
-A file that cannot be read until its sender closes it counts as the one that had its path, unless another file is that.
+A file that cannot be read until its sender closes it counts as one that is found nowhere else: the one that had its
+path, or one that has just vanished.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 
 from cachetools import FIFOCache
 
@@ -171,7 +173,7 @@ class _Matching:
             self._by_evidence(self._is_unique_object, whole=False)
             self._by_evidence(self._is_here, whole=True)
             self._by_content()
-            self._by_path_if_open()
+            self._by_presumption()
             self._take_back()
         return Matched(self._origins, list(self._files.values()))
 
@@ -229,11 +231,14 @@ class _Matching:
             if same_content is not None:
                 self._take(likely[same_content], stat)
 
-    def _by_path_if_open(self) -> None:
+    def _by_presumption(self) -> None:
         """Closing a file changes its stamp, so it is compared before any more of it is read."""
-        for number, stat in self._pairs(self._is_here):
-            if stat.path in self._comparer.still_open:
-                self._take(number, stat)
+        still_open = [stat for stat in self._stats.values() if stat.path in self._comparer.still_open]
+        for is_here in (True, False):
+            for stat, (number, file) in product(still_open, list(self._files.items())):
+                is_likely = file.key == stat.key if is_here else self._may_be(file, stat)
+                if is_likely and number in self._files and stat.path in self._stats:
+                    self._take(number, stat)
 
     def _may_be(self, file: FileProgress, stat: FileStat) -> bool:
         if file.to.offset > stat.file.size:

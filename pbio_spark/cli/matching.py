@@ -38,6 +38,7 @@ from pbio_spark.formats.formats_to_graph import formats_to_graph, formats_to_his
 from pbio_spark.formats.history import with_histories, without_history
 from pbio_spark.formats.transform_text import TransformText, json_to_transform
 from pbio_spark.reading.version_names import find_numbered
+from pbio_spark.tables.write.write_format import is_there
 
 TRANSFORM_HELP = (
     'JSON such as {"changes": {"old field": "expression"}}, or E-code that fills `old` from `new`; or @FILE.'
@@ -248,7 +249,12 @@ def chosen_among(formats: tuple[Format, ...], spec: str) -> list[Format]:
 
 
 def split_spec(spec: str) -> tuple[str, str]:
-    return split_choice(spec, lambda path: os.path.exists(path.replace("\0", "/")))
+    def exists(path: str) -> bool:
+        if "://" not in path:
+            return os.path.exists(path.replace("\0", "/"))
+        return "#" in path and not path.startswith("http") and is_there(path)
+
+    return split_choice(spec, exists)
 
 
 def _formats(path: str) -> tuple[Format, ...]:

@@ -278,6 +278,8 @@ def test_the_commands_work_there(hdfs, protocol, pbio, monkeypatch):
     write(url := unused_url(hdfs, protocol), 41, 42)
     assert "files and channels can be read and written" in pbio("doctor", url).out
     assert "42" in pbio("cat", url).out
+    write(f"{url}#1", 43)
+    assert pbio("diff", f"{url}#1", f"{url}#record").code == 0
 
 
 def test_a_flushed_log_outlives_its_writer(hdfs):

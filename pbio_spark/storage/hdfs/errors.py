@@ -31,6 +31,7 @@ _KNOWN = {
     "QuotaByStorageTypeExceededException": (errno.EDQUOT, _QUOTA),
     "SafeModeException": (errno.EIO, "the name node takes no writes in safe mode: try again when it has left it"),
     "StandbyException": (errno.EIO, "name the cluster by its name service, which leads to the active name node"),
+    "HTTP 404": (errno.EIO, "no WebHDFS answers there: give the name node's port for HTTP, usually 9870"),
     "InvalidPathException": (errno.EIO, "names on HDFS must not contain a colon"),
 }
 
@@ -40,7 +41,8 @@ class UnreachableError(OSError):
 
     @classmethod
     def at(cls, address: str, reason: str) -> OSError:
-        hint = "check the address, the network, and that the name node and the data nodes are running"
+        hint = "check the network, that the name node and the data nodes are running, and the address: "
+        hint += "hdfs:// takes the port of RPC, usually 8020, and webhdfs:// that of HTTP, usually 9870"
         return _noted(cls(errno.EIO, f"HDFS at {address} does not answer: {reason}"), hint)
 
 
@@ -52,7 +54,7 @@ def exception_to_error(name: str, message: str) -> OSError:
     elif name == "AccessControlException" and "authentication is not enabled" in message:
         name = "SecurityException"
     number, hint = _KNOWN.get(name, (errno.EIO, ""))
-    return _noted(OSError(number, message if name in _KNOWN else f"{name}: {message}"), hint)
+    return _noted(OSError(number, message if number != errno.EIO else f"{name}: {message}"), hint)
 
 
 def _noted(error: OSError, hint: str) -> OSError:

@@ -176,7 +176,7 @@ class _NativeReader:
         self._reader, self._size = self._connection.call(open_file)
         if len(self._reader) < self._size:
             reason = "a sender still has the file open, and its last block cannot be read until it is closed"
-            hint = "read it later, or as a stream, which waits for it; truncatedTail=ignore leaves it out"
+            hint = "wait until it is closed, as a stream does; in a query, truncatedTail=ignore leaves it out"
             raise StillOpenError("PBIO_FILE_CHANGED", reason, file=full_path(fs, path), hint=hint)
 
     def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:

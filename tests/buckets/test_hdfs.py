@@ -1,6 +1,7 @@
 """HDFS without Spark, on a real cluster with permissions on: names, users, Hadoop's settings, and failures."""
 
 import os
+import random
 import socket
 import subprocess
 import sys
@@ -134,6 +135,19 @@ def test_a_setting_that_hadoop_would_refuse_is_named(hdfs, site, setting):
     site(setting)
     with pytest.raises(pbio.PbioError, match=rf"PBIO_BAD_OPTION.*{next(iter(setting))}"):
         write(unused_url(hdfs), 1)
+
+
+def test_a_file_is_read_in_any_order_across_its_blocks(hdfs, site):
+    site({"dfs.blocksize": "1m"})
+    chance = random.Random(1)
+    fs, path = locate(unused_url(hdfs))
+    fs.pipe_file(path, data := chance.randbytes(6_000_000))
+    with fs.open(path, spans=[range(100, 2_000_000)]) as file:
+        for _ in range(200):
+            step = chance.choice([0, 0, -10, 300, 200_000, -100_000, chance.randrange(-len(data), len(data))])
+            start, length = (file.tell() + step) % len(data), chance.choice([1, 5000, 700_000])
+            file.seek(start)
+            assert file.read(length) == data[start : start + length]
 
 
 def test_a_name_service_leads_past_a_dead_name_node(hdfs, site):

@@ -65,10 +65,10 @@ def union(stream):
 
 
 def shared_view(stream):
-    stream.createOrReplaceTempView("events")
     return stream.sparkSession.sql(
-        "WITH some AS (SELECT * FROM events WHERE id > 4) "
-        "SELECT id FROM some WHERE name = 'n1' UNION ALL SELECT marks[0] FROM some WHERE place.x = 2"
+        "WITH some AS (SELECT * FROM {events} WHERE id > 4) "
+        "SELECT id FROM some WHERE name = 'n1' UNION ALL SELECT marks[0] FROM some WHERE place.x = 2",
+        events=stream,
     )
 
 

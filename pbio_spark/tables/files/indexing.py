@@ -40,7 +40,7 @@ from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.file_stream.digest import DigestMaker
 from pbio_spark.tables.files.chunking import CHUNKS, count_formats
-from pbio_spark.tables.files.listing import ListedFile, list_files
+from pbio_spark.tables.files.listing import ListedFile, list_files, vanished_to_error
 from pbio_spark.tables.files.raw import raw_file_index
 from pbio_spark.tables.files.summaries import summarized_indexes
 from pbio_spark.tables.files.ulog import index_ulog
@@ -104,12 +104,7 @@ def index_files(
             return FileIndex(file.size, file.modified, (), (), (), False)  # its task decides
         except FileNotFoundError:
             indexed = FileIndex(file.size, file.modified, (), (), (), False)
-            error = PbioError(
-                "PBIO_PATH_NOT_FOUND",
-                "the file has vanished since it was listed",
-                file=file.path,
-                hint="read again; write to folders other than those being read",
-            )
+            error = vanished_to_error(file.path)
         if isinstance(error, TruncatedError) or error is None or file.path in unread:
             return indexed
         match error.code:

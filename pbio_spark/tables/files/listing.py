@@ -102,6 +102,12 @@ class ListingOptions(Protocol):
     def modified_after(self) -> float | None: ...
 
 
+def vanished_to_error(path: str) -> PbioError:
+    """The error for a listed file that is no longer there."""
+    hint = "read again; write to folders other than those being read"
+    return PbioError("PBIO_PATH_NOT_FOUND", "the file has vanished since it was listed", file=path, hint=hint)
+
+
 def list_files(
     paths: Sequence[str],
     options: ListingOptions,

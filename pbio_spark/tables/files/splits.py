@@ -23,6 +23,7 @@ from pbio_spark.storage.compressed import Decompressed, frames_of
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.changed import check_planned, check_size, check_sums, check_unchanged
 from pbio_spark.tables.files.format_lookup import EarlierFormats
+from pbio_spark.tables.files.listing import vanished_to_error
 from pbio_spark.tables.files.partitions import partition_values
 from pbio_spark.tables.files.planning import Split
 from pbio_spark.tables.files.prefetch import Prefetcher, check_counts
@@ -138,12 +139,7 @@ def read_split(
                 check_unchanged(_with_frames(split, source), source, before, after)
     except FileNotFoundError:
         if not options.ignore_missing_files:
-            raise PbioError(
-                "PBIO_PATH_NOT_FOUND",
-                "the file has vanished since it was listed",
-                file=path,
-                hint="read again; write to folders other than those being read",
-            ) from None
+            raise vanished_to_error(path) from None
         log.warning("%s has vanished since it was listed", path)
         COUNTERS["missingFiles"] += 1
     except StillOpenError:

@@ -12,6 +12,7 @@ import threading
 import time
 import uuid
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from multiprocessing import get_context
 from typing import Any
@@ -95,16 +96,23 @@ class Bucket:
         return lambda: self.plan(name, **ours).read_all(), lambda: self.plan_parquet(name).to_table(filter=theirs)
 
 
-def rows() -> Iterator[Row]:
+@contextmanager
+def served_bucket() -> Iterator[Bucket]:
+    """A bucket whose server runs in a process of its own."""
     os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
     context = get_context("spawn")
     ports, counts = context.Queue(), context.Array("q", 2)
     server = context.Process(target=serve, args=(ports, counts), daemon=True)
     server.start()
     try:
-        yield from measured(Bucket(ports.get(), counts))
+        yield Bucket(ports.get(), counts)
     finally:
         server.kill()
+
+
+def rows() -> Iterator[Row]:
+    with served_bucket() as bucket:
+        yield from measured(bucket)
 
 
 def measured(bucket: Bucket) -> Iterator[Row]:

@@ -11,7 +11,6 @@ import shutil
 import tempfile
 from collections.abc import Callable, Iterator
 from functools import partial
-from multiprocessing import get_context
 from pathlib import Path
 from unittest.mock import patch
 
@@ -21,7 +20,7 @@ from pyspark.sql.datasource import CaseInsensitiveDict
 
 import pbio_spark as pbio
 from benchmarks import Row, in_turns
-from benchmarks.spark.buckets import Bucket, serve
+from benchmarks.spark.buckets import served_bucket
 from pbio_spark.spark.compat import ReadAllAvailable
 from pbio_spark.spark.datasource import PbioDataSource
 from pbio_spark.tables.write.file import OutputFile
@@ -110,16 +109,8 @@ def _on_disk(table: pa.Table, folder: Path) -> Iterator[Row]:
 
 
 def _in_bucket(table: pa.Table) -> Iterator[Row]:
-    os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
-    context = get_context("spawn")
-    ports, counts = context.Queue(), context.Array("q", 2)
-    server = context.Process(target=serve, args=(ports, counts), daemon=True)
-    server.start()
-    try:
-        bucket = Bucket(ports.get(), counts)
+    with served_bucket() as bucket:
         _fill(table, "s3://bucket/large", **bucket.options)
         requests, read = bucket.count(partial(_plan, "s3://bucket/large", **bucket.options))
         yield _to_share("read from a bucket", read, FILES * len(table) * RECORD)
         yield Row(f"plan {FILES} files in a bucket", "", requests, None, unit="requests")
-    finally:
-        server.kill()

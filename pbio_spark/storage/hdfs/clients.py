@@ -52,7 +52,7 @@ def open_hdfs(url: str, given: Mapping[str, Any]) -> tuple[fsspec.AbstractFileSy
             from pbio_spark.storage.hdfs.native import NativeHdfs, NativeViewFs
 
             kind = NativeHdfs if protocol == "hdfs" else NativeViewFs
-        return kind(**arguments), url_to_path("/" + rest.partition("/")[2])
+        return kind(**arguments), url_to_path(url)
     except PbioError as error:
         raise error.at(file=url) from None
     except Exception as error:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import os
 import socket
 import struct
+import sys
 import termios
 from contextlib import suppress
 from typing import Protocol
@@ -24,6 +26,9 @@ class Socket(Protocol):
 _ALIVE = {"TCP_KEEPIDLE": 60, "TCP_KEEPINTVL": 15, "TCP_KEEPCNT": 4}
 """Keep-alive: seconds of silence before the first probe, between probes, and the number of probes."""
 
+_SO_NWRITE = 0x1024
+"""The option of macOS that counts the bytes in a socket's send buffer. Python has no name for it."""
+
 
 def keep_alive(connection: Socket) -> None:
     """Make a connection break within two minutes if the peer's machine is gone; mere silence is allowed."""
@@ -35,8 +40,18 @@ def keep_alive(connection: Socket) -> None:
 
 
 def unconfirmed(connection: Socket) -> int:
-    """The bytes in the kernel that the peer's machine has not confirmed. Raises OSError, ValueError if closed."""
-    said = fcntl.ioctl(connection.fileno(), termios.TIOCOUTQ, struct.pack("i", 0))
+    """The bytes in the kernel that the peer's machine has not confirmed; 0 on a system that does not tell.
+
+    Raises ValueError, or OSError, for a closed connection.
+    """
+    try:
+        if sys.platform == "darwin":
+            return connection.getsockopt(socket.SOL_SOCKET, _SO_NWRITE)
+        said = fcntl.ioctl(connection.fileno(), termios.TIOCOUTQ, struct.pack("i", 0))
+    except OSError as error:
+        if error.errno == errno.EBADF:
+            raise
+        return 0
     return int(struct.unpack("i", said)[0])
 
 

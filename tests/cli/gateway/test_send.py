@@ -138,7 +138,9 @@ def test_a_signal_ends_a_sender(tmp_path: Path) -> None:
     assert "events sent:" in out
 
 
-def test_a_second_signal_ends_what_the_first_one_cannot() -> None:
+def test_a_second_signal_ends_what_the_first_one_cannot(request: pytest.FixtureRequest) -> None:
+    given = signal.signal(signal.SIGINT, signal.default_int_handler)  # a script's background job ignores it
+    request.addfinalizer(lambda: signal.signal(signal.SIGINT, given))
     before = signal.getsignal(signal.SIGTERM)
     with _set_by_signals() as stop:
         signal.raise_signal(signal.SIGTERM)

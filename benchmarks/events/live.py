@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
+from itertools import cycle, islice
 from multiprocessing.connection import Connection
 from typing import Any
 
@@ -175,17 +176,20 @@ class Bench:
 
     def filters(self, count: int = 20_000) -> Iterator[Row]:
         """Beside a channel whose subscriber takes all events."""
-        tenth, plain = "{ static int k = 0; return k++ % 10 == 0 || input.t < 0; }", self.channel()
+        counting, plain = "{ static int k = 0; return k++ % 10 == 0 || input.t < 0; }", self.channel()
         with process(sink, self.space.root, [plain.name], None, None) as plain_pipe:
             for what, code, send, events, goal in (
-                ("all, in a burst", "{ return input.t < 0; }", burst, count, 2),
-                ("nine of ten, in a burst", tenth, burst, count, 1),
-                ("nine of ten, with pauses", tenth, trickle, count // 10, 1),
+                ("none, in a burst", rejecting(0), flood, count, 1 / 1.2),
+                ("half, in a burst", rejecting(5), flood, count, 1),
+                ("nine of ten, in a burst", rejecting(9), flood, count, 1),
+                ("all, in a burst", rejecting(10), flood, count, None),
+                ("nine of ten by a counter, in a burst", counting, flood, count, None),
+                ("nine of ten, with pauses", rejecting(9), trickle, count // 10, 1),
             ):
                 channel = self.channel()
                 with process(sink, self.space.root, [channel.name], None, Modulator(filter=code)) as pipe:
-                    ours = partial(send, [channel], SMALL, events, [pipe])
-                    times = best(ours, partial(send, [plain], SMALL, events, [plain_pipe]), time.process_time)
+                    ours, theirs = partial(send, channel, events, pipe), partial(send, plain, events, plain_pipe)
+                    times = best(ours, theirs, time.process_time)
                 yield Row(f"100 B, a modulator rejects {what}", "sending all", *times, events, "events", goal)
 
     def sinks(self, count: int = 3000) -> Iterator[Row]:
@@ -239,12 +243,24 @@ def burst(
     wait(pipes)
 
 
-def trickle(channels: Sequence[Channel], size: int, count: int, pipes: Sequence[Connection]) -> None:
+def rejecting(tenths: int) -> str:
+    """A filter that rejects some tenths of the events of `flood` and `trickle`."""
+    return f"{{ return input.t < 0 || input.t * 3 % 10 >= {tenths}; }}"
+
+
+def flood(channel: Channel, count: int, pipe: Connection) -> None:
+    submit = channel.submit
+    for one in islice(cycle([event(SMALL, t) for t in range(10)]), count - 1):
+        submit(one)
+    burst([channel], SMALL, 1, [pipe])
+
+
+def trickle(channel: Channel, count: int, pipe: Connection) -> None:
     """Some thousands a second, so that ZeroMQ cannot write several events at once."""
-    for _ in range(count - 1):
-        channels[0].submit(event(size))
+    for t in range(count - 1):
+        channel.submit(event(SMALL, t))
         time.sleep(1e-4)
-    burst(channels, size, 1, pipes)
+    burst([channel], SMALL, 1, [pipe])
 
 
 def wait(pipes: Sequence[Connection]) -> None:

@@ -16,6 +16,7 @@ from ecode.columns.state import checked, pack, read_log, text_bytes, unpack
 from ecode.columns.working import WorkingMemory
 from ecode.errors import BatchTooLarge, ParameterError, Trap, index_detail, trap_at
 from ecode.native import Table, compile_kernel, loads
+from ecode.native.predicate import PredicateMemory, to_predicate
 from ecode.native.table import TableEntry, address_of
 from ecode.outcome import Statics
 
@@ -187,6 +188,20 @@ class Run:
             return None if call() or status or trapped[0] else passed[0] != 0
 
         return again
+
+    def predicate(self, starts: np.ndarray[Any, Any], ends: np.ndarray[Any, Any], head: int) -> Callable[[Any], Any]:
+        """`repeater` for a program that reads one record, as a built-in function of the record's bytes.
+
+        Args:
+            starts, ends: from which the program takes the record's addresses.
+            head: the bytes before the record.
+        """
+        counters, trapped = np.frombuffer(self.working.counters, np.uint8), self._progress[2:]
+        arrays = starts, ends, counters, trapped, self.memory["passed"]
+        start, end, zeroed, *results = map(address_of, arrays)
+        kernel, table = self.program.kernel, self.table
+        memory = PredicateMemory(kernel.address, table.address, start, end, head, zeroed, len(counters), *results)
+        return to_predicate(memory, (table, arrays))
 
     def enlarge(self) -> bool:
         """Make the room that a `repeater` has lacked, which a new one then has; False if none, or that of the state."""

@@ -96,7 +96,7 @@ class Kernel:
 
 
 @cache
-def _engine() -> ExecutionEngine:
+def find_engine() -> ExecutionEngine:
     """LLVM's in-process linker, one per process: its code lives as long as the process."""
     import llvmlite.binding as llvm
 
@@ -110,7 +110,7 @@ def _engine() -> ExecutionEngine:
 def _entry(kernel: Kernel) -> tuple[int, EntryPoint]:
     import llvmlite.binding as llvm
 
-    engine = _engine()
+    engine = find_engine()
     engine.add_object_file(llvm.ObjectFileRef.from_data(kernel.code))
     engine.finalize_object()
     # The calling convention of numba's own functions: status f(result*, exception**, arguments...).

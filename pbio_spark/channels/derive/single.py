@@ -5,7 +5,7 @@ It takes the events that need no report. All others it leaves to `Deriver` and `
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -54,6 +54,7 @@ class SingleStep:
         channels: those that are derived alike.
         format: of their events.
         rivals: the steps of these channels for all formats.
+        test: a faster `run` for a filter without state, while that has no trouble. It gives None if `run` must decide.
     """
 
     def __init__(
@@ -61,6 +62,7 @@ class SingleStep:
     ) -> None:
         self.channels: list[ChannelInfo] = []
         self.rivals = rivals
+        self.test: Callable[[Item], bool | None] | None = None
         self.format = step.format if step.encoder is None else step.encoder.plan.format
         self.format_id = self.format.id.hex()
         self._step, self._how, self._source, self._derived = step, how, source, derived
@@ -119,6 +121,7 @@ class SingleStep:
         if self._is_troubled():
             self.give_back()
             self._loans.clear()
+            self.test = None
 
     def _is_troubled(self) -> bool:
         reports = ((self._derived.reports.get(child.id, {}).get(self._source.name), child) for child in self.channels)
@@ -148,6 +151,8 @@ class SingleStep:
         if self._is_ordered and (most > self._source.max_state or most + others > self._source.max_states):
             return None
         self._loans[holder] = _Loan(single, memory["statics"].data.cast("B"), held, most)
+        if step.selects and not (self._is_ordered or self._is_sampled):
+            self.test = single.to_predicate()
         return self._loans[holder]
 
 
@@ -158,6 +163,7 @@ class Fork:
     Attributes:
         others: the children that always need the batch path.
         below: of the other children that have some themselves.
+        sole: its step, if nothing else becomes of the events.
     """
 
     channel: int
@@ -165,6 +171,7 @@ class Fork:
     steps: list[SingleStep] = field(default_factory=list)
     others: list[ChannelInfo] = field(default_factory=list)
     below: dict[int, Fork] = field(default_factory=dict)
+    sole: SingleStep | None = None
 
 
 def plan_fork(deriver: Deriver, state: State, channel: int, form: Format, known: list[SingleStep]) -> Fork:
@@ -187,6 +194,8 @@ def plan_fork(deriver: Deriver, state: State, channel: int, form: Format, known:
             fork.below[child.id] = plan_fork(deriver, state, child.id, single.format, known)
     fork.steps += alike.values()
     known += fork.steps
+    if len(fork.steps) == 1 and not (fork.others or fork.below):
+        fork.sole = fork.steps[0]
     return fork
 
 

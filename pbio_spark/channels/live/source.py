@@ -77,6 +77,7 @@ class _Flow:
     Attributes:
         given: by the spellings of `format=`.
         state: the channel and its descendants that lead to a subscriber; None if there are none.
+        routes: of these descendants.
         forks, steps: for single events: what becomes of them, by the ID of their format, and the steps in all these.
         writes: whether code of these assigns to a shared block.
         unheard_at: the node's epoch, if the channel itself has no subscriber, so that its events are only counted.
@@ -91,6 +92,7 @@ class _Flow:
     state: State | None = None
     forks: dict[str, Fork] = field(default_factory=dict)
     steps: list[SingleStep] = field(default_factory=list)
+    routes: dict[int, Route] = field(default_factory=dict)
     writes: bool = False
     unheard_at: int | None = None
 
@@ -179,7 +181,14 @@ class LiveSource:
                 self._send(route, event, sending)
             if flow.state is not None:
                 fork = flow.forks.get(format_id) or self._fork(flow, form)
-                self._derive_single(flow, fork, item, (now, producer, when), sending)
+                if fork.sole is None or (test := fork.sole.test) is None or (passes := test(item)) is None:
+                    self._derive_single(flow, fork, item, (now, producer, when), sending)
+                elif passes:
+                    now = now or times.now()
+                    for child in fork.sole.channels:
+                        event = Events(child.id, 0, 1, format_id, item, now, producer, 0, None, when, child.version)  # type: ignore[arg-type]
+                        with (own := flow.routes[child.id]).lock:
+                            self._send(own, event, sending)
         if sending.local or sending.awaited or sending.has_written:
             self._finish(sending, seconds)
         return _ONE
@@ -267,7 +276,7 @@ class LiveSource:
                     step.undo(item)
                     continue
                 for child in step.channels:
-                    now, route = now or times.now(), self._outlet.route(child.id)
+                    now, route = now or times.now(), flow.routes[child.id]
                     event = Events(
                         child.id, -1, 1, step.format_id, derived, now, producer, 0, None, when, child.version
                     )
@@ -520,6 +529,7 @@ class LiveSource:
             flow.state.derived = self._derived
             for one in (info, *wanted):
                 flow.state.add(replace(one, is_watched=True))
+            flow.routes = {child.id: self._outlet.route(child.id) for child in wanted}
             flow.writes = any(child.derivation and child.derivation.writes for child in wanted)
         return flow
 

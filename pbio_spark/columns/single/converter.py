@@ -61,6 +61,10 @@ class SingleConverter:
             return None
         return row
 
+    def to_predicate(self) -> Callable[[Item], bool | None]:
+        """A faster `convert` for a converter that `only_selects`. It makes no room: `convert` decides after a None."""
+        return self.runs[0].predicate(self._starts, self._ends, self.head)
+
     def sample(self, results: Mapping[str, float]) -> None:
         """Give the reader's programs new results of their sampled services. Raises ecode.ParameterError."""
         run = self.runs[0]

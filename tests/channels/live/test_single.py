@@ -44,18 +44,20 @@ CODES = {
 }
 
 
-def play(space, seed, caplog):
+def play(space, seed, caplog, names):
     """All that the subscribers of a tree of derived channels get and are told."""
     chance, root = Random(seed), space.create_channel("root", SAMPLE, live=True)
     caplog.clear()
     with ExitStack() as stack:
-        channels = [space.derive_channel(name, parent, **code) for name, (parent, code) in CODES.items()]
+        channels = [
+            space.derive_channel(name, parent, **code) for name, (parent, code) in CODES.items() if name in names
+        ]
         subscriptions = [stack.enter_context(channel.subscribe()) for channel in channels]
         root.submit(sample(4))
         for _ in range(150):
             rows = [sample(chance.randrange(9), chance.choice([1, 1, 2, 700])) for _ in range(3)]
             producer, luck = chance.choice([None, "a", "b"]), chance.randrange(20)
-            if luck == 0:
+            if luck == 0 and "above" in names:
                 space.set_parameters("above", {"least": chance.randrange(9)})
             elif luck == 1:
                 note_change()
@@ -79,11 +81,12 @@ def play(space, seed, caplog):
 
 
 @pytest.mark.parametrize("seed", range(50 if LONG else 2))
-def test_derived_events_and_reports_are_those_of_the_batch_path(tmp_path, monkeypatch, caplog, seed):
-    single = play(ChannelSpace.create(tmp_path / "single"), seed, caplog)
+@pytest.mark.parametrize("names", [CODES, ["above"], ["fragile"]], ids=["a tree", "one filter", "one that traps"])
+def test_derived_events_and_reports_are_those_of_the_batch_path(tmp_path, monkeypatch, caplog, seed, names):
+    single = play(ChannelSpace.create(tmp_path / "single"), seed, caplog, names)
     monkeypatch.setattr(SingleStep, "run", lambda *_: None)
     monkeypatch.setattr(feed, "FEW_EVENTS", 0)
-    assert single == play(ChannelSpace.create(tmp_path / "batch"), seed, caplog)
+    assert single == play(ChannelSpace.create(tmp_path / "batch"), seed, caplog, names)
 
 
 @pytest.fixture
@@ -99,6 +102,16 @@ def test_code_with_state_needs_no_columns(live, name, wanted):
         for n in range(1, 6):
             live.submit(sample(n, 1 + n // 2))
         assert numbers(mine.events()) == wanted
+
+
+def test_a_sole_filter_without_state_runs_as_a_built_in_function(live, monkeypatch):
+    odd = Modulator(filter="{ return input.n % 2 && input.text[input.n] == 'x'; }")
+    with live.subscribe(modulator=odd) as one, live.subscribe(modulator=odd) as other:
+        live.submit(sample(0))
+        monkeypatch.setattr(SingleStep, "run", lambda *_: pytest.fail("the general path was taken"))
+        for n in (1, 2, 100_001, 100_002, 3):
+            live.submit(sample(n, n + 1))
+        assert numbers(one.events()) == numbers(other.events()) == [1, 100_001, 3]
 
 
 def test_a_subscriber_gets_the_error_of_a_single_event_and_goes_on(live):

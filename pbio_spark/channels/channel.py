@@ -18,6 +18,7 @@ from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.retired import forget_retired, reinstate
+from pbio_spark.channels.presence.returning import find_last_position
 from pbio_spark.channels.presence.subscribers import EXPIRE_AFTER, new_anonymous
 from pbio_spark.channels.presence.watch import PRESENCE, release, watch
 from pbio_spark.channels.publish.admission import Admission
@@ -35,7 +36,7 @@ from pbio_spark.channels.reader_versions import (
 )
 from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription
-from pbio_spark.channels.subscribe.options import Start, Subscribing, SubscriptionOptions
+from pbio_spark.channels.subscribe.options import OnError, Start, Subscribing, SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Subscription
 from pbio_spark.channels.types import AnyType, channel_format, event_format, is_event_type
 from pbio_spark.channels.versions import as_read, find_labelled
@@ -272,6 +273,7 @@ class Channel:
         max_wait: Duration | None = None,
         capacity: Size | None = None,
         on_gap: Callable[[Gap], object] | None = None,
+        on_error: OnError | None = None,
     ) -> Subscription:
         """Subscribe to the channel's events, or to events that code derives from them at their sources.
 
@@ -279,7 +281,7 @@ class Channel:
             handlers: a function that takes an `Event` of the channel's type; or functions by the type that they take.
                 Each event goes to the type that it fits best; the rest go unchanged to the function under None.
             start: `earliest`, `latest`, a position such as `12.0.7`, or a time of publication; a named subscriber that
-                has been here before resumes where it left off.
+                has been here before resumes where it left off, also with a new modulator.
             name: the name under which the subscriber's position is kept.
             filter: E-code that selects events; its parameter `input` has the wanted type.
             mode: whether an event is an error, or left out and counted in the log, if it is damaged, the filter traps
@@ -299,6 +301,8 @@ class Channel:
                 before events are lost; by default 5 s, at most 60 s.
             capacity: on a live channel, the bytes of that queue; by default 16 MiB.
             on_gap: on a live channel, is called with each `Gap`, in the place of the lost events.
+            on_error: is called with the `Event` and the exception if a handler or the demodulator raises. If it
+                returns, the event counts as handled.
 
         Raises:
             PbioError: PBIO_BAD_OPTION; PBIO_UNFILLED; PBIO_BAD_LOG if the named subscriber's file is damaged;
@@ -306,7 +310,9 @@ class Channel:
                     with `fail_on_loss`, if it was dropped and created again before the subscriber had read its events.
         """
         wishes = mode, on_reject, on_unfilled, fail_on_loss
-        options = SubscriptionOptions(start, filter, *wishes, expire_after, skip_blocks, strict=self.space.strict)
+        options = SubscriptionOptions(
+            start, filter, *wishes, expire_after, skip_blocks, strict=self.space.strict, on_error=on_error
+        )
         return self._subscribe(handlers, name, options, modulator, demodulator, (max_wait, capacity, on_gap))
 
     def _subscribe(
@@ -328,16 +334,19 @@ class Channel:
         elif queue != (None, None, None):
             hint = "leave them out: the events of a durable channel wait in the log"
             raise PbioError("PBIO_BAD_OPTION", "max_wait, capacity and on_gap are for live channels", hint=hint)
+        last = None
         if name is not None:
             subscribers.check_given(name)
-            reinstate(space.folder, space.history, {self.id}, name)
+            expired = reinstate(space.folder, space.history, {self.id}, name)
+            if modulator is not None or subscribers.read(space.folder, self.id, name) is None:
+                last = find_last_position(space.folder, space.history, self.id, name, expired)
         expiry = options.expire_after if name else PRESENCE
         if modulator is not None:
             seen = find_modulator_input(self, modulator, handlers, options.filter)
-            info, presence, is_new = space.attach(seen, modulator, name, expiry)
+            info, presence, is_new = space._control.attach(space.folder, seen, modulator, name, expiry, start=last)
             stored = None if is_new else subscribers.read(space.folder, info.id, presence)
             version = find_output(self, info, stored, options.filter)
-            info, options = as_read(info, version), replace(options, is_new=is_new, version=version)
+            info, options = as_read(info, version), replace(options, is_new=is_new and last is None, version=version)
             warn_if_moved(self, info, handlers, name)
             if live is not None:
                 return LiveSubscription(space, info, handlers, presence, options, demodulator, live)
@@ -345,7 +354,7 @@ class Channel:
         now = as_seen(self, name, options.filter)
         warn_if_superseded(self, now, handlers)
         warn_if_moved(self, now, handlers, name)
-        options = replace(options, version=now.format)
+        options = replace(options, version=now.format, left_at=last)
         if live is not None:
             return subscribe(space, now, handlers, options, demodulator, live)
         if _is_watched(now):

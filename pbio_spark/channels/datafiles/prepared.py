@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
@@ -14,6 +15,9 @@ from pbio_spark.columns import (
     Encoded,
 )
 from pbio_spark.formats import Format
+from pbio_spark.wire import DATA_ITEM, ITEM_HEAD
+
+_read_head = struct.Struct(">Q").unpack_from
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +68,18 @@ class Prepared:
         rows["ordinal"] = np.searchsorted(ordinals, rows["ordinal"])
         rows["start"], rows["end"] = offsets[rows["ordinal"]], offsets[rows["ordinal"] + rows["count"]]
         return Prepared(self.format, Encoded(pa.py_buffer(items), offsets), replace(self.groups, rows=rows))
+
+
+def find_item_offsets(items: bytes | memoryview, count: int, largest: int = (1 << 48) - 1) -> list[int] | None:
+    """Where each data item starts, then where the last one ends; None unless the bytes are so many whole items.
+
+    Args:
+        largest: the most bytes of a record.
+    """
+    found, at = [0], 0
+    while at + ITEM_HEAD <= len(items) and 0 < (size := _read_head(items, at)[0] - DATA_ITEM) <= largest:
+        found.append(at := at + ITEM_HEAD + size)
+    return found if at == len(items) and len(found) == count + 1 else None
 
 
 def items_to_prepared(

@@ -24,6 +24,7 @@ from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, State, dropped_to_error
 from pbio_spark.channels.named import AnyChannel
+from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
 from pbio_spark.channels.presence.watch import watch
@@ -296,6 +297,7 @@ class Control:
         subscriber: str | None,
         expire_after: Duration,
         is_moving: bool = False,
+        start: Position | None = None,
     ) -> tuple[ChannelInfo, str, bool]:
         """A channel derived for one subscriber, or shared by several that want the same; the name that marks this
         subscriber as present; and whether that name is new.
@@ -303,6 +305,7 @@ class Control:
         Args:
             subscriber: its name; None for one that is forgotten when it leaves.
             is_moving: whether it will leave its present code by itself.
+            start: where in the parent it goes on if the code is new to it.
         """
         seen = parent.format
         attached = self._find_attached(folder, parent, modulator, subscriber) if subscriber else None
@@ -314,7 +317,7 @@ class Control:
         # Static variables of its programs are state, too. A live source finds equal code by itself.
         is_shared = modulator.is_shared and not derivation.is_ordered and not parent.is_live
         name = name or _own_name(parent, own, derivation, presence, is_shared=is_shared)
-        if is_shared and self._is_replaced(folder, name, derivation, presence):
+        if is_shared and not self._can_share(folder, name, derivation, presence, start):
             name = _own_name(parent, own, derivation, presence, is_shared=False)
 
         if (known := self.history.channel_named(name)) is not None:
@@ -332,7 +335,7 @@ class Control:
             self.history.commit(create)
             info = self.history.channel_named(name)
             is_new = info is not None and subscribers.read(folder, info.id, presence) is None
-            if info is not None and watch(self.history, folder, info, presence, expire_after):
+            if info is not None and watch(self.history, folder, info, presence, expire_after, start):
                 if not is_new and self._derivation(info).parameters.values != derivation.parameters.values:
                     log.warning("%r keeps the parameters that were set: set_parameters changes them", presence)
                 if is_new and subscriber and not is_moving and self._has_other_code(folder, parent, info, subscriber):
@@ -377,11 +380,13 @@ class Control:
                     return self.derivation(before, modulator)[0]
             raise
 
-    def _is_replaced(self, folder: Folder, name: str, wanted: Derivation, presence: str) -> bool:
-        """Whether another subscriber has replaced the code of the channel that would be shared."""
+    def _can_share(self, folder: Folder, name: str, wanted: Derivation, presence: str, start: Position | None) -> bool:
+        """Whether a shared channel has the wanted code, and all that this has made from a subscriber's start on."""
         info = self.history.channel_named(name)
-        is_other = info is not None and making(info.derivation) != making(wanted)
-        return info is not None and is_other and subscribers.read(folder, info.id, presence) is None
+        if info is None or subscribers.read(folder, info.id, presence) is not None:
+            return True
+        is_whole = start is None or (info.since == info.id and info.gone <= start)
+        return is_whole and making(info.derivation) == making(wanted)
 
     def _has_other_code(self, folder: Folder, parent: ChannelInfo, own: ChannelInfo, subscriber: str) -> bool:
         """Whether a subscriber has already given code to a channel's sources under the same name."""

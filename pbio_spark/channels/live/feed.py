@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from itertools import pairwise
+from typing import TYPE_CHECKING
 
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.derive.losses import LOST
@@ -35,6 +36,9 @@ from pbio_spark.channels.times import to_datetime
 from pbio_spark.errors import PbioError
 from pbio_spark.quantities import Duration
 from pbio_spark.wire.resync import numbered
+
+if TYPE_CHECKING:
+    from pbio_spark.channels.subscribe.awaited import Ready
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -154,6 +158,31 @@ class SocketFeed:
                     yield event
                 finally:
                     self._sign_if_read()
+
+    def polls(self) -> Iterator[Ready | bool]:
+        for _ in self._news(None, is_pulled=True):
+            while not self._is_closed:
+                with self._running:
+                    try:
+                        if not self._fill():
+                            break
+                    except Exception as error:  # it waits for the next read, which may not be that of this task
+                        self._error = error
+                yield self._hand_out()
+            yield False
+
+    def _hand_out(self) -> Ready:
+        """The events that `_fill` has decoded, or its error."""
+        self._raise_error()
+        while True:
+            with self._running:
+                event = self._next() if self._pending else None
+            if event is None:
+                return
+            try:
+                yield event
+            finally:
+                self._sign_if_read()
 
     def deliveries(self, timeout: Duration | None) -> Iterator[Delivery]:
         for _ in self._news(timeout, is_pulled=True):
@@ -367,9 +396,7 @@ class SocketFeed:
             raise PbioError("PBIO_BAD_OPTION", "the events of a live channel go to the handlers", hint=hint)
         seconds, taken, deadline = seconds_of(timeout), -1, 0.0
         while not self._is_closed:
-            if self._error is not None:
-                error, self._error = self._error, None
-                raise error
+            self._raise_error()
             yield
             if taken != self._taken:
                 taken, deadline = self._taken, math.inf if seconds is None else time.monotonic() + seconds
@@ -383,6 +410,11 @@ class SocketFeed:
                 if taken == self._taken and time.monotonic() >= deadline:
                     return
                 self._is_dropped = self._consumer.history.channel(self._channel.id) is None
+
+    def _raise_error(self) -> None:
+        if self._error is not None:
+            error, self._error = self._error, None
+            raise error
 
     def _check_dropped(self) -> None:
         if self._is_dropped and not self._is_closed:  # leaving drops a channel that was derived for this subscriber
@@ -477,7 +509,8 @@ class SocketFeed:
 
     # Decoding
 
-    def _next(self) -> Event | None:
+    def _fill(self) -> bool:
+        """Decode until single events are pending; False if none have come."""
         if self._arrival is not None and not self._arrival.is_decoded:
             self._decode_next(as_rows=True)
         while not self._pending:
@@ -485,8 +518,11 @@ class SocketFeed:
                 self._raise_if_bad()
                 self._batch_to_events()
             elif not (self._queue and self._decode_next(as_rows=True)):
-                return None
-        if self._is_closed:
+                return False
+        return True
+
+    def _next(self) -> Event | None:
+        if not self._fill() or self._is_closed:
             return None
         event = self._pending[0]
         del self._pending[0]  # Ctrl-C could take effect right after a call of popleft, and lose the event

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import struct
 from collections.abc import Iterator
 from typing import Annotated, TypeAlias
 
@@ -12,9 +11,9 @@ from msgspec import Meta, Struct
 
 from pbio_spark.channels.commits.checked import EARLIEST, LATEST, FormatId, Size, Time
 from pbio_spark.channels.commits.groups import Group
-from pbio_spark.channels.datafiles.prepared import Prepared
+from pbio_spark.channels.datafiles.prepared import Prepared, find_item_offsets
 from pbio_spark.errors import PbioError
-from pbio_spark.wire import DATA_ITEM, ITEM_HEAD
+from pbio_spark.wire import ITEM_HEAD
 
 LARGEST_EVENT = 64 << 20
 LARGEST_MESSAGE = LARGEST_EVENT + (1 << 20)
@@ -30,7 +29,6 @@ LONGEST_WAIT = 60.0
 
 _Moment: TypeAlias = Annotated[int, Meta(ge=EARLIEST, le=LATEST)]
 _Text: TypeAlias = Annotated[str, Meta(max_length=10_000)]
-_read_head = struct.Struct(">Q").unpack_from
 
 
 class _Message(Struct, array_like=True, gc=False):
@@ -66,10 +64,7 @@ class Events(_Message, tag=1):
 
     def offsets(self) -> list[int]:
         """Where each item starts, then where the last one ends. Raises PBIO_BAD_ITEM unless they are as announced."""
-        items, found, at = self.items, [0], 0
-        while at + ITEM_HEAD <= len(items) and 0 < (size := _read_head(items, at)[0] - DATA_ITEM) <= LARGEST_EVENT:
-            found.append(at := at + ITEM_HEAD + size)
-        if at != len(items) or len(found) != self.count + 1:
+        if (found := find_item_offsets(self.items, self.count, LARGEST_EVENT)) is None:
             raise PbioError("PBIO_BAD_ITEM", f"the message does not hold the {self.count} records that it announces")
         return found
 

@@ -4,5 +4,6 @@ subscribers  named subscribers: their positions, and when they were last present
 expiry       which named subscribers are still present
 health       how far they lag, and what they have lost
 retired      expired subscribers, which may return
+returning    where a name goes on with other code
 watch        channels that end, or pause, with their last subscriber
 """

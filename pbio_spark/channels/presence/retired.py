@@ -25,14 +25,20 @@ def retire(folder: Folder, history: CommitHistory, subscriber: Subscriber) -> No
     subscribers.forget(folder, subscriber.channel, subscriber.name)
 
 
-def reinstate(folder: Folder, history: CommitHistory, channels: Container[int], name: str) -> None:
-    """Bring back an expired subscriber of some channels, at its first unread event that is kept; warn of the others."""
+def reinstate(folder: Folder, history: CommitHistory, channels: Container[int], name: str) -> list[Subscriber]:
+    """Bring back an expired subscriber of some channels, at its first unread event that is kept; warn of the others.
+
+    Returns where it stood with code that has been removed since.
+    """
+    homeless = []
     for path, channel in _find(folder, channels, name):
         info, stored = history.channel(channel), folder.read(path)
         if info is None or (info.derivation is not None and not info.is_derived):
             log.warning(
                 "the subscriber %r had expired, and sources stopped deriving its events: some may be lost", name
             )
+        if info is None and stored is not None:
+            homeless.append(subscribers.json_to_subscriber(stored, subscriber_path(channel, name)))
         if info is not None and stored is not None and folder.create(subscriber_path(channel, name), stored):
             subscriber = subscribers.read(folder, channel, name)
             if subscriber is not None and subscriber.position < info.gone:
@@ -40,6 +46,7 @@ def reinstate(folder: Folder, history: CommitHistory, channels: Container[int], 
                 log.warning(message, name, subscriber.position, info.gone)
                 subscribers.acknowledge(folder, channel, name, info.gone)
         folder.remove(path)
+    return homeless
 
 
 def forget_retired(folder: Folder, channel: int, name: str) -> None:

@@ -51,7 +51,7 @@ class Subscriber:
     Attributes:
         channel: the ID of its channel.
         name: unique on the channel.
-        position: of the first event that it has not acknowledged.
+        position: of the first event that it has not acknowledged; in the parent while it `is_catching_up`.
         seen: when it was last present, by its own clock, in microseconds since 1970 UTC.
         expires_after: how long it may stay away before it expires, in microseconds.
         format: the ID of the version in which it reads. Releases up to 1.1.0 ignore this and the next, and store none.
@@ -70,6 +70,11 @@ class Subscriber:
     def is_anonymous(self) -> bool:
         """Whether it has only a generated name."""
         return self.name.startswith(ANONYMOUS)
+
+    @property
+    def is_catching_up(self) -> bool:
+        """Whether it has yet to run its code on events that were published before its channel was derived."""
+        return self.position.version < self.channel
 
 
 def check_given(name: str) -> None:
@@ -165,12 +170,13 @@ def read_file(folder: Folder, path: str) -> Subscriber | None:
     """The subscriber of a file; None if the file does not exist. Raises PBIO_BAD_LOG."""
     data = folder.read(path, _LONGEST)
     try:
-        return None if data is None else _json_to_subscriber(data, path)
+        return None if data is None else json_to_subscriber(data, path)
     except PbioError as error:
         raise error.at(file=path) from None
 
 
-def _json_to_subscriber(data: bytes, path: str) -> Subscriber:
+def json_to_subscriber(data: bytes, path: str) -> Subscriber:
+    """The subscriber in the bytes of the file at a path. Raises PBIO_BAD_LOG."""
     made = parse(data, SUBSCRIBER)
     subscriber = typed(made | {"position": a_position(made.get("position"))}, Subscriber)
     if path != _path(subscriber.channel, a_name(subscriber.name)):

@@ -18,16 +18,26 @@ PRESENCE = timedelta(hours=1)
 
 
 def watch(
-    history: CommitHistory, folder: Folder, info: ChannelInfo, name: str, expire_after: Duration = PRESENCE
+    history: CommitHistory,
+    folder: Folder,
+    info: ChannelInfo,
+    name: str,
+    expire_after: Duration = PRESENCE,
+    start: Position | None = None,
 ) -> bool:
-    """Note that a subscriber is present; False if the channel was dropped meanwhile."""
+    """Note that a subscriber is present; False if the channel was dropped meanwhile.
+
+    Args:
+        start: the position of one that is new there; by default the channel's first.
+    """
     known = subscribers.read(folder, info.id, name)
     if known is not None and not subscribers.is_due(known, time.time_ns() // 1000):
         # Its presence was noted recently, so no program takes it for gone.
         now = history.channel(info.id)
         if now is not None and now.is_watched:
             return True
-    subscribers.acknowledge(folder, info.id, name, Position(info.id), expire_after)
+    position = (start or Position(info.id)) if known is None else known.position
+    subscribers.acknowledge(folder, info.id, name, position, expire_after)
     # A leaving subscriber drops the channel only if this commit and the file of this subscriber do not exist.
     history.commit(lambda state: Watch(info.id, True) if info.id in state.channels else None)
     is_there = history.channel(info.id) is not None

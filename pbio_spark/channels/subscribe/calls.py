@@ -14,15 +14,19 @@ from pbio_spark.errors import PbioError
 T = TypeVar("T")
 
 
-def refuse_async(function: Callable[[T], object], what: str) -> Callable[[T], None]:
+class NeverRunError(PbioError):
+    """A function has returned before its body has run. That is no fault of its event."""
+
+
+def refuse_async(function: Callable[..., object], what: str) -> Callable[..., None]:
     """A function whose body must have run when it returns. Raises PBIO_BAD_OPTION: now, or else at a call."""
 
     def refuse() -> PbioError:
-        hint = "give a plain function, such as lambda event: asyncio.run(handle(event))"
-        return PbioError("PBIO_BAD_OPTION", f"{what} is a coroutine or a generator, and would never run", hint=hint)
+        hint = "give a plain function; in a coroutine, subscribe without handlers and use `async for`"
+        return NeverRunError("PBIO_BAD_OPTION", f"{what} is a coroutine or a generator, and would never run", hint=hint)
 
-    def call(argument: T) -> None:
-        if type(result := function(argument)) is CoroutineType:
+    def call(*arguments: object) -> None:
+        if type(result := function(*arguments)) is CoroutineType:
             result.close()
             raise refuse()
 

@@ -17,9 +17,9 @@ from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.presence.watch import PRESENCE, release
-from pbio_spark.channels.subscribe.calls import ReadTurns, refuse_async
+from pbio_spark.channels.subscribe.calls import NeverRunError, ReadTurns, refuse_async
 from pbio_spark.channels.subscribe.delivered import Event
-from pbio_spark.channels.subscribe.options import SubscriptionOptions, check_handlers
+from pbio_spark.channels.subscribe.options import OnError, SubscriptionOptions, check_handlers
 from pbio_spark.channels.subscribe.plan import SubscriberPlanner
 from pbio_spark.channels.subscribe.refusals import CodeRefusals
 from pbio_spark.channels.types import event_format
@@ -90,6 +90,10 @@ class Consumer:
         )
         named = zip([*self.planner.types, None], [*(types or [None]), None], strict=True)
         self.handlers = {name: handler for name, type_ in named if (handler := by_type.get(type_)) is not None}
+        self._on_error = None if options.on_error is None else refuse_async(options.on_error, "on_error")
+        if self._on_error is not None and not self.handlers:
+            hint = "give a handler too; in a loop over the events, catch your own errors"
+            raise PbioError("PBIO_BAD_OPTION", "on_error= needs a handler", hint=hint)
 
     @property
     def channel(self) -> ChannelInfo:
@@ -117,12 +121,14 @@ class Consumer:
                 self.handlers = dict.fromkeys(self.planner.types, handler) | self.handlers
 
     def handler_of(self, type_: str | None) -> Handler:
-        """The handler of a type, behind the demodulator. Raises PBIO_BAD_OPTION if there is none."""
+        """The handler of a type, behind the demodulator and `on_error`. Raises PBIO_BAD_OPTION if there is none."""
         if type_ not in self.handlers:
             reason = "the subscription has no handlers for these events"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="subscribe with a handler")
         handler = self.handlers[type_]
-        return handler if self.stages[0].demodulators == [(0, None)] else partial(self._demodulate, handler)
+        if self.stages[0].demodulators != [(0, None)]:
+            handler = partial(self._demodulate, handler)
+        return handler if self._on_error is None else partial(_call_guarded, handler, self._on_error)
 
     def _demodulate(self, handler: Handler, event: Event) -> None:
         demodulators = self.stages[0].demodulators
@@ -169,3 +175,12 @@ class Consumer:
         if self.presence is not None and (is_temporary or not channel.is_live):
             subscribers.forget(self.folder, channel.id, self.presence)
             release(self.history, self.folder, channel.id)
+
+
+def _call_guarded(handler: Handler, on_error: OnError, event: Event) -> None:
+    try:
+        handler(event)
+    except NeverRunError:
+        raise
+    except Exception as error:
+        on_error(event, error)

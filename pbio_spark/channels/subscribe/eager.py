@@ -11,6 +11,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.watch import PRESENCE
+from pbio_spark.channels.subscribe.catch_up import plan_catch_up
 from pbio_spark.channels.subscribe.consumer import ChannelStage, Consumer, Demodulator, Handlers
 from pbio_spark.channels.subscribe.log_feed import LogFeed
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
@@ -43,9 +44,11 @@ class EagerSubscription(Subscription):
         """
         self._space = space
         self._consumer = present_consumer(space, info, handlers, presence, options, demodulator)
+        catch_up = None
         if self.name is not None:
             self._resume_stages(self.name, demodulator)
-        self._feed = LogFeed(self._consumer)
+            catch_up = plan_catch_up(self._consumer, self.name, space._control.deriver)
+        self._feed = LogFeed(self._consumer, catch_up)
 
     def _resume_stages(self, name: str, demodulator: Demodulator | None) -> None:
         """A subscriber that has left shared code first reads what that code had made for it."""

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from itertools import pairwise
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -13,6 +14,7 @@ from pbio_spark.channels.commits.commit import Create
 from pbio_spark.channels.log.history import has_events
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
+from pbio_spark.channels.presence.returning import GONE, warn_of_missed
 from pbio_spark.channels.subscribe.coalesce import MOST_BYTES, MOST_PIECES, read_together
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.data_files import DataFiles
@@ -30,6 +32,10 @@ from pbio_spark.quantities import Duration
 from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
 from pbio_spark.storage.backoff import Backoff
 
+if TYPE_CHECKING:
+    from pbio_spark.channels.subscribe.awaited import Ready
+    from pbio_spark.channels.subscribe.catch_up import CatchUp
+
 _PAUSE = 0.001
 _LONGEST_PAUSE = {True: 0.005, False: 0.5}
 """The longest wait of an idle subscriber between checks for the next commit: on a local disk, and elsewhere."""
@@ -37,12 +43,16 @@ _LONGEST_PAUSE = {True: 0.005, False: 0.5}
 STORE_EVERY = 1.0
 """Seconds between the positions that `run` stores while more events wait: GCS takes one write a second to a file."""
 
+_MOST_READY = 1000
+"""How many events `async for` takes before other tasks have a turn."""
+
 
 class LogFeed:
     """Implements `EventFeed` for a durable channel."""
 
-    def __init__(self, consumer: Consumer) -> None:
-        self._consumer, self._options = consumer, consumer.options
+    def __init__(self, consumer: Consumer, catch_up: CatchUp | None = None) -> None:
+        """With `catch_up`, it first reads the parent of the consumer's channel."""
+        self._consumer, self._options, self._catch_up = consumer, consumer.options, catch_up
         self._folder, self._history = consumer.folder, consumer.history
         options, name, channel = consumer.options, consumer.name, consumer.channel
         self._stored = None if name is None or options.is_new else subscribers.read(self._folder, channel.id, name)
@@ -53,14 +63,32 @@ class LogFeed:
         self._footers = Footers(self._folder) if options.filter is not None and options.skip_blocks else None
         self._files = DataFiles(self._folder, self._history, fail_on_loss=options.fail_on_loss)
         position = self._find(options.start) if self._stored is None else self._follower.checked(self._stored.position)
-        self.position = max(position, Position(channel.id))  # nothing to wait for before the channel was created
+        if self._stored is None and options.left_at is not None:
+            position = min(position, self._skip_gone(options.left_at))
+        self.position = max(position, self._first)
         self._given = self._passed = self.position  # after the last event delivered, and the last one examined
         self._ranges_read = 0
         self._handled: Position | None = None
         """How far the handlers have come, if that is not stored yet."""
         self.acknowledge(self.position)
 
+    @property
+    def _first(self) -> Position:
+        """There is nothing to wait for before it."""
+        return Position(self._consumer.channel.id) if self._catch_up is None else self._catch_up.start
+
+    @property
+    def _stop(self) -> float:
+        """The version of the first commit that is not read from the channel that it follows."""
+        return self._consumer.stop if self._catch_up is None else self._catch_up.stop
+
     def deliveries(self, timeout: Duration | None) -> Iterator[Delivery]:
+        for delivery in filter(None, self._look(timeout)):
+            self.position = delivery.end
+            yield delivery
+
+    def _look(self, timeout: Duration | None) -> Iterator[Delivery | None]:
+        """The next events, with `position` before them, so that the caller moves it; None after each round."""
         consumer, closes = self._consumer, self._earlier_closes(timeout)
         backoff, quiet_since = Backoff(_PAUSE, _LONGEST_PAUSE[self._folder.is_local]), time.monotonic()
         longest = seconds_of(timeout)
@@ -87,23 +115,43 @@ class LogFeed:
                     self._history.entry(self.position.version - 1)  # check that it still exists, unchanged
                     return
                 backoff.sleep()
+            yield None
 
     def events(self, timeout: Duration | None) -> Iterator[Event]:
-        consumer, closes = self._consumer, self._earlier_closes(timeout)
-        for delivery in self.deliveries(timeout):
-            self.position = delivery.start  # Python may not be able to represent the first one: PBIO_BAD_VALUE
-            for event in delivery.events():
-                self.position = event.position.next
-                yield event
-                if consumer.closes != closes:
-                    return
-            self.position = delivery.end
+        closes = self._earlier_closes(timeout)
+        for delivery in filter(None, self._look(timeout)):
+            yield from self._hand_out(delivery.events(), delivery.end, closes)
+
+    def polls(self) -> Iterator[Ready | bool]:
+        for delivery in self._look(None):
+            if delivery is None:
+                yield False
+                continue
+            for first in range(0, len(delivery.ordinals), _MOST_READY):
+                part, events = delivery.part(slice(first, first + _MOST_READY)), list[Event]()
+                try:
+                    events.extend(part.events())
+                except PbioError:
+                    yield self._hand_out(events, None, 0)
+                    raise
+                yield self._hand_out(events, part.end, 0)
+
+    def _hand_out(self, events: Iterable[Event], end: Position | None, closes: int) -> Iterator[Event]:
+        """Move past each event as it is taken, and then to an end, until `close` is called."""
+        consumer = self._consumer
+        if consumer.closes != closes:
+            return
+        for event in events:
+            self.position = event.position.next
+            yield event
+            if consumer.closes != closes:
+                return
+        self.position = end or self.position
 
     def run(self, timeout: Duration | None) -> int:
         consumer, closes, count = self._consumer, self._earlier_closes(timeout), 0
         try:
-            for delivery in self.deliveries(timeout):
-                self.position = delivery.start  # in case of an error before a handler has seen one
+            for delivery in filter(None, self._look(timeout)):
                 handler = consumer.handler_of(delivery.type)
                 for event in delivery.events():
                     self.position = self._handled = event.position
@@ -131,7 +179,7 @@ class LogFeed:
             self.acknowledge(position)
 
     def seek(self, start: Start) -> None:
-        self.position = max(self._find(start), Position(self._consumer.channel.id))
+        self.position = max(self._find(start), self._first)
 
     def replacing_code(self) -> AbstractContextManager[None]:
         return nullcontext()  # events wait in the log
@@ -148,7 +196,8 @@ class LogFeed:
         current = self._history.channel(self._consumer.channel.id)
         self._is_dropped, info = current is None, current or self._consumer.channel
         fail_on_loss = self._options.fail_on_loss
-        self._follower = LogFollower(self._folder, self._history, [info], fail_on_loss=fail_on_loss, known=info.id)
+        read = info if self._catch_up is None else self._catch_up.parent
+        self._follower = LogFollower(self._folder, self._history, [read], fail_on_loss=fail_on_loss, known=info.id)
         self._follower.refusals = self._consumer.refusals
         with self._history.lock:
             self._consumer.refusals.look(self._history.state, info)
@@ -163,6 +212,9 @@ class LogFeed:
     def _move_on(self) -> None:
         """Between two commits: go to another channel, if the subscriber's events are there from now on."""
         consumer = self._consumer
+        if self._catch_up is not None and self._catch_up.stop <= self.position.version:
+            self._catch_up = None
+            self._follow()
         while consumer.stop <= self.position.version and self.position == Position(self.position.version):
             self._store_handled()
             consumer.next_stage()
@@ -210,6 +262,14 @@ class LogFeed:
             self._check_dropped()
         return self._follower.start(where).start(self._consumer.channel.id)
 
+    def _skip_gone(self, position: Position) -> Position:
+        """The first kept position from one on, with a warning if there were events in between."""
+        consumer = self._consumer
+        info = self._history.channel(consumer.channel.id) or consumer.channel
+        if position < info.gone:
+            warn_of_missed(self._history, info, consumer.name or "", position, info.first, GONE)
+        return max(position, info.gone)
+
     def _read(self, version: int) -> Sequence[EventRange] | None:
         return self._follower.read(version, LogOffset(self.position))
 
@@ -241,10 +301,10 @@ class LogFeed:
             if self._follower.dropped is not None and self._follower.dropped[1] == version:
                 yield from self._deliver_pieces(waiting)
                 self._check_dropped()
-            version = int(min(self._follower.after(version), max(self._consumer.stop, version + 1)))
+            version = int(min(self._follower.after(version), max(self._stop, version + 1)))
             if not waiting:
                 self.position = Position(version)
-            if version >= self._consumer.stop or not self._follower.is_near(version):
+            if version >= self._stop or not self._follower.is_near(version):
                 break
         yield from self._deliver_pieces(waiting)
         self.position = Position(version)
@@ -252,17 +312,25 @@ class LogFeed:
     def _deliver_pieces(self, pieces: Sequence[EventRange]) -> Iterator[Delivery]:
         """The events of groups of one format."""
         self._stay()
-        answer = self._consumer.planner.plan_of(pieces[0].group.format) if pieces else None
+        if not pieces:
+            return
+        catch_up = self._catch_up
+        answer = self._consumer.planner.plan_of(
+            pieces[0].group.format if catch_up is None else catch_up.format_of(pieces[0])
+        )
         if answer is None:
             self._passed = max([self._passed, *(piece.group.end_in(piece.version) for piece in pieces)])
             return
         plan, type_ = answer
         passed = pieces[-1].group.end_in(pieces[-1].version)
-        if self._footers is not None:
+        if catch_up is not None:
+            pieces = list(map(catch_up.as_derived, pieces))
+        elif self._footers is not None:
             excluding = plan_to_block_filter(plan, stored_format(pieces[0].group.format, self._consumer.formats))
             pieces = self._footers.kept(pieces, lambda _: excluding)
         name, mode, together = self._consumer.channel.name, self._options.mode, None
-        if len(pieces) > 1 and mode == "FAILFAST" and all(piece.extent is None for piece in pieces):
+        are_whole = catch_up is None and all(piece.extent is None for piece in pieces)
+        if len(pieces) > 1 and mode == "FAILFAST" and are_whole:
             together = read_together(self._folder, plan, pieces, {self._consumer.channel.id: name})
         if together is None:
             for piece in pieces:
@@ -278,7 +346,7 @@ class LogFeed:
                 own, published = ordinals[start:end], to_datetime(piece.published)
                 part, version, group = data.slice(start, end - start), piece.version, piece.group
                 delivery = Delivery(part, type_, version, own, group, published, name, mode)
-                self.position = self._given = delivery.end
+                self.position, self._given = delivery.start, delivery.end
                 yield delivery
         self._passed = passed
 
@@ -289,11 +357,15 @@ class LogFeed:
             return
         name, group, published = self._consumer.channel.name, resolved.group, to_datetime(piece.published)
         done = Position(piece.version)
+        if self._catch_up is None:
+            batches = self._files.read(plan, FileRange.of([resolved], {self._consumer.channel.id: name}))
+        else:
+            batches = self._catch_up.read(self._files, plan, resolved)
         try:
-            for batch in self._files.read(plan, FileRange.of([resolved], {self._consumer.channel.id: name})):
+            for batch in batches:
                 data, ordinals = split_place(batch)
                 delivery = Delivery(data, type_, piece.version, ordinals, group, published, name, self._options.mode)
-                self.position = self._given = done = delivery.end
+                self.position, self._given = delivery.start, (done := delivery.end)
                 yield delivery
         except PbioError as error:
             before = piece.between(done, error_to_position(error) or done)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Literal, TypeAlias, TypedDict
+from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypedDict
 
 from pbio_spark.channels.commits.checked import check_word
 from pbio_spark.channels.position import Position
@@ -15,6 +15,12 @@ from pbio_spark.channels.types import is_event_type
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.quantities import Duration, Size, parse_duration
+
+if TYPE_CHECKING:
+    from pbio_spark.channels.subscribe.delivered import Event
+
+OnError: TypeAlias = "Callable[[Event, Exception], object]"
+"""Takes an event on which a handler has raised, and the exception."""
 
 Start: TypeAlias = "str | Position | datetime"
 """`earliest`, `latest`, a position as such or as text like `12.0.7`, or a time of publication."""
@@ -29,6 +35,7 @@ class SubscriptionOptions:
         is_new: whether the name is new, so that there is nothing to resume.
         version: the ID of the version in which it reads what filters at the sources pass on; None for theirs.
         strict: that of its space.
+        left_at: where the name left off with a modulator, if it is new without one; it starts no later.
     """
 
     start: Start
@@ -42,12 +49,17 @@ class SubscriptionOptions:
     is_new: bool = False
     version: str | None = None
     strict: bool | None = None
+    on_error: OnError | None = None
+    left_at: Position | None = None
 
     def __post_init__(self) -> None:
         check_word(self.mode, ("FAILFAST", "DROPMALFORMED"), "mode")
         check_word(self.on_reject, ("fail", "drop"), "on_reject")
         if self.on_unfilled is not None:
             check_word(self.on_unfilled, ("fail", "warn", "ignore"), "on_unfilled")
+        if self.on_error is not None and not callable(self.on_error):
+            hint = "give a function of an event and an exception"
+            raise PbioError("PBIO_BAD_OPTION", f"on_error cannot be {self.on_error!r:.80}", hint=hint)
         for name in ("fail_on_loss", "skip_blocks"):
             said = getattr(self, name)
             if not isinstance(said, bool):
@@ -98,6 +110,7 @@ class Subscribing(TypedDict, total=False):
     max_wait: Duration | None
     capacity: Size | None
     on_gap: Callable[[Any], object] | None
+    on_error: OnError | None
 
 
 def seconds_of(timeout: Duration | None) -> float | None:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import threading
 import warnings
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, nullcontext
-from typing import Protocol, Self, TypeVar
+from typing import TYPE_CHECKING, Protocol, Self, TypeVar
 
 from pbio_spark.channels.lifetime import is_interrupting
 from pbio_spark.channels.log.files import Folder
@@ -21,6 +22,9 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.quantities import Duration
 
+if TYPE_CHECKING:
+    from pbio_spark.channels.subscribe.awaited import Ready
+
 T = TypeVar("T")
 
 
@@ -32,6 +36,9 @@ class EventFeed(Protocol):
     def deliveries(self, timeout: Duration | None) -> Iterator[Delivery]: ...
 
     def events(self, timeout: Duration | None) -> Iterator[Event]: ...
+
+    def polls(self) -> Iterator[Ready | bool]:
+        """Until `close`: decoded events that count as delivered only when taken, or False after a look in vain."""
 
     def run(self, timeout: Duration | None) -> int: ...
 
@@ -55,6 +62,8 @@ class Subscription:
 
     _feed: EventFeed
     _leaving: threading.Thread | None = None
+    _poller: ThreadPoolExecutor | None = None
+    """The thread that reads for `async for`."""
 
     def __init__(
         self,
@@ -86,6 +95,7 @@ class Subscription:
 
     @position.setter
     def position(self, position: Position) -> None:
+        self._await_poller()
         self._feed.position = position
 
     @property
@@ -117,6 +127,19 @@ class Subscription:
         yield from self._in_turn(self._feed.events(timeout))
         self._await_leaving()
 
+    def __aiter__(self) -> AsyncIterator[Event]:
+        """The events from `position` on, for `async for`, until `close`. A thread waits for them and decodes them.
+
+        A cancelled task loses no event: `position` is always after the last one that it got. As with `events`, call
+        `acknowledge` yourself.
+        """
+        from pbio_spark.channels.subscribe.awaited import AwaitedEvents  # asyncio takes long to import
+
+        self._check_open(None)
+        self._poller = self._poller or ThreadPoolExecutor(1, "pbio poll")
+        polls = self._feed.polls()
+        return AwaitedEvents(polls if self.channel.is_live else self._consumer.turns.iterate(polls), self._poller)
+
     def run(self, timeout: Duration | None = 0) -> int:
         """Pass the events to the handlers and acknowledge them; returns the number of events.
 
@@ -126,6 +149,7 @@ class Subscription:
         `run`, and the next call continues after an event whose handler has raised.
         """
         self._check_open(timeout)
+        self._await_poller()
         with nullcontext() if self.channel.is_live else self._consumer.turns.take():
             count = self._feed.run(timeout)
         self._await_leaving()
@@ -144,6 +168,7 @@ class Subscription:
 
         Raises PBIO_EVENTS_GONE; PBIO_BAD_OPTION, always on a live channel.
         """
+        self._await_poller()
         self._feed.seek(start)
 
     def close(self) -> None:
@@ -169,6 +194,11 @@ class Subscription:
         if self._leaving is not None and self._leaving is not threading.current_thread():
             self._leaving.join()
 
+    def _await_poller(self) -> None:
+        """The thread of a cancelled `async for` may still be reading the log."""
+        if self._poller is not None and not self.channel.is_live:
+            self._poller.submit(int).result()
+
     def __enter__(self) -> Self:
         return self
 
@@ -177,6 +207,7 @@ class Subscription:
 
     def _in_turn(self, items: Iterator[T]) -> Iterator[T]:
         """Threads can share the queue of a live channel, but not a position in the log."""
+        self._await_poller()
         return items if self.channel.is_live else self._consumer.turns.iterate(items)
 
     def _check_open(self, timeout: Duration | None) -> None:

@@ -1,5 +1,7 @@
 """A channel against a model: each event comes once and in order, in whatever order writers, readers and upkeep act."""
 
+import logging
+import re
 import tempfile
 import time
 from itertools import islice
@@ -11,7 +13,7 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
-from pbio_spark.channels import ChannelSpace, problems
+from pbio_spark.channels import ChannelSpace, Modulator, problems
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.errors import PbioError
 from pbio_spark.spark.compat import VERSION
@@ -25,6 +27,16 @@ SOME_LIMITS = [{"maxRecordsPerTrigger": 1}, {"maxRecordsPerTrigger": 7}, {"maxBy
 LIMITS = st.sampled_from([{}, *(SOME_LIMITS if VERSION >= (4, 2) else ())])
 COUNTS, AGES = st.integers(1, 4), st.integers(0, 2)
 STREAMS = st.sampled_from(["sensors", "even"])
+
+MULTIPLES = "{ return input.n % param.of == 0 && input.temp > 200; }"
+CODES = {
+    "none": (None, 1),
+    "shared": (Modulator(filter="{ return input.n % 2 == 0; }"), 2),
+    "thirds": (Modulator(filter=MULTIPLES, parameters={"of": 3}), 3),
+    "all": (Modulator(filter=MULTIPLES, parameters={"of": 1}), 1),
+    "counting": (Modulator(filter="{ static long k = 0; return ++k > 0 && input.n % 2 == 0; }"), 2),
+}
+"""Modulators, each with the number whose multiples it wants."""
 
 
 def number_of(values):
@@ -74,6 +86,47 @@ class Stream:
         return numbers is not None
 
 
+class Pager(logging.Handler):
+    """A named subscriber whose code changes. It gets each wanted event, or is told how many it has missed.
+
+    Attributes:
+        done: how many events of the channel it has left behind.
+        used: by the name of a code, `done` when it last ran.
+        missed: the numbers of events in its warnings.
+    """
+
+    def __init__(self):
+        super().__init__()
+        self.done, self.used, self.missed, self.subscription = 0, {}, [], None
+        logging.getLogger("pbio_spark").addHandler(self)
+
+    def emit(self, record):
+        if found := re.search(r"'pager' misses (\d+) event", record.getMessage()):
+            self.missed.append(int(found[1]))
+
+    def restart(self, channel, code, published, gone):
+        """`gone` is how many of the published events the channel no longer keeps."""
+        (modulator, self.of), self.code, self.missed = CODES[code], code, []
+        self.subscription = channel.subscribe({V1: None}, name="pager", modulator=modulator)
+        if code in self.used:
+            self.done = self.used[code]
+        else:
+            left_at = max(self.used.values(), default=0)
+            self.done = len(published) if code == "counting" else max(left_at, gone)
+            assert self.missed == ([self.done - left_at] if self.done > left_at else [])
+        self.used[code] = self.done
+
+    def read(self, published):
+        got = [number_of(event.values) for event in self.subscription.events()]
+        assert got == [n for n in published[self.done :] if n % self.of == 0]
+        self.subscription.acknowledge()
+        self.done = self.used[self.code] = len(published)
+
+    def close(self):
+        logging.getLogger("pbio_spark").removeHandler(self)
+        super().close()
+
+
 class Channel(RuleBasedStateMachine):
     """
     Attributes:
@@ -102,6 +155,8 @@ class Channel(RuleBasedStateMachine):
         self.streams["sensors"].query.end()  # Spark triggers a query as it starts, which registers its name
         self.handled, self.subscription = [], None
         self.restart_subscriber()
+        self.pager = Pager()
+        self.restart_pager("thirds")
 
     def other(self):
         return ChannelSpace.open(self.root, concentrator="off")
@@ -229,6 +284,16 @@ class Channel(RuleBasedStateMachine):
             next(self.subscription.events(), None)  # taken, but neither handled nor acknowledged
         self.subscription = self.other().channel("sensors").subscribe(start="earliest", name="handler")
 
+    @rule(code=st.sampled_from(sorted(CODES)))
+    def restart_pager(self, code):
+        channel = self.other().channel("sensors")
+        kept = sum(len(delivery.batch) for delivery in channel.subscribe(start="earliest").deliveries())
+        self.pager.restart(channel, code, self.published, len(self.published) - kept)
+
+    @rule()
+    def page(self):
+        self.pager.read(self.published)
+
     @invariant()
     def readers_have_a_beginning_of_the_events(self):
         assert self.handled == self.published[: len(self.handled)]
@@ -240,6 +305,7 @@ class Channel(RuleBasedStateMachine):
             self.sender.close()
             self.handle(10**9)
             assert self.handled == self.published
+            self.page()
             for name, stream in self.streams.items():
                 stream.restart({}, len(self.expected(name)))
                 while stream.fetch():
@@ -247,6 +313,7 @@ class Channel(RuleBasedStateMachine):
                 assert stream.numbers == self.expected(name)[stream.skipped :]
             assert list(problems(self.other())) == []
         finally:
+            self.pager.close()
             self.patches.undo()
             self.scratch.cleanup()
 

@@ -13,6 +13,7 @@ from pbio_spark.channels.log.history import has_events
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
+from pbio_spark.channels.presence.returning import find_last_position, warn_of_missed
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, EXPIRE_AFTER
 from pbio_spark.channels.presence.watch import release
 from pbio_spark.channels.subscribe.offset import LogOffset
@@ -71,7 +72,12 @@ class EagerStream:
         self._asked = time.monotonic()
         self._refusals = CodeRefusals(parent.name)
         self._expire_after = QUERY_PRESENCE if name is None or name.startswith(ANONYMOUS) else EXPIRE_AFTER
+        last = None
+        if name is not None and not name.startswith(ANONYMOUS):
+            last = find_last_position(space.folder, space.history, parent.id, name)
         self.info, self.name, self.is_new = space.attach(parent, modulator, name, self._expire_after)
+        if self.is_new and last is not None:
+            warn_of_missed(space.history, parent, self.name, last, self.info.id, "Spark runs code only at the sources")
 
     @property
     def is_anonymous(self) -> bool:

@@ -1,0 +1,61 @@
+"""Where a named subscriber goes on if it returns with code that its name has not used, or with none.
+
+A name has a position for each code that it has given to a channel's sources, and one on the channel itself.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable
+
+from pbio_spark.channels.log.files import Folder
+from pbio_spark.channels.log.history import CommitHistory
+from pbio_spark.channels.log.state import ChannelInfo
+from pbio_spark.channels.position import Position
+from pbio_spark.channels.presence import subscribers
+from pbio_spark.channels.presence.subscribers import Subscriber
+from pbio_spark.wire.resync import numbered
+
+log = logging.getLogger("pbio_spark.channels")
+
+GONE = "they are no longer kept"
+
+
+def find_last_position(
+    folder: Folder, history: CommitHistory, channel: int, name: str, expired: Iterable[Subscriber] = ()
+) -> Position | None:
+    """The furthest position in a channel that a name has acknowledged, with any code; None for a new name.
+
+    Args:
+        expired: what was kept of the name's code that has expired.
+    """
+    children = history.children(channel)
+    family = {channel, *(child.id for child in children if child.derivation and child.derivation.is_temporary)}
+    known = {one.channel: one for one in subscribers.of_name(folder, name) if one.channel in family}
+    begun = [one for one in (*known.values(), *expired) if one.after not in known]
+    return max((_in_parent(history, channel, one) for one in begun), default=None)
+
+
+def _in_parent(history: CommitHistory, parent: int, subscriber: Subscriber) -> Position:
+    """The events of code have other positions than their parent's, so a commit is either finished or read again."""
+    position = subscriber.position
+    version = position.version
+    if subscriber.channel == parent or subscriber.is_catching_up or position == Position(version):
+        return position
+    is_finished = not subscribers.count_unread(history, subscriber, version, version + 1)
+    return Position(version + 1 if is_finished else version)
+
+
+def warn_of_missed(history: CommitHistory, parent: ChannelInfo, name: str, start: Position, end: int, why: str) -> None:
+    """Warn if a subscriber misses events of a channel, from a position to before the commit `end`."""
+    reader = Subscriber(parent.id, name, start, seen=0, expires_after=1)
+    count = subscribers.count_unread(history, reader, 0, end).total()
+    at_cut = history.channels_at_cut().get(parent.id)
+    if at_cut is not None and start < min(at_cut.gone, Position(end)):
+        missed = f"at least {numbered(max(count, 1), 'event')}"  # a cut log does not say how many
+    elif count:
+        missed = numbered(count, "event")
+    else:
+        return
+    message = "the subscriber %r misses %s of %r from %s on, which came before its present code: %s"
+    log.warning(message, name, missed, parent.name, start, why)

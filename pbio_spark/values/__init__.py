@@ -3,7 +3,10 @@
 rules          the table: which values a column takes, and how JSON shows them
 objects        instances of Python types -> dicts
 frames         data frames, structured arrays and streams -> tables
-losses         warnings of the index and the time zones of a frame
+object_columns a column of Python objects -> an array, in a type that holds them all
+duckdb_values  the values of DuckDB that change on their way to Arrow
+leaves         the basic values inside a nested column
+losses         warnings of what a table has and records do not store
 rows           dicts and tables -> a batch
 lists          flat elements -> nested lists
 python_rows    a batch -> dicts

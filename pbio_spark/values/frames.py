@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -16,12 +16,16 @@ from ecode.types import Field, Pointer
 from pbio_spark.errors import PbioError, step_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.values.duckdb_values import check_relation
 from pbio_spark.values.losses import find_zones, warn_of_index, warn_of_zones
+from pbio_spark.values.object_columns import FieldTypes, objects_to_array
 from pbio_spark.values.objects import as_mapping
 from pbio_spark.values.rules import values_to_array
 
 FormatOf = Callable[[], Format | None]
 """The format that rows are for, which may cost something to find."""
+TypesOf = Callable[[str], Sequence[pa.DataType]]
+"""For rows whose format is not yet chosen: the types that a column of some name has in the target."""
 
 
 def as_rows(given: Any, format_of: FormatOf, target: str) -> Any:
@@ -46,35 +50,43 @@ def count_bytes(rows: pa.RecordBatch | pa.Table) -> int:
         return int(rows.get_total_buffer_size())
 
 
-def as_batches(given: Any, format_of: FormatOf, target: str) -> pa.RecordBatchReader | None:
+def as_batches(
+    given: Any, format_of: FormatOf, target: str, types_of: TypesOf = lambda _: ()
+) -> pa.RecordBatchReader | None:
     """The columns of a pandas frame, a structured array, or anything with `__arrow_c_stream__`; None for others.
 
     It warns of what records do not store, once for each `target`, a path or a channel. Raises PBIO_BAD_VALUE.
     """
-    if (batches := _open_batches(given, format_of, target)) is not None:
+    if (batches := _open_batches(given, format_of, target, types_of)) is not None:
         warn_of_zones(batches.schema, target)
     return batches
 
 
-def _open_batches(given: Any, format_of: FormatOf, target: str) -> pa.RecordBatchReader | None:
+def _open_batches(given: Any, format_of: FormatOf, target: str, types_of: TypesOf) -> pa.RecordBatchReader | None:
     if isinstance(given, pa.RecordBatchReader):
         return given
     pandas = sys.modules.get("pandas")
     if pandas is not None and isinstance(given, pandas.Series):
         return None
     if pandas is not None and isinstance(given, pandas.DataFrame):
-        return _table(_frame_columns(given, format_of(), target)).to_reader()
+        return _table(_frame_columns(given, format_of(), target, types_of)).to_reader()
+    polars = sys.modules.get("polars")
+    if polars is not None and isinstance(given, polars.DataFrame) and not _is_arrow_like(given):
+        return _table(_polars_columns(given, format_of(), types_of)).to_reader()
     if isinstance(given, np.ndarray) and given.dtype.names is not None and given.ndim == 1:
         return _table((name, given[name], _array_to_arrow) for name in given.dtype.names).to_reader()
     if not hasattr(given, "__arrow_c_stream__") or isinstance(given, type):
         return None
     try:
-        return pa.RecordBatchReader.from_stream(given)
+        batches = pa.RecordBatchReader.from_stream(given)
     except pa.ArrowInvalid as error:
         reason = f"the {type(given).__name__} is not a table: {error}"
         raise PbioError(
             "PBIO_BAD_VALUE", reason, hint="give a frame of named columns, in types that Arrow has"
         ) from None
+    duckdb = sys.modules.get("duckdb")
+    is_relation = duckdb is not None and isinstance(given, duckdb.DuckDBPyRelation)
+    return check_relation(given, batches, target) if is_relation else batches
 
 
 def find_gaps(given: Any) -> dict[str, pa.Array]:
@@ -92,8 +104,8 @@ def _table(columns: Iterator[_Column]) -> pa.Table:
     for name, values, to_arrow in columns:
         try:
             arrays.append(to_arrow(values))
-        except (pa.ArrowException, OverflowError, UnicodeError) as error:
-            hint = "give the column dense values of one type with astype, or write its rows as dicts"
+        except (pa.ArrowException, OverflowError, TypeError, ValueError) as error:
+            hint = "give the column dense values of one type, with astype or cast, or write its rows as dicts"
             raise PbioError("PBIO_BAD_VALUE", str(error), field="$" + step_to_text(name), hint=hint) from None
         except PbioError as error:
             error.field = f"${step_to_text(name)}{error.field or ''}"
@@ -102,7 +114,24 @@ def _table(columns: Iterator[_Column]) -> pa.Table:
     return pa.Table.from_arrays(arrays, names)
 
 
-def _frame_columns(frame: Any, form: Format | None, target: str) -> Iterator[_Column]:
+def _is_arrow_like(frame: Any) -> bool:
+    """Whether Arrow gets all columns of a Polars frame. Of objects it gets the addresses, and it lacks 128 bits."""
+    return not any(dtype.is_object() or "Int128" in str(dtype) for dtype in set(frame.dtypes))
+
+
+def _polars_columns(frame: Any, form: Format | None, types_of: TypesOf) -> Iterator[_Column]:
+    wanted = {} if form is None else {field.name: field.type for field in record_to_arrow(form.record)}
+    for series in frame.get_columns():
+        name = series.name
+        if not series.dtype.is_object():
+            yield name, series, pa.chunked_array
+        elif name in wanted:
+            yield name, series.to_list(), partial(values_to_array, type_=wanted[name])
+        else:
+            yield name, series.to_list(), partial(objects_to_array, field_types=partial(types_of, name))
+
+
+def _frame_columns(frame: Any, form: Format | None, target: str, types_of: TypesOf) -> Iterator[_Column]:
     """A named index is a column; so is an unnamed one, if the format has the field that Arrow makes of it."""
     wanted = {} if form is None else {field.name: field for field in record_to_arrow(form.record)}
     for level, label in enumerate(frame.index.names):
@@ -116,12 +145,28 @@ def _frame_columns(frame: Any, form: Format | None, target: str) -> Iterator[_Co
         column = series.astype(series.cat.categories.dtype) if getattr(categories, "tz", None) else series
         field = None if form is None else form.record.structs[0].find(str(name))
         if field is None or field.name not in wanted:
-            yield str(name), column, pa.array
+            yield str(name), column, partial(_infer_series, field_types=partial(types_of, str(name)))
         else:
             if any(find_zones(wanted[field.name].type)):  # the conversion leaves only the field's zone
-                with suppress(pa.ArrowException, OverflowError, TypeError, ValueError):
-                    warn_of_zones([pa.field(field.name, pa.array(column).type)], target)
+                with suppress(PbioError, pa.ArrowException, OverflowError, TypeError, ValueError):
+                    warn_of_zones([pa.field(field.name, _infer_series(column).type)], target)
             yield field.name, column, partial(_series_to_arrow, field=field, type_=wanted[field.name].type)
+
+
+def _infer_series(series: Any, field_types: FieldTypes = tuple) -> pa.Array:
+    """A column of pandas in the type of its own values."""
+    categories = getattr(series.dtype, "categories", None)
+    objects = series if categories is None else categories
+    if objects.dtype != object or sys.modules["pandas"].api.types.infer_dtype(objects) == "string":
+        return pa.array(series)
+    if categories is None:
+        return objects_to_array(series.tolist(), field_types, is_pandas=True)
+    try:
+        values = objects_to_array(categories.tolist(), field_types, is_pandas=True)
+    except PbioError:  # perhaps of a category that no row has
+        return _infer_series(series.astype(object), field_types)
+    codes = series.cat.codes.to_numpy()
+    return values.take(pa.array(codes, mask=codes < 0))
 
 
 def _series_to_arrow(values: Any, field: Field, type_: pa.DataType) -> pa.Array:
@@ -131,7 +176,7 @@ def _series_to_arrow(values: Any, field: Field, type_: pa.DataType) -> pa.Array:
         return values_to_array(values.where(values.notna(), None).tolist(), type_)
     if kind == "f" and is_.is_floating(type_):
         return pa.array(values, from_pandas=isinstance(field.type, Pointer) or field.notes.null_bit is not None)
-    array = pa.array(values)
+    array = _infer_series(values)
     if array.null_count == len(array):
         return pa.nulls(len(array), type_)
     if kind == "f" and is_.is_integer(type_):
@@ -148,6 +193,8 @@ def _array_to_arrow(values: Any) -> pa.Array:
     kind = values.dtype.kind
     if kind in "mM":
         values = _in_arrow_unit(values)
+    if kind == "O":
+        return objects_to_array(values.tolist())
     if kind == "V":
         return pa.array(values.tolist(), pa.binary())
     if kind in "SU" and _has_inner_nul(values):  # where Arrow would cut the text

@@ -1,4 +1,4 @@
-"""Warnings of what a frame has and records do not store: its index, and the zones of its times."""
+"""Warnings of what a table has and records do not store, such as its index and the zones of its times."""
 
 from __future__ import annotations
 
@@ -41,6 +41,30 @@ def warn_of_zones(columns: Iterable[pa.Field], target: str) -> None:
                     f"{target}: the time zone of column {column.name!r} is not stored, so reads give the same instants "
                     f"in UTC; convert them back, as with .dt.tz_convert({zone!r}) in pandas, or write them in UTC"
                 )
+
+
+def warn_of_encoding(place: str, column: str, type_: str) -> None:
+    """For a column of a type that records lack, which its tool hands over as plain bytes or numbers."""
+    _warn_once(
+        f"{place}: column {column!r} holds {type_}, of which only the internal bytes or numbers are stored; "
+        "cast it to text first"
+    )
+
+
+def warn_of_calendar(path: str, column: str) -> None:
+    """For a column of a Parquet file whose old dates or times are in Spark's legacy calendar."""
+    _warn_once(
+        f"{path}: column {column!r} has dates before 1582 or times before 1900 in Spark's legacy calendar, which may "
+        "be days off here; read the file with Spark, and write it with format('pbio')"
+    )
+
+
+def warn_of_partition(folder: str, column: str, number: int) -> None:
+    """For a folder such as `zip=02134`, whose value is taken as a number."""
+    _warn_once(
+        f"column {column!r} is stored as a number, so the folder {folder} gives {number}; to keep the text, "
+        "read the files with a schema, and write them with pbio.write"
+    )
 
 
 def find_zones(type_: pa.DataType) -> Iterator[str]:

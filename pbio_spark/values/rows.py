@@ -16,6 +16,7 @@ from pbio_spark.errors import PbioError, step_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import plain_column, plain_schema
+from pbio_spark.values.leaves import has_decimals, list_leaves
 from pbio_spark.values.objects import as_mapping, of_ctypes
 from pbio_spark.values.rules import values_to_array
 from pbio_spark.values.units import record_to_mapper
@@ -94,7 +95,19 @@ def _plain(given: pa.RecordBatch) -> pa.RecordBatch:
             hint = "PBIO has microseconds: round the times" if pa.types.is_timestamp(field.type) else ""
             reason = f"{column.type} to {field.type}: {error}"
             raise PbioError("PBIO_BAD_VALUE", reason, field="$" + step_to_text(field.name), hint=hint) from None
+        if has_decimals(field.type):
+            _check_digits(columns[-1], field.name)
     return columns_to_batch(columns, schema, given.num_rows)
+
+
+def _check_digits(column: pa.Array, name: str) -> None:
+    """Arrow's decimals can hold more digits than their type says, as DuckDB's HUGEINT does. No read would take them."""
+    for leaf in list_leaves(column):
+        try:
+            leaf.validate(full=pa.types.is_decimal(leaf.type))
+        except pa.ArrowInvalid as error:
+            hint = "cast the column to text, or to a decimal that holds its values"
+            raise PbioError("PBIO_BAD_VALUE", str(error), field="$" + step_to_text(name), hint=hint) from None
 
 
 def columns_to_batch(columns: list[pa.Array], schema: pa.Schema, count: int) -> pa.RecordBatch:

@@ -138,6 +138,8 @@ def _time(value: Any, type_: pa.DataType) -> date | int:
     if not isinstance(moment, date):
         is_number = isinstance(value, int | float | Decimal)
         _refuse(value, f"is {'a number, ' * is_number}not a {'date' if is_date else 'time'}", hint)
+    if not date.min.year <= moment.year <= date.max.year:  # pandas has such years, and Arrow would read 1972
+        _refuse(value, "is beyond the years of a datetime", "give value.to_datetime64()")
     if not isinstance(moment, datetime):
         moment = datetime.combine(moment, time())
     if is_date and moment.time() != time():
@@ -156,7 +158,8 @@ def _interval(value: Any, _: pa.DataType) -> timedelta:
                 value = msgspec.convert(value, timedelta)
     if not isinstance(value, timedelta) or value % timedelta.resolution or abs(value // timedelta.resolution) >> 63:
         _refuse(value, "is not an interval of microseconds", "give a timedelta, or text such as P1DT90.5S")
-    return value
+    # Arrow would read zero from a Timedelta of pandas whose unit is seconds or milliseconds.
+    return value if type(value) is timedelta else timedelta(value.days, value.seconds, value.microseconds)
 
 
 def _void(value: Any, _: pa.DataType) -> NoReturn:

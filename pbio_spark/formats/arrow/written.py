@@ -88,7 +88,7 @@ def _plain_type(type_: pa.DataType, keeps_dictionaries: bool = False) -> pa.Data
         return pa.struct([field.with_type(plain(field.type)) for field in type_])
     if is_.is_map(type_):
         key, item = (field.with_type(plain(field.type)) for field in (type_.key_field, type_.item_field))
-        return pa.map_(key, item)
+        return pa.map_(key.with_nullable(False), item)  # older versions of DuckDB call their keys nullable
     if is_.is_list(type_) or is_.is_large_list(type_) or is_.is_fixed_size_list(type_):
         return pa.list_(type_.value_field.with_type(plain(type_.value_type)))
     return type_

@@ -23,6 +23,7 @@ from pbio_spark.tables.files.partitions import folder_names
 from pbio_spark.tables.files.planning import FileScan
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.frames.lazy import LazyTable
+from pbio_spark.tables.frames.target_types import TargetTypes
 from pbio_spark.tables.write.job import RowOrigin, TaskOutput, WriteJob
 from pbio_spark.tables.write.overwrite import SUFFIXES
 from pbio_spark.tables.write.record_writer import write_file
@@ -75,7 +76,7 @@ def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int
     if entry is not None and mode.startswith("error"):
         hint = 'add rows with mode="append", or replace them with mode="overwrite"'
         raise PbioError("PBIO_PATH_EXISTS", "the path already exists", file=path, hint=hint)
-    reader, reads = _frame_to_batches(frame, path)
+    reader, reads = _frame_to_batches(frame, path, TargetTypes(path, options, is_append=mode == "append"))
     schema, batches = plain_schema(reader.schema), _cut(reader)
     if isinstance(frame, LazyTable):
         schema = mark_as_untouched(schema)
@@ -104,11 +105,11 @@ def names_file(path: str, entry: PathEntry | None) -> bool:
     return without_codec_suffix(path).lower().endswith(SUFFIXES) and (entry is None or entry.kind != "folder")
 
 
-def _frame_to_batches(frame: Any, path: str) -> tuple[pa.RecordBatchReader, list[ReadListing]]:
+def _frame_to_batches(frame: Any, path: str, types: TargetTypes) -> tuple[pa.RecordBatchReader, list[ReadListing]]:
     """Errors of a scan keep their class, which Arrow's C interface would drop."""
     if isinstance(frame, LazyTable):
         return frame._read_with_listing()
-    batches = as_batches(frame, lambda: None, path)
+    batches = as_batches(frame, lambda: None, path, types)
     if batches is None:
         hint = "give a frame of pandas, Polars or Arrow; collect a lazy frame first, and write rows with open_writer"
         raise PbioError("PBIO_BAD_VALUE", f"a {type(frame).__name__} is not a table", hint=hint)

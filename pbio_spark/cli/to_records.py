@@ -42,25 +42,26 @@ def parquet_to_records(paths: Sequence[str], output: str, name: str | None) -> i
     import pyarrow as pa
     import pyarrow.dataset as ds
 
+    from pbio_spark.cli.parquet_files import ParquetInput, list_partition_columns
     from pbio_spark.formats.arrow.tags import mark_as_untouched
 
-    def open_all(schema: pa.Schema | None) -> Iterator[ds.Dataset]:
+    def open_all() -> Iterator[ds.Dataset]:
         for fs, path in map(locate, map(for_reading, paths)):
             with translated(path, fs):
                 is_folder = (entry := find_entry(fs, path)) is not None and entry.kind == "folder"
-                yield ds.dataset(path, schema, "parquet", None if is_local(fs) else fs, "hive" if is_folder else None)
+                yield ds.dataset(path, None, "parquet", None if is_local(fs) else fs, "hive" if is_folder else None)
 
     try:
-        datasets = list(open_all(None))
-        by_path = {file.path: file.physical_schema for dataset in datasets for file in dataset.get_fragments()}
+        datasets = list(open_all())
+        files = [ParquetInput(file) for dataset in datasets for file in dataset.get_fragments()]
+        by_path = {file.path: file.schema for file in files}
         stored = list(by_path.values())
-        schema = pa.unify_schemas([*stored, *(dataset.schema for dataset in datasets)], promote_options="permissive")
+        schema = pa.unify_schemas([*stored, *map(list_partition_columns, datasets)], promote_options="permissive")
         schema = pa.schema(field.with_nullable(True) for field in schema)  # some files may lack a column
         schema = mark_as_untouched(_unify_meanings(schema, by_path))
         partitioning = [name for name in schema.names if not any(name in own.names for own in stored)]
         with progress_bar() as bar:
-            files = bar.track([file for dataset in open_all(schema) for file in dataset.get_fragments()])
-            batches = (batch for file in files for batch in file.to_batches(schema))
+            batches = (batch for file in bar.track(files) for batch in file.read(schema))
             return _write(pa.RecordBatchReader.from_batches(schema, batches), output, partitioning, formatName=name)
     except pa.ArrowException as error:
         hint = "name sound Parquet files whose columns agree"
@@ -104,7 +105,7 @@ def _unify_meanings(columns: pa.Schema, files: Mapping[str, pa.Schema]) -> pa.Sc
 def _cannot_merge(field: Sequence[str], difference: str, file: str) -> PbioError:
     hint = (
         "export all files as one version, with --reader-format; or append them one by one, the oldest first, with "
-        'pbio.write(pyarrow.parquet.read_table(file), folder, mode="append")'
+        'pbio.write(pyarrow.parquet.read_table(file), folder, mode="append"), or with Spark if it wrote them'
     )
     return PbioError("PBIO_CANNOT_MERGE", f"the column {difference}", file=file, field=path_to_text(field), hint=hint)
 

@@ -1,0 +1,82 @@
+"""The Parquet files that `pbio convert` reads, each with the real types of its columns."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+import pyarrow as pa
+import pyarrow.dataset as ds
+
+from pbio_spark.cli.spark_parquet import find_spark_footer
+from pbio_spark.errors import PbioError, path_to_text
+from pbio_spark.formats.arrow.metadata import nested_fields
+from pbio_spark.values.leaves import has_decimals
+from pbio_spark.values.losses import warn_of_partition
+
+_IN_MICROSECONDS: Final = ds.ParquetFileFormat(coerce_int96_timestamp_unit="us")
+"""Spark's instants have no nanoseconds, in which only the years 1678 to 2261 would fit."""
+
+
+def list_partition_columns(dataset: ds.FileSystemDataset) -> pa.Schema:
+    """Return the columns of the `k=v` folders. Warns of a folder whose text its number does not keep."""
+    first = next(dataset.get_fragments(), None)
+    stored = [] if first is None else first.physical_schema.names
+    columns = pa.schema(column for column in dataset.schema if column.name not in stored)
+    numbers = {column.name for column in columns if pa.types.is_integer(column.type)}
+    for folder in sorted({folder for path in dataset.files for folder in path.split("/")[:-1]}):
+        name, _, text = folder.partition("=")
+        if name in numbers and text.lstrip("-").isdecimal() and text != str(int(text)):
+            warn_of_partition(folder, name, int(text))
+            numbers.remove(name)
+    return columns
+
+
+class ParquetInput:
+    """One file of a dataset.
+
+    Attributes:
+        schema: its columns, without those of its `k=v` folders.
+    """
+
+    def __init__(self, file: ds.ParquetFileFragment) -> None:
+        self.path: str = file.path
+        self._footer = find_spark_footer(file.metadata.metadata)
+        if self._footer is not None:
+            file = _IN_MICROSECONDS.make_fragment(file.path, file.filesystem, file.partition_expression)
+        self._file = file
+        stored = file.physical_schema
+        self.schema: pa.Schema = stored if self._footer is None else self._footer.restore(stored, self.path)
+
+    def read(self, columns: pa.Schema) -> Iterator[pa.RecordBatch]:
+        """Give the rows in the types that all files share. Raises PBIO_BAD_VALUE, and what pyarrow raises."""
+        self._refuse_rounding(columns)
+        try:
+            for batch in self._file.to_batches(columns):
+                if self._footer is not None:
+                    self._footer.check_calendar(batch, self.path)
+                yield batch
+        except pa.ArrowException:
+            self._refuse_column(columns)
+            raise
+
+    def _refuse_rounding(self, columns: pa.Schema) -> None:
+        """pyarrow checks every cast but that of a decimal to a float."""
+        shared = dict(nested_fields(columns))
+        for path, field in nested_fields(self.schema):
+            if has_decimals(field.type) and path in shared and not has_decimals(shared[path].type):
+                reason = f"the column is {field.type} in this file, and would be rounded to {shared[path].type}"
+                hint = "convert the files one by one, or give the column one type in all of them"
+                raise PbioError("PBIO_BAD_VALUE", reason, file=self.path, field=path_to_text(path), hint=hint)
+
+    def _refuse_column(self, columns: pa.Schema) -> None:
+        """Raise the error of the first column that cannot be read, since pyarrow does not name it."""
+        for column in columns:
+            try:
+                for _ in self._file.to_batches(columns, columns=[column.name]):
+                    pass
+            except pa.ArrowException as error:
+                reason = f"cannot read Parquet as {column.type}: {error}"
+                hint = "name sound Parquet files whose columns agree"
+                field = path_to_text((column.name,))
+                raise PbioError("PBIO_BAD_VALUE", reason, file=self.path, field=field, hint=hint) from None

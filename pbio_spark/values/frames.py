@@ -26,6 +26,8 @@ FormatOf = Callable[[], Format | None]
 """The format that rows are for, which may cost something to find."""
 TypesOf = Callable[[str], Sequence[pa.DataType]]
 """For rows whose format is not yet chosen: the types that a column of some name has in the target."""
+_EXACT_OBJECTS = ("string", "bytes", "boolean", "decimal")
+"""What pandas calls the columns of objects that pyarrow converts exactly."""
 
 
 def as_rows(given: Any, format_of: FormatOf, target: str) -> Any:
@@ -157,7 +159,7 @@ def _infer_series(series: Any, field_types: FieldTypes = tuple) -> pa.Array:
     """A column of pandas in the type of its own values."""
     categories = getattr(series.dtype, "categories", None)
     objects = series if categories is None else categories
-    if objects.dtype != object or sys.modules["pandas"].api.types.infer_dtype(objects) == "string":
+    if objects.dtype != object or sys.modules["pandas"].api.types.infer_dtype(objects) in _EXACT_OBJECTS:
         return pa.array(series)
     if categories is None:
         return objects_to_array(series.tolist(), field_types, is_pandas=True)

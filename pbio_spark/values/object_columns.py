@@ -43,6 +43,8 @@ _FAMILIES: Final[dict[str, tuple[type, ...]]] = {
     "list": (list, tuple, set, np.ndarray, type({}.values())),
 }
 """The classes whose values can share a column."""
+_EXACT: Final = [{NoneType, int, float, Decimal}, *({NoneType, class_} for class_ in (str, bytes, bool, date))]
+"""The usual sets of classes, which pyarrow converts exactly or refuses. They need no closer look."""
 _NEVER_MISSING: Final = {bool, int, str, bytes, date, datetime, timedelta, dict, list, tuple, np.ndarray}
 _TYPED_GAPS: Final = {np.float16, np.float32, np.datetime64, np.timedelta64}
 """The classes whose NaN or NaT counts towards the type of its column."""
@@ -77,7 +79,7 @@ class _ObjectColumn:
         if len(place) > 2 * MAX_NESTING:
             raise PbioError("PBIO_BAD_VALUE", "the values are nested too deeply", hint="flatten the column")
         classes = set(map(type, values))
-        if classes <= {NoneType, int, float, Decimal} or classes <= {NoneType, str}:  # the usual case, in less time
+        if any(classes <= exact for exact in _EXACT):
             return pa.infer_type(values, from_pandas=self._is_pandas)
         present = self._drop_missing(values, classes)
         if len(present) < len(values):

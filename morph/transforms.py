@@ -37,7 +37,7 @@ from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
 from morph.shortform.inverse import invert_transform
-from morph.shortform.writer import ProgramDraft
+from morph.shortform.writer import STEP_LIMITS, ProgramDraft
 from morph.twins import count_nullable, to_nullable_twin, with_masks, without_nulls
 from morph.units import Path
 
@@ -209,10 +209,10 @@ def _compile(text: str, records: Mapping[str, Record]) -> ecode.Program:
     source, target = records.items()
     params = [ecode.Param(*source), ecode.Param(*target, ecode.Mode.OUT)]
     try:
-        return ecode.compile(text, params, None)
+        return ecode.compile(text, params, None, limits=STEP_LIMITS)
     except ecode.EcodeError:
         with suppress(ecode.EcodeError):
-            return ecode.compile(text, params, INT32)
+            return ecode.compile(text, params, INT32, limits=STEP_LIMITS)
         raise
 
 

@@ -9,6 +9,7 @@ from ecode.typed_to_numba.emitter import MOST_WRITTEN
 from morph.errors import MAX_PAIRS, MAX_PATHS
 from morph.evolution.names import LONGEST_GUESSED
 from morph.evolution.renames import MOST_GUESSED, NEAREST
+from morph.shortform.writer import STEP_LIMITS
 from pbio_spark.bp5.data import arrays, zfp
 from pbio_spark.explore.survey import MOST_COMPARED, MOST_FIELDS_COMPARED
 from pbio_spark.formats.arrow.schema import MAX_COLUMNS, MAX_NESTING
@@ -77,7 +78,8 @@ with the {NEAREST} nearest, in its first {LONGEST_GUESSED} characters | similar 
 | what | limit | attribute | error |
 | --- | --- | --- | --- |
 | the text of a program | {code.source:,} characters | `source` | `ECODE_PARSE` |
-| levels of statements, operands or types | {code.nesting} | `nesting` | `ECODE_PARSE`, `ECODE_TYPE` |
+| levels of statements, operands or types | {code.nesting}; in a transform {STEP_LIMITS.nesting} | \
+`nesting` | `ECODE_PARSE`, `ECODE_TYPE` |
 | operands or alternatives in a row | {MOST_LISTED:,} | | `ECODE_PARSE` |
 | all variables, or one record without its dynamic arrays | {code.local_bytes >> 20} MB, in \
 {PARTS_PER_BYTE * code.local_bytes:,} values and structures | `local_bytes` | `ECODE_TYPE`, `ECODE_PARAMETER` |

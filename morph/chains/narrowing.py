@@ -114,7 +114,7 @@ def _narrow_program(program: ecode.Program, paths: Collection[Path]) -> ecode.Pr
     params = [replace(param, type=_without(parameter_type(program, param.mode), paths)) for param in program.params]
     returns = program.checked.returns if isinstance(program.checked.returns, Basic) else None
     try:
-        narrowed = ecode.compile(_remove_passing(program.source, paths), params, returns)
+        narrowed = ecode.compile(_remove_passing(program.source, paths), params, returns, limits=program.limits)
     except ecode.EcodeError:
         return None
     before, after = programs_to_effects([program]), programs_to_effects([narrowed])

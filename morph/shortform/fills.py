@@ -13,7 +13,7 @@ from morph.shortform.exact import Exact, make_exact
 from morph.shortform.expressions import NotExpressibleError, parse_formula, split_list, text_to_path
 from morph.shortform.scales import find_scale_doubts
 from morph.shortform.writer import NO_SOURCE, ElementList, Fill, Take
-from morph.units import Path, field_at, record_to_paths
+from morph.units import Path, field_at, record_to_fields
 
 T = TypeVar("T")
 
@@ -67,7 +67,7 @@ def _read_entries(
         if not isinstance(name, str) or not isinstance(text, str | None):
             raise MorphError("MORPH_BAD_CHANGES", "a field and its expression must be strings", place, example)
         if (path := text_to_path(name, target)) is None:
-            hint = did_you_mean(name, map(".".join, record_to_paths(target)))
+            hint = did_you_mean(name, map(".".join, record_to_fields(target)))
             if name.endswith("]"):
                 hint = f"list all elements of an array: {json.dumps({name.rpartition('[')[0]: '{x, y, z}'})}"
             if text_to_path(name, source) is not None:

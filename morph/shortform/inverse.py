@@ -41,7 +41,7 @@ from morph.linear import narrowest
 from morph.shortform.expressions import Mention, parse_formula, path_to_text, struct_of
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes, parse_fills
-from morph.shortform.writer import NO_SOURCE, ElementList, Fill, ProgramDraft, Take, fill_to_mentions
+from morph.shortform.writer import NO_SOURCE, STEP_LIMITS, ElementList, Fill, ProgramDraft, Take, fill_to_mentions
 from morph.twins import to_nullable_twin
 from morph.units import Path, field_at, units_differ
 
@@ -102,7 +102,7 @@ def compile_upgrade(draft: ProgramDraft, source: Record, new: Record) -> ecode.P
         source, new = to_nullable_twin(source), to_nullable_twin(new)
     params = [ecode.Param(_NAMES[0], source), ecode.Param(_NAMES[1], new, ecode.Mode.OUT)]
     try:
-        return ecode.compile(draft.render(), params, None)
+        return ecode.compile(draft.render(), params, None, limits=STEP_LIMITS)
     except ecode.EcodeError as error:
         hint = error.hint or "`from` is the old record, `to` the new one"
         reason = f"the upgrade does not compile: {error.summary}"

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field, replace
 from itertools import count
 from typing import TypeAlias
 
-from ecode import Program
+from ecode import Limits, Program
 from ecode.syntax_to_typed.record_types import qualify_struct
 from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, references
 from morph.analysis.slots import FOR_NULLABLE_TWINS
@@ -42,8 +42,14 @@ from morph.shortform.numbers import (
 from morph.twins import to_nullable_twin
 from morph.units import Path
 
+STEP_LIMITS = Limits(nesting=200)
+"""Those of transforms. A draft takes three levels of E-code for each level of structures, of which a table has 60."""
+
 _INDENT = "    "
-_DEEPEST = 20
+_UNROLLED = 20
+"""To how many levels a structure that contains itself is followed."""
+_DEEPEST = 64
+"""The most levels of other structures. A table has at most 60."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,8 +159,10 @@ class ProgramDraft:
     def _fill_struct(self, target: Spot, partner: Spot | None, scope: _Scope) -> list[str]:
         self._visited += len(target.struct.fields)
         check_paths(self._visited)
-        if len(target.path) > _DEEPEST:
+        if len(target.path) > _UNROLLED and _repeats_struct(target):
             raise NotExpressibleError("its structure contains itself, and differs between the versions")
+        if len(target.path) > _DEEPEST:
+            raise NotExpressibleError(f"it is nested more than {_DEEPEST} levels deep", "nest the structures less")
         lines: list[str] = []
         counts: dict[str, str] = {}
         for member in target.struct.fields:
@@ -483,6 +491,16 @@ class ZippingDraft(ProgramDraft):
     """A draft in which the parts of an element may come from several arrays, at the same index."""
 
     _zips_arrays = True
+
+
+def _repeats_struct(spot: Spot) -> bool:
+    """Whether the path to a structure passes any structure twice."""
+    names = [spot.record.name]
+    for step in spot.path:
+        member = spot.record.struct(names[-1]).find(step)
+        assert member is not None
+        names += references(member.type)
+    return len(set(names)) < len(names)
 
 
 def _loses_null(effect: Effect) -> bool:

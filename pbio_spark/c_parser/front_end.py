@@ -8,11 +8,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 
 from pbio_spark.c_parser.compiler import Compilation, Setting, system_folders
 from pbio_spark.c_parser.cursors import Structs, struct_names
 from pbio_spark.c_parser.declarations import CPP_SUFFIXES, CRecord, CSource, Declarations, Declared
 from pbio_spark.c_parser.doubts import find_doubts
+from pbio_spark.c_parser.targets import linux_flags
 from pbio_spark.errors import PbioError
 
 _NO_CODE = re.compile(r'/\*.*?\*/|//[^\n]*|"[^"\n]*"', re.DOTALL)
@@ -24,7 +26,17 @@ _SHOWN = 12
 
 
 def read_declarations(source: CSource) -> Declarations:
-    """The structs of a header, as C and, unless that gives them all, as C++."""
+    """The structs of a header. A target without a system, such as `riscv64`, has Linux if the header needs that."""
+    first = _for_target(source)
+    linux = linux_flags(source.target)
+    if first.flaw is None or linux is None:
+        return first
+    on_linux = _for_target(replace(source, target=linux))
+    return on_linux if on_linux.flaw is None else _merged(first, on_linux, prefers_later=True)
+
+
+def _for_target(source: CSource) -> Declarations:
+    """As C and, unless that gives all structs, as C++."""
     is_cpp = source.name.lower().endswith(CPP_SUFFIXES)
     first = _in_language(source, is_cpp)
     has_none = not any(one.is_own for one in first.structs.values()) and "__cplusplus" in source.text

@@ -53,3 +53,13 @@ def describe_target(triple: str) -> tuple[bool, int, int] | None:
     if "has_system" not in sizes and not all(map(_NO_SYSTEM.fullmatch, triple.split("-")[1:])):
         return None
     return bool(sizes["is_big"]), sizes["pointer"], sizes["alignment"]
+
+
+def linux_flags(flags: tuple[str, ...]) -> tuple[str, ...] | None:
+    """The flags for Linux on a 64-bit processor that is named without a system; None for any other target.
+
+    >>> linux_flags(target_flags("riscv64")), linux_flags(target_flags("riscv64-none-elf"))
+    (('--target=riscv64-linux-gnu',), None)
+    """
+    is_bare = len(flags) == 1 and re.fullmatch(r"--target=\w*64\w*", flags[0])
+    return (f"{flags[0]}-linux-gnu",) if is_bare else None

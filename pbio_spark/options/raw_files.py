@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 from ecode.json_text import parse_json
 from ecode.suggest import suggest_names
 from morph.transforms import record_to_meaning
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CHeader, CStruct, said_header
@@ -35,6 +36,7 @@ OF_HEADERS = (
 """The options that describe raw records, each of which a pattern may have for itself."""
 
 EVERY_FILE = "**"
+_EXPRESSIONS = ("c_sync", "c_length", "c_tag", "skip_bytes", "record_count")
 _MAPPING = '{"v1/*": header, "v2/*": {"cHeader": header, "machine": "arm"}}'
 
 
@@ -49,9 +51,10 @@ class RawVersion:
 
 @dataclass(frozen=True, slots=True)
 class RawFiles:
-    """The versions of a table of raw records, in the user's order."""
+    """The versions of a table of raw records, in the user's order, and the doubts about their machines."""
 
     versions: tuple[RawVersion, ...]
+    doubts: tuple[Doubt, ...] = ()
 
     @property
     def formats(self) -> tuple[Format, ...]:
@@ -94,6 +97,7 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
 
     versions: list[RawVersion] = []
     structs: list[CStruct] = []
+    doubts: list[Doubt] = []
     ids: dict[str, set[str]] = {}
     for pattern, own in _entries(parsed["c_header"]).items():
         if own is None:
@@ -103,6 +107,7 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
         header = _header(options, pattern)
         layout, taken = options_to_layout(header, options, structs[0].name if structs else None)
         structs += taken
+        doubts += _find_doubts(taken, header, options)
         if own:
             paths = (("cUnionMembers", header.union_members), ("cSkipFields", header.skip_fields))
             check_chosen([path for name, listed in paths if name in own for path in listed], taken)
@@ -124,7 +129,7 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
 
     return {
         **parsed,
-        "c_header": RawFiles(tuple(versions)),
+        "c_header": RawFiles(tuple(versions), tuple(dict.fromkeys(doubts))),
         "reader_format": tuple(map(named, parsed.get("reader_format", ()))),
         "transforms": tuple(
             replace(text, source=named(text.source), target=named(text.target)) for text in parsed.get("transforms", ())
@@ -146,6 +151,14 @@ def _header(options: Mapping[str, Any], pattern: str) -> CHeader:
         skip_fields=options.get("c_skip_fields", ()),
         enums_as=options.get("c_enums_as", "name"),
     )
+
+
+def _find_doubts(structs: Sequence[CStruct], header: CHeader, options: Mapping[str, Any]) -> Iterator[Doubt]:
+    from pbio_spark.formats.c.machine_doubts import find_char_doubts, find_system_doubts
+
+    expressions = " ".join(str(options.get(name, "")) for name in _EXPRESSIONS)
+    for struct in structs:
+        yield from find_system_doubts(struct, header) if "machine" in options else find_char_doubts(struct, expressions)
 
 
 def _list_read(version: RawVersion, names: Sequence[str]) -> list[CStruct]:

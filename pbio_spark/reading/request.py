@@ -13,6 +13,7 @@ from ecode.types import Default, Record
 from morph import PAPER, Policy, Transform
 from morph.planning.reader import Pin, ReaderSpec
 from morph.units import NO_UNITS, Units
+from pbio_spark.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arrow
@@ -142,6 +143,8 @@ class Wording:
     transforms: tuple[TransformText, ...] = ()
     is_projection: bool = False
     is_stream: bool = False
+    has_options: bool = False
+    machine_doubts: tuple[Doubt, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,6 +168,8 @@ class ReadRequest:
         strict: whether a doubt about a meaning is an error or a warning; with None, `PBIO_STRICT` decides. The default
             reports no doubt. It is for the reads that the product makes for itself, as to admit an event.
         type_names: the names in `readerFormat`, which stay here when formats take their place in `reader_types`.
+        has_options: whether the reader asks with the data source's options; a subscriber or a deserialiser has a type.
+        machine_doubts: about the structs of `cHeader`.
     """
 
     selection: Selection = field(default_factory=lambda: Selection(pa.schema([])))
@@ -186,6 +191,8 @@ class ReadRequest:
     pins: tuple[Pin, ...] = ()
     strict: Strictness = "silent"
     type_names: tuple[str, ...] = ()
+    has_options: bool = False
+    machine_doubts: tuple[Doubt, ...] = ()
 
     @property
     def is_plain(self) -> bool:
@@ -194,7 +201,15 @@ class ReadRequest:
 
     @property
     def wording(self) -> Wording:
-        return Wording(bool(self.reader_types), self.type_names, self.transforms, self.is_projection, self.is_stream)
+        return Wording(
+            bool(self.reader_types),
+            self.type_names,
+            self.transforms,
+            self.is_projection,
+            self.is_stream,
+            self.has_options,
+            self.machine_doubts,
+        )
 
     @classmethod
     def of_type(cls, type_: Record | Format, **attributes: Any) -> ReadRequest:

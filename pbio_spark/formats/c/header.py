@@ -52,6 +52,7 @@ class CStruct:
         paths: of the members that were met, for suggestions.
         name: in the header.
         to_image: makes the record, in place of `unpacking`, of a message that no struct describes.
+        plain_chars: the paths of the numbers of type `char`, whose sign depends on the machine.
     """
 
     format: Format
@@ -62,6 +63,7 @@ class CStruct:
     name: str
     flexible: FlexibleArray | None = None
     to_image: Callable[[bytes], bytes] | None = None
+    plain_chars: tuple[str, ...] = ()
 
 
 class CLists(TypedDict, total=False):

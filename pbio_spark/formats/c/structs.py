@@ -35,6 +35,7 @@ _KINDS = {
     **dict.fromkeys(("FLOAT", "DOUBLE", "LONGDOUBLE"), Kind.FLOAT),
     "BOOL": Kind.BOOLEAN,
 }
+_PLAIN_CHARS = ("CHAR_S", "CHAR_U")
 _DEEPEST = 30
 _SKIP = "cSkipFields"
 
@@ -74,7 +75,8 @@ def header_to_struct(header: CHeader, name: str | None = None, *, has_all_notes:
     layouts = (replace(top.layout, name=name or own), *walk.layouts.values())
     form = Format.from_structs(layouts, header.machine)
     size = declared.size if top.unpacking is None else top.unpacking.size
-    return CStruct(form, size, top.unpacking, frozenset(walk.chosen), tuple(walk.paths), own, top.flexible)
+    struct = CStruct(form, size, top.unpacking, frozenset(walk.chosen), tuple(walk.paths), own, top.flexible)
+    return replace(struct, plain_chars=tuple(walk.plain_chars))
 
 
 def check_chosen(paths: Iterable[str], structs: Sequence[CStruct]) -> None:
@@ -142,18 +144,25 @@ class _Walk:
         """The inner structs, by their names in the format."""
         self.chosen: set[str] = set()
         self.paths: list[str] = []
+        self.plain_chars: list[str] = []
         self._header = header
         self._name = name
         self._top = top
         self._has_all_notes = has_all_notes
         self._laid: dict[tuple[CRecord, str], _Laid | None] = {}
+        self._first_chars: dict[tuple[CRecord, str], str] = {}
 
     def struct(self, declared: CRecord, prefix: str) -> _Laid | None:
         """The layout, without a name, of a struct whose members' paths have a prefix; None if none of them is read."""
         is_special = any(path.startswith(prefix) for path in (*self._header.union_members, *self._header.skip_fields))
         key = declared, prefix if is_special else ""
+        if key in self._first_chars:  # its members are not walked again
+            self.plain_chars.append(prefix + self._first_chars[key])
         if key not in self._laid:
+            known = len(self.plain_chars)
             members = list(self._members(declared, prefix, 0, is_named=bool(prefix)))
+            if len(self.plain_chars) > known:
+                self._first_chars[key] = self.plain_chars[known].removeprefix(prefix)
             if members and not members[-1].count:
                 self._laid[key] = _lay_out_flexible(members, self._header.machine.pointer_size)
             else:
@@ -219,12 +228,14 @@ class _Walk:
         elif declared.kind == "ENUM":
             element, symbols = self._enumeration(declared, field, path)
             notes = replace(notes, symbols=symbols)
-        elif dims and declared.kind in ("CHAR_S", "CHAR_U"):
+        elif dims and declared.kind in _PLAIN_CHARS:
             element = CHAR
         else:
             element = self._number(declared, field, path)
             if field.order not in (None, self._header.machine.byte_order) and not field.width:
                 unpacking = Unpacking(size, size, tuple(ByteCopy(at, size - 1 - at, 1) for at in range(size)))
+        if element != CHAR and (declared.element or declared).kind in _PLAIN_CHARS:  # also an enum of C++ on char
+            self.plain_chars.append(path)
         if self._has_all_notes:
             notes = replace(notes, bits=field.width or None, constants=() if notes.symbols else declared.constants)
         extents = tuple(dim or f"{field.name}_count" for dim in dims)

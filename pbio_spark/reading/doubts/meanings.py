@@ -139,9 +139,10 @@ def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path]) -> Doubt:
     if more:
         names = ", ".join(repr(".".join(path)) for path in more[:SHOWN])
         reason += f" (also changed: {names}{' and more' * (len(more) > SHOWN)})"
+    give = "give readerFormat=" if query.plan.wording.has_options else "give as the type "
     hint = (
-        f"to keep the earlier meaning, give readerFormat={query.spell(change.before.key)}; for the later one, give "
-        f"readerFormat={query.spell(change.after.key)}"
+        f"to keep the earlier meaning, {give}{query.spell(change.before.key)}; for the later one, "
+        f"{give}{query.spell(change.after.key)}"
     )
     if units_differ(unit, later_unit) and query.plan.wording.is_projection and not query.request.reader.types:
         hint += f"; or put {json.dumps({'units': unit})} in the column's metadata"

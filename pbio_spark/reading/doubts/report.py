@@ -41,6 +41,7 @@ def check_meanings(
     formats = [form for form in formats if not isinstance(plan.converters[form.id], Rejection)]
     if plan.strict == "silent" or not formats:
         return
+    report_doubts(plan, _skip_repeated(plan, _find_machine_doubts(plan, needed)), _of_source)
     request, in_doubt = plan.selection.request, list[Path]()
     planner = None if plan.router is None else plan.router.planner_for(formats)
     if request is not None and planner is not None:
@@ -60,6 +61,16 @@ def _skip_repeated(plan: ReadPlan, doubts: Iterable[Doubt]) -> Iterator[Doubt]:
             yield doubt
 
 
+def _find_machine_doubts(plan: ReadPlan, needed: pa.Schema) -> Iterator[Doubt]:
+    """The doubts about C structs, apart from those about a member that cannot reach a needed column."""
+    request, columns = plan.selection.request, {name.lower() for name in needed.names}
+    has_programs = request is not None and bool(request.filter or request.transform)
+    may_rename = has_programs or plan.wording.transforms or plan.wording.has_types or plan.selection.aliases
+    for doubt in plan.wording.machine_doubts:
+        if may_rename or not doubt.column or doubt.column.partition(".")[0].lower() in columns:
+            yield doubt
+
+
 def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
     """Where the history does not say which version a format is, so that its fields match by name."""
     for form in query.formats:
@@ -74,6 +85,8 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
             )
             entry = {"from": key, "to": conflict.first.key, "changes": {}}
             hint = f"link it to one of them; for {labels[0]}, give transforms={json.dumps([entry])}"
+            if not query.plan.wording.has_options:
+                hint = "let its sender make it with pbio.evolve from one of them"
             yield Doubt("PBIO_TWO_MEANINGS", reason, hint, ".".join(column), labels)
         for problem in problems:
             if problem.reason == CIRCLE:
@@ -82,7 +95,9 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
                 yield Doubt("PBIO_TWO_MEANINGS", f"{label}: {CIRCLE} ({problem.code})", hint, versions=(label,))
             elif problem.code == "MORPH_MISSING_BODY" and len(query.needed):
                 reason = f"no file describes the older format {problem.at}, so fields match by name ({problem.code})"
-                yield Doubt("PBIO_TWO_MEANINGS", reason, "give a file or a formatStore that has it")
+                has_options = query.plan.wording.has_options
+                hint = "give a file or a formatStore that has it" if has_options else "put it into the format store"
+                yield Doubt("PBIO_TWO_MEANINGS", reason, hint)
 
 
 def _find_implied_units(

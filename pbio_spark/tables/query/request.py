@@ -69,6 +69,8 @@ def options_to_request(
         limits=BatchLimits(options.records_per_batch, options.max_batch_bytes),
         strict=is_strict(options.strict),  # tasks may run where the variable is not set
         type_names=tuple(type_ for type_ in options.reader_format if isinstance(type_, str)),
+        has_options=True,
+        machine_doubts=() if options.c_header is None else options.c_header.doubts,
     )
 
 

@@ -1,0 +1,48 @@
+"""The doubts about a struct whose values depend on more than the option `machine` has said."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+
+from pbio_spark.c_parser.targets import linux_flags
+from pbio_spark.doubts import Doubt
+from pbio_spark.errors import PbioError
+from pbio_spark.formats.c.header import CHeader, CStruct
+from pbio_spark.formats.c.structs import header_to_struct
+
+_CODE = "PBIO_AMBIGUOUS_MACHINE"
+
+
+def find_char_doubts(struct: CStruct, expressions: str) -> Iterator[Doubt]:
+    """One doubt for each number of type `char`, in a struct that is read without `machine`.
+
+    Args:
+        expressions: those that find the records. A member in them concerns all columns.
+    """
+    for path in struct.plain_chars:
+        reason = (
+            f"{path} of {struct.name} is a plain char, which is signed on x86 and unsigned on ARM Linux, and it is "
+            "read as on this machine"
+        )
+        hint = "name the machine that wrote the records, as in machine=x86-64, machine=aarch64 or machine=native"
+        is_in_expression = re.search(rf"\b{re.escape(path)}\b", expressions)
+        yield Doubt(_CODE, reason, hint, "" if is_in_expression else path)
+
+
+def find_system_doubts(struct: CStruct, header: CHeader) -> Iterator[Doubt]:
+    """A doubt if the machine is only a processor, such as `riscv64`, and Linux would lay the struct out otherwise."""
+    linux = linux_flags(header.machine.flags)
+    if linux is None:
+        return
+    header = replace(header, struct=struct.name, has_length=True)
+    try:
+        as_read = header_to_struct(header)
+        on_linux = header_to_struct(replace(header, machine=replace(header.machine, flags=linux)))
+    except PbioError:  # the header is not for Linux
+        return
+    if (as_read.format, as_read.unpacking) != (on_linux.format, on_linux.unpacking):
+        processor = header.machine.flags[0].removeprefix("--target=")
+        reason = f"{struct.name} is read as without an operating system, and has another layout on Linux"
+        yield Doubt(_CODE, reason, f"give machine={processor}-linux-gnu or machine={processor}-none-elf")

@@ -14,28 +14,32 @@ from __future__ import annotations
 
 import json
 from base64 import b64decode, b64encode
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 import msgspec
 import pyarrow as pa
 
-from ecode.types import FLOAT64, INT8, INT16, INT32, INT64, Record, Struct
+from ecode.types import FLOAT64, INT8, INT16, INT32, INT64, Basic, Kind, Record, Struct
+from morph.comparison.convertible import shape
 from morph.grafts import Donor, graft
+from morph.planning.binding import field_to_kind, fold
 from morph.planning.pins import SharedPin
 from morph.planning.reader import Pin
-from morph.units import Path, record_to_leaves
+from morph.units import Path, record_to_fields, record_to_leaves
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow, shown
+from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arrow, shown
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
 from pbio_spark.formats.arrow.tags import mark_as_stored
 from pbio_spark.versions import STORED_SCHEMA
 
 INTEGERS = {"byte": INT8, "short": INT16, "integer": INT32, "long": INT64}
 _NUMBERS = INTEGERS | {"double": FLOAT64}
+_NUMBER_KINDS = (Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT, Kind.ENUMERATION, Kind.BOOLEAN)
 
 
-class StoredColumn(msgspec.Struct, frozen=True, omit_defaults=True):
+class StoredColumn(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
     """A column without parts: a field of the version of a format, or else the values of `k=v` folders."""
 
     column: Path
@@ -122,16 +126,58 @@ def json_to_schema(text: bytes) -> StoredSchema:
         formats = {key: Format.from_body(b64decode(body), bytes.fromhex(key)) for key, body in stored.formats.items()}
         for column in stored.columns:
             _check_column(column, formats.get(column.format))
-    except (ValueError, msgspec.ValidationError) as error:
+        _check_places(stored.columns, formats)
+        if unknown := {sender.format for sender in stored.senders} - formats.keys():
+            raise ValueError(f"the sender {min(unknown)!r} is no stored format")
+        schema = StoredSchema(stored.columns, tuple(formats.values()), stored.in_use, stored.senders)
+        _check_logical_types(schema)
+    except (ValueError, RecursionError, msgspec.ValidationError) as error:
         hint = "correct the file, or restore it from a copy"
         raise PbioError(STORED_SCHEMA.code, f"the stored schema is corrupt: {error}", hint=hint) from None
-    return StoredSchema(stored.columns, tuple(formats.values()), stored.in_use, stored.senders)
+    return schema
+
+
+def _check_logical_types(schema: StoredSchema) -> None:
+    """A date, a decimal or a map must keep its type and its parts."""
+    try:
+        schema.to_arrow(DEFAULT)
+    except PbioError as error:  # other errors depend on the options of the query
+        if error.code == "PBIO_BAD_OPT_INFO":
+            raise ValueError(f"in the column {error.field}, {error.reason}") from None
 
 
 def _check_column(column: StoredColumn, form: Format | None) -> None:
     name = ".".join(column.column)
-    is_field = form is not None and column.field in record_to_leaves(form.record)
-    if len(column.column) != max(len(column.field), 1) or (column.format and not is_field):
+    if not column.format and not column.field and len(column.column) == 1:
+        _check_folder_type(name, column.type)
+        return
+    field = None if form is None else record_to_leaves(form.record).get(column.field)
+    if field is None or len(column.column) != len(column.field):
         raise ValueError(f"the column {name!r} is no field of a stored format")
-    if is_field and column.type not in ("", *_NUMBERS):
+    if column.type not in ("", *_NUMBERS):
         raise ValueError(f"the type of the column {name!r} must be one of {', '.join(_NUMBERS)}")
+    core = shape(field.type).core
+    if column.type and not (isinstance(core, Basic) and core.kind in _NUMBER_KINDS):
+        raise ValueError(f"the column {name!r} is no number, and so cannot have a type")
+
+
+def _check_folder_type(name: str, type_: str) -> None:
+    try:
+        spark_json_to_arrow({"fields": [{"name": name, "type": type_, "nullable": True}]})
+    except (PbioError, ValueError, OverflowError):
+        known = "string, integer, long, double, date or decimal(20,0)"
+        raise ValueError(f"the type of the column {name!r} cannot be {type_!r}; write one such as {known}") from None
+
+
+def _check_places(columns: Sequence[StoredColumn], formats: Mapping[str, Format]) -> None:
+    """Each column needs a place of its own, and those in one structure must agree on whether it is a list or a map."""
+    kinds: dict[Path, object] = {}
+    for column in columns:
+        name = ".".join(column.column)
+        if fold(column.column) in kinds:
+            raise ValueError(f"the column {name!r} has the name of another")
+        kinds[fold(column.column)] = None
+        for depth in range(1, len(column.column)):
+            kind = field_to_kind(record_to_fields(formats[column.format].record)[column.field[:depth]])
+            if kinds.setdefault(fold(column.column[:depth]), kind) != kind:
+                raise ValueError(f"the column {name!r} does not fit into the column {column.column[depth - 1]!r}")

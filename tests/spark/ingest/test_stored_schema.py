@@ -455,3 +455,33 @@ def test_a_stored_schema_that_cannot_be_read(job, tmp_path, old, new, text):
     path.write_text(path.read_text().replace(old, new))
     with fails(f"PBIO_BAD_SCHEMA_LOCATION.*{text}"):
         job.run()
+
+
+EDITS = {
+    "a type of SQL": lambda columns: columns["day"].update(type="bigint"),
+    "too many digits": lambda columns: columns["day"].update(type="decimal(99,0)"),
+    "no type": lambda columns: columns["day"].pop("type"),
+    "a misspelled key": lambda columns: columns["id"].update(typ=columns["id"].pop("type")),
+    "a number for text": lambda columns: columns["site"].update(type="long"),
+    "a number for a decimal": lambda columns: columns["price"].update(type="double"),
+    "no format": lambda columns: columns["id"].pop("format"),
+    "no name": lambda columns: columns["day"].update(column=[]),
+    "a name twice": lambda columns: columns["site"].update(column=["ID"]),
+    "a column inside a number": lambda columns: columns["at.x"].update(column=["id", "x"]),
+    "a list and a structure": lambda columns: columns["path.x"].update(column=["at", "y"]),
+}
+
+
+def test_an_edit_by_hand_that_is_wrong_names_the_file(spark, tmp_path):
+    rows = [{"id": 1, "site": "roof", "at": {"x": 1}, "path": [{"x": 1}], "price": Decimal("1.5"), "day": 2}]
+    pbio.write(pa.Table.from_pylist(rows), tmp_path / "logs", partitionColumns="day")
+    reader = spark.readStream.format("pbio").option("schemaLocation", str(tmp_path / "schema"))
+    reader.load(str(tmp_path / "logs"))
+    (path,) = (tmp_path / "schema").iterdir()
+    text = path.read_text()
+    for edit in EDITS.values():
+        stored = json.loads(text)
+        edit({".".join(column["column"]): column for column in stored["columns"]})
+        path.write_text(json.dumps(stored))
+        with pytest.raises(Exception, match=rf"(?s)PBIO_BAD_SCHEMA_LOCATION.*at: \S*{path.name}"):
+            reader.load(str(tmp_path / "logs"))

@@ -20,6 +20,7 @@ import typer
 from ecode.errors import printable_lines as printable_lines
 from ecode.tracebacks import print_frames
 from pbio_spark.errors import PbioError, after_record
+from pbio_spark.hints import fit_hint
 from pbio_spark.quantities import parse_duration, parse_size
 from pbio_spark.storage.compressed import decompressed
 from pbio_spark.storage.errors import translated
@@ -337,7 +338,7 @@ def name_damage(scanner: Scanner, error: PbioError) -> PbioError:
     return error
 
 
-_FOR_SHELLS = {
+FOR_SHELLS = {
     "`ChannelSpace.open(path)` opens it": "`pbio space ls` lists its channels",
     "`ChannelSpace.channel` opens it, and so does exist_ok=True": "`pbio space describe` shows it; choose another name",
     "the option mode decides what becomes of bad records": "`pbio cat --skip-bad` leaves bad records out",
@@ -354,8 +355,9 @@ def report(error: Exception) -> None:
     sys.stdout.flush()
     print_frames(error)
     if isinstance(error, PbioError):
-        for pythonic, in_a_shell in _FOR_SHELLS.items():
+        for pythonic, in_a_shell in FOR_SHELLS.items():
             error.hint = (error.hint or "").replace(pythonic, in_a_shell) or None
+        error.hint = error.hint and fit_hint(error.hint)
     print(printable_lines(str(coded(error) if isinstance(error, OSError) else error)), file=sys.stderr)
 
 

@@ -27,6 +27,7 @@ from pbio_spark.cli.query import (
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.cli.to_records import expand_glob, parquet_to_records, rewrite_records
 from pbio_spark.errors import PbioError
+from pbio_spark.hints import EntryOptions, fitting_hints
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.wire.writer import open_items
@@ -54,6 +55,7 @@ _POINTERS = (
     "a type has nulls if it is a pointer, such as '*date', '*double' or '*(string[])' in --type; --null-value says "
     "what nulls become instead"
 )
+_OF_ALL = EntryOptions({}, ("formatName", "columns", "predicate", "readerFormat"), "for one table without --all")
 
 NullsOption = Annotated[
     NullsWay | None,
@@ -168,8 +170,9 @@ def _convert_all(
 
     if kind is not FileKind.PARQUET or query.keys() & {"format_name", "columns", "predicate", "reader_format"}:
         raise typer.BadParameter("--all writes Parquet, without --name, --columns, --predicate and --reader-format")
-    with open_input(files, query, skip_bad, {"recursiveFieldMaxDepth": depth}, reads_all=True) as given:
-        tables = write_tables(*given, Path(_local_path(output)))
+    options = {"recursiveFieldMaxDepth": depth}
+    with open_input(files, query, skip_bad, options, reads_all=True) as given, fitting_hints(lambda: _OF_ALL):
+        tables = write_tables(*given, Path(_local_path(output)), skip_bad=skip_bad)
     return tables.total(), f"{len(tables)} table{'s' * (len(tables) != 1)}"
 
 

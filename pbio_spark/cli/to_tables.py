@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 from collections import Counter, defaultdict
@@ -14,7 +15,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from pbio_spark.cli.console import progress_bar
+from pbio_spark.cli.console import progress_bar, report
 from pbio_spark.errors import PbioError
 from pbio_spark.options.from_python import options_of, options_to_strings
 from pbio_spark.options.options import Scope
@@ -27,8 +28,11 @@ _COLUMN_BYTES, _LONGEST = 512, 200
 """What a column of a batch takes beside its values, and the most bytes in the name of a folder."""
 
 
-def write_tables(paths: Sequence[str], options: Mapping[str, Any], target: Path) -> Counter[str]:
-    """The folder appears when it is complete. Returns the rows of each name. Raises PBIO_PATH_EXISTS."""
+def write_tables(paths: Sequence[str], options: Mapping[str, Any], target: Path, *, skip_bad: bool) -> Counter[str]:
+    """The folder appears when it is complete. Returns the rows of each name. Raises PBIO_PATH_EXISTS.
+
+    With `skip_bad`, a name whose versions make no table is reported and left out.
+    """
     if target.exists() and (not target.is_dir() or any(target.iterdir())):
         raise PbioError("PBIO_PATH_EXISTS", "the path already exists", file=str(target), hint="name a new folder")
     located, parsed = locations_of(paths, options_to_strings(options)), options_of(options, Scope.READ, (), paths[0])
@@ -36,7 +40,8 @@ def write_tables(paths: Sequence[str], options: Mapping[str, Any], target: Path)
     with TemporaryDirectory(".partial", ".", target.parent) as staging, progress_bar() as bar:
         (root := Path(staging, "tables")).mkdir()
         task = bar.add_task("writing", total=None)
-        batches = read_by_name(located, parsed, lambda work, what: bar.track(work, description=what))
+        on_refusal = _report_table if skip_bad else _stop_at_table
+        batches = read_by_name(located, parsed, lambda work, what: bar.track(work, description=what), on_refusal)
         for name, table in _gather(batches):
             (folder := root / _name_folder(name)).mkdir(exist_ok=name in parts)
             repeated = [field.name for field in table.schema if not pa.types.is_floating(field.type)]
@@ -46,6 +51,26 @@ def write_tables(paths: Sequence[str], options: Mapping[str, Any], target: Path)
             bar.update(task, description=f"{rows.total():,} rows written")
         os.replace(root, target)
     return rows
+
+
+def _report_table(name: str, error: PbioError) -> None:
+    error.reason = f"the table {name!r} is left out: {error.reason}"
+    _suggest_entry(name, error)
+    report(error)
+
+
+def _stop_at_table(name: str, error: PbioError) -> None:
+    _suggest_entry(name, error)
+    error.hint = "; ".join(filter(None, (error.hint, f"--skip-bad converts the tables other than {name!r}")))
+    raise error
+
+
+def _suggest_entry(name: str, error: PbioError) -> None:
+    """Show the form of the entry of `--transforms` that merges a field of two versions."""
+    if error.code == "PBIO_CANNOT_MERGE" and error.field:
+        changes = {error.field.removeprefix("$."): "EXPRESSION"}
+        entry = json.dumps({"from": f"{name}@2", "to": f"{name}@1", "changes": changes})
+        error.hint = f"link the versions that `pbio lineage` shows with an entry of --transforms, such as {entry}"
 
 
 def _gather(batches: Iterable[tuple[str, pa.RecordBatch]]) -> Iterator[tuple[str, pa.Table]]:

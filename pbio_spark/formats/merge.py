@@ -373,6 +373,6 @@ def _conflict(reason: str, path: str) -> PbioError:
         "PBIO_CANNOT_MERGE",
         reason,
         field=path,
-        hint="link the versions with a transform (pbio.evolve, or the option transforms), name the reader schema with "
-        "readerFormat, or read one version with formatId",
+        hint="link the versions with a transform (pbio.evolve or the option transforms); or name the reader schema "
+        "with readerFormat; or read one version with formatId",
     )

@@ -412,6 +412,6 @@ def _check_collision(form: Format, selection: Selection) -> None:
                 "PBIO_NAME_COLLISION",
                 f"the column {field.name!r} is a field of the records, but the source adds a column of that name",
                 format=form.name,
-                hint='rename the field with the option fieldAliases, {"other name": "field"}, the column with '
-                "metadataColumn or columnNameOfCorruptRecord, or the folders of the files",
+                hint='rename the field with the option fieldAliases, {"other name": "field"}; or rename the column '
+                "with metadataColumn or columnNameOfCorruptRecord; or rename the folders of the files",
             )

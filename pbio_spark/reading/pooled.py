@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, BinaryIO, NamedTuple
 
@@ -44,9 +44,12 @@ def walk_part(plan: ReadPlan, part: FilePart, source: BinaryIO, finder: FormatFi
 
 
 def decode_tables(
-    plans: Mapping[str, ReadPlan], chunks: Iterable[FileChunk]
+    plans: Mapping[str, ReadPlan], chunks: Iterable[FileChunk], left_out: Collection[str]
 ) -> Iterator[tuple[str, pa.RecordBatch, pa.Array]]:
-    """The name of the records, their rows, and the path of each row's file. Raises what `BatchMaker` raises."""
+    """The name of the records, their rows, and the path of each row's file, apart from the names `left_out`.
+
+    Raises what `BatchMaker` raises.
+    """
     strict = {name: replace(plan, errors=replace(plan.errors, mode="FAILFAST")) for name, plan in plans.items()}
     for pool in _pool(chunks):
         paths = pa.array([valid_text(own.part.name) for own in pool], pa.string())
@@ -54,7 +57,9 @@ def decode_tables(
         part, formats, chunk = _join(pool)
         names = sorted({form.name for form in formats})
         for place, entries in group_entries(np.array([names.index(form.name) for form in formats])[chunk.formats], 0):
-            if (name := names[place]) not in plans:
+            if (name := names[place]) in left_out:
+                continue
+            if name not in plans:
                 reason, file = (
                     "the file has records of a name that planning did not find",
                     pool[owners[entries[0]]].part.name,

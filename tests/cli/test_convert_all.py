@@ -1,6 +1,7 @@
 """`pbio convert --all` writes for each name what a read of that name gives."""
 
 import gzip
+import json
 import re
 import struct
 from urllib.parse import unquote
@@ -91,3 +92,19 @@ def test_a_bad_value_is_located_in_its_file(folder, pbio):
     assert re.search(r"in/b\b.*offset 4\b", pbio(*command).err)
     assert pbio(*command, "--skip-bad").code == 0
     assert read_tables(folder) == read_each(folder, ["a"], cHeader="log.h", mode="DROPMALFORMED")
+
+
+@pytest.mark.parametrize("odd", ["a", "z"])
+def test_a_table_that_cannot_be_merged_stops_all_or_is_left_out(folder, pbio, odd):
+    for number, (type_, thrust) in enumerate((("float", 0.5), ("float[2]", [0.5, 1.0]))):
+        for name, field, value in ((odd, type_, thrust), ("gps", "int", number)):
+            with pb.open_writer(folder / f"{number}.ffs", {name: {"thrust": field}}, append=True) as writer:
+                writer.write({"thrust": value})
+    stopped = pbio("convert", "in", "--all", "-o", "out")
+    assert (stopped.code, list(folder.parent.iterdir())) == (1, [folder])
+    assert re.search(r"PBIO_CANNOT_MERGE.*--skip-bad", stopped.err, re.DOTALL)
+    skipped = pbio("convert", "in", "--all", "-o", "out", "--skip-bad")
+    assert (skipped.code, read_tables(folder)) == (0, read_each(folder, ["gps"]))
+    assert re.search(rf"PBIO_CANNOT_MERGE.*'{odd}' is left out.*--transforms", skipped.err, re.DOTALL)
+    remedy = json.dumps([{"from": f"{odd}@2", "to": f"{odd}@1", "changes": {"thrust": "thrust[1]"}}])
+    assert pbio("convert", "in", "--all", "-o", "whole", "--transforms", remedy).out == "whole: 4 rows of 2 tables\n"

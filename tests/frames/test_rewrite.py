@@ -148,3 +148,13 @@ def test_text_goes_by_its_spelling_and_a_read_as_one_number_warns(tmp_path, capl
     assert (rows.to_pydict(), caplog.messages) == ({"n": [1, 3], "day": ["1.1", "1.10"]}, [])
     assert pbio.read_arrow(tmp_path)["day"].to_pylist() == [1.1, 1.1]
     assert ["day=1.10" in message for message in caplog.messages] == [True]
+
+
+@pytest.mark.parametrize(
+    ("text", "is_lost"),
+    [("02134", True), ("1.10", True), ("12e3", True), ("03", False), ("10", False), ("0.5", False), ("2.0", False)],
+)
+def test_a_read_warns_if_a_number_loses_the_text_of_its_folder(tmp_path, caplog, text, is_lost):
+    add(tmp_path, [1], [text])
+    assert pbio.read_arrow(tmp_path)["day"].to_pylist() == [float(text)]
+    assert [f"day={text}" in message for message in caplog.messages] == [True] * is_lost

@@ -69,7 +69,7 @@ def explain(
             offset=offset,
             format=form.name,
             field=path,
-            hint="name their encoding with the option encoding, or ask for bytes: BINARY",
+            hint="name their encoding with the option encoding, or ask for bytes, as BINARY in .schema(...)",
         )
     if isinstance(node, Scalar):
         reason, hint = beyond_to_text(node.type, is_named=bool(node.symbols))

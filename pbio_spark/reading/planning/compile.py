@@ -190,8 +190,8 @@ def _compile_best_route(plan: ReadPlan, form: Format, shared: SharedPlans, *, fu
                 f"a column cannot hold two units: {conflict}",
                 format=f"{form.name} ({form.id.hex()})",
                 field=path_to_text(conflict.path),
-                hint="name the reader schema with readerFormat and give a transform that converts the unit, read one "
-                "version with formatId, or leave the column out",
+                hint="name the reader schema with readerFormat and give a transform that converts the unit; or read "
+                "one version with formatId; or leave the column out",
             )
         try:
             return _route_to_converter(plan, form, route, shared, fused=fused)

@@ -288,7 +288,7 @@ def _perhaps(path: str, forms: Sequence[Format], selection: Selection) -> str:
         return ""
     return (
         f"; {path!r} may be called {' or '.join(map(repr, renames))} there: if that means the same in the same unit, "
-        "use fieldAliases, else give a transform"
+        "use fieldAliases; a transform can fill it in any case"
     )
 
 

@@ -26,7 +26,7 @@ from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_request
 from pbio_spark.tables.query.schema import infer_schema, tag_columns, with_special_columns
-from pbio_spark.tables.stored_schema.tracker import SchemaTracker, refuse_given_columns
+from pbio_spark.tables.stored_schema.tracker import SchemaTracker, refuse_given_columns, stream_hints
 from pbio_spark.tables.task_sizes import gains_by_threads
 
 _log = logging.getLogger("pbio_spark.source")
@@ -64,7 +64,10 @@ class ChannelTable:
         lineages = [infos[channel].as_of(key) for channel, key in self._versions.items() if channel in infos]
         if options.schema_location is not None:
             types = find_input_types(space, [(info, key) for info in lineages for key in info.lineage], options)
-            self._tracker = SchemaTracker(options, replace(types, formats=(*types.formats, *formats), leading=formats))
+            with stream_hints(options):
+                self._tracker = SchemaTracker(
+                    options, replace(types, formats=(*types.formats, *formats), leading=formats)
+                )
             return with_special_columns(self._tracker.columns, options, EVENT_TYPE)
         if not formats and not options.reader_format:
             raise PbioError(

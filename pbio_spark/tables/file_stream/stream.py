@@ -45,7 +45,7 @@ from pbio_spark.tables.file_stream.renames import is_renamed
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_file, stat_files
 from pbio_spark.tables.files.indexing import index_heads, indexes_to_formats, sample_files
 from pbio_spark.tables.files.listing import ListedFile
-from pbio_spark.tables.files.partitions import partition_schema
+from pbio_spark.tables.files.partitions import FolderSpellings, partition_schema
 from pbio_spark.tables.files.planning import Split, pack
 from pbio_spark.tables.files.raw import list_with_layouts
 from pbio_spark.tables.files.splits import read_splits
@@ -57,7 +57,7 @@ from pbio_spark.tables.query.request import (
     options_to_stream_pushdown,
 )
 from pbio_spark.tables.query.schema import formats_with_records, is_wanted, new_format
-from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker
+from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker, stream_hints
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -105,6 +105,9 @@ class FileStream(Follower):
         self.limits = TriggerLimits(options.max_files_per_trigger, options.max_bytes_per_trigger, "files")
         options_to_pushdown(options, schema, None)  # a wrong predicate is refused before the first file
         self._schema = schema
+        self._spellings = FolderSpellings(
+            schema, is_inferred=is_inferred or tracker is not None, is_stored=tracker is not None
+        )
         self._planners: dict[object, ReadPlanner] = {}
         """By the reader types, and by the names of the `k=v` folders, which decide the columns that records fill."""
         self._latest: Offset | None = None
@@ -136,6 +139,10 @@ class FileStream(Follower):
         self._follower.accept_errands(results)
 
     def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
+        with stream_hints(self._options):
+            return self._find_latest(start, limits)
+
+    def _find_latest(self, start: Offset, limits: TriggerLimits) -> Offset:
         before, self._begun = self._begun or self._progress(start, start), None
         self._resume(before)
         latest = self._follower.latest(before, limits.items, limits.size)
@@ -145,6 +152,9 @@ class FileStream(Follower):
             summary = self._follower.summary
             folders = partition_schema(self._follower.batch, self._options.partition_type_inference)
             self._tracker.admit(InputTypes(summary.formats, tuple(summary.described), folders))
+        if self._latest is None:
+            self._spellings.remember(file.folders for file in before.files)
+        self._spellings.check(file.partition for file in self._follower.batch)
         latest = self._add_what_lasts(before, latest)
         if self._latest is None or latest.units.wanted != before.units.wanted:
             known = self._catalogue.formats
@@ -165,6 +175,10 @@ class FileStream(Follower):
         return dict(Counter(self._follower.left_out.values()))
 
     def tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None = None, parallelism: int = 0) -> list[Task]:
+        with stream_hints(self._options):
+            return self._make_tasks(start, end, pushdown)
+
+    def _make_tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None) -> list[Task]:
         if start == end:
             return []
         progress = self._progress(end, start)

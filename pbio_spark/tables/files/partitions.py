@@ -13,6 +13,7 @@ import re
 from collections.abc import Iterable, Sequence
 from datetime import date
 from decimal import Decimal
+from typing import TypeAlias
 
 import numpy as np
 import pyarrow as pa
@@ -26,6 +27,16 @@ from pbio_spark.tables.files.listing import ListedFile
 _INTEGER = re.compile(r"[+-]?\d{1,38}", re.ASCII)
 _NUMBER = re.compile(r"[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?", re.ASCII)
 _DATE = re.compile(r"\d{4}-\d{2}-\d{2}")
+_LOSES_SPELLING = re.compile(r"\+.*|-?0\d.*|-?\d*\.\d+0|\d+[eE]\d+", re.ASCII)
+"""What no program prints for a number, and so may be a code or a version: `+49`, `02134`, `1.10`, `12e3`."""
+_TIME_UNIT = re.compile("year|month|week|day|hour|minute|second", re.IGNORECASE)
+"""In the name of a folder such as `month=01`, whose zero only pads."""
+
+_IN_GIVEN_SCHEMA = "give a schema in which the column is a string"
+_IN_QUERY = "set the option partitionTypeInference to false, or make the column a string in .schema(...)"
+_IN_STORED_SCHEMA = 'change its "type" to "string" in the last file at schemaLocation, and start a new target'
+
+_Folders: TypeAlias = tuple[tuple[str, str | None], ...]
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -50,21 +61,58 @@ def partition_schema(files: Sequence[ListedFile], infers_types: bool = True) -> 
 
 
 def infer_partition_columns(files: Sequence[ListedFile], infers_types: bool) -> pa.Schema:
-    """`partition_schema` for a query, with a warning where two spellings become one value."""
+    """`partition_schema` for a query, with a warning where a number does not keep the name of its folder."""
     schema = partition_schema(files, infers_types)
-    for depth, column in enumerate(schema):
-        texts = {file.partition[depth][1] for file in files} if _is_number(column.type) else set()
-        spellings: dict[Decimal, str] = {}
-        for text in sorted(filter(None, texts)):
-            if (other := spellings.setdefault(Decimal(text), text)) != text:
-                log.warning(
-                    "the folders %s and %s are read as one number; to keep them apart, give a schema in which the "
-                    "column is a string, or set the option partitionTypeInference to false",
-                    f"{column.name}={other}",
-                    f"{column.name}={text}",
-                )
-                break
+    FolderSpellings(schema, is_inferred=True).check(file.partition for file in files)
     return schema
+
+
+class FolderSpellings:
+    """Warns if a column of numbers loses what the names of folders say: `1.1` and `1.10` merge, and `02134` is 2134.
+
+    Args:
+        is_inferred: whether the folders gave the types. A user who states a number expects to lose its spelling.
+        is_stored: whether the types are kept at `schemaLocation`.
+    """
+
+    def __init__(self, schema: pa.Schema, *, is_inferred: bool, is_stored: bool = False) -> None:
+        self._numbers = {column.name.lower() for column in schema if _is_number(column.type)}
+        self._is_inferred = is_inferred
+        self._remedy = _IN_STORED_SCHEMA if is_stored else _IN_QUERY if is_inferred else _IN_GIVEN_SCHEMA
+        self._spellings: dict[tuple[str, Decimal], str] = {}
+        self._merged: set[str] = set()
+        self._changed: set[str] = set()
+
+    def remember(self, partitions: Iterable[_Folders]) -> None:
+        """Note the folders that earlier runs have read."""
+        for name, text in self._list_numbers(partitions):
+            self._spellings.setdefault((name, Decimal(text)), text)
+
+    def check(self, partitions: Iterable[_Folders]) -> None:
+        """Warn of the folders of some files; for each column at most once of a merge, and once of a lost spelling."""
+        folders = self._list_numbers(partitions)
+        for name, text in folders:
+            other = self._spellings.setdefault((name, Decimal(text)), text)
+            if other != text and name not in self._merged:
+                self._merged.add(name)
+                message = "the folders %s=%s and %s=%s are read as one number; to keep them apart, %s"
+                log.warning(message, name, other, name, text, self._remedy)
+        for name, text in folders if self._is_inferred else ():
+            is_padded_time = len(text) == 2 and _TIME_UNIT.search(name)
+            if _LOSES_SPELLING.fullmatch(text) and not is_padded_time and name not in self._merged | self._changed:
+                self._changed.add(name)
+                number = int(text) if _INTEGER.fullmatch(text) else float(text)
+                message = "the folder %s=%s is read as the number %s; to keep its text, %s"
+                log.warning(message, name, text, number, self._remedy)
+
+    def _list_numbers(self, partitions: Iterable[_Folders]) -> list[tuple[str, str]]:
+        folders = {(name, text) for partition in set(partitions) for name, text in partition if text}
+        return sorted((name, text) for name, text in folders if name.lower() in self._numbers and _is_decimal(text))
+
+
+def _is_decimal(text: str) -> bool:
+    """Whether a text is a number whose exponent `Decimal` can hold."""
+    return bool(_NUMBER.fullmatch(text)) and len(text.lower().partition("e")[2]) < 10
 
 
 def may_have_rows(files: Iterable[ListedFile], predicate: Predicate, schema: pa.Schema) -> list[bool]:

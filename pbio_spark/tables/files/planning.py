@@ -248,12 +248,16 @@ def files_to_read(paths: Sequence[str], options: Options) -> list[ListedFile]:
     return files
 
 
-def scan_to_schema(scan: FileScan) -> pa.Schema:
+def scan_to_schema(scan: FileScan, folders: pa.Schema | None = None) -> pa.Schema:
     """All columns of a scan: of the formats, of the `k=v` folders, and those that options request.
+
+    Args:
+        folders: their columns, if the caller has inferred them already.
 
     Raises what `infer_schema` and `check_names` raise.
     """
     options, described = scan.options, scan.described
     fields = tag_columns(infer_schema(scan.formats, options, described), scan.formats, options, described)
-    columns = [*fields, *infer_partition_columns(scan.files, scan.options.partition_type_inference)]
-    return with_special_columns(columns, options, METADATA_TYPE)
+    if folders is None:
+        folders = infer_partition_columns(scan.files, options.partition_type_inference)
+    return with_special_columns([*fields, *folders], options, METADATA_TYPE)

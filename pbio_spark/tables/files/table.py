@@ -27,7 +27,7 @@ from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
 from pbio_spark.tables.query.schema import formats_with_records, is_wanted, with_special_columns
-from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker, refuse_given_columns
+from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker, refuse_given_columns, stream_hints
 from pbio_spark.tables.task_sizes import gains_by_threads
 
 
@@ -44,8 +44,9 @@ class FileTable:
     def schema(self) -> pa.Schema:
         """Raises what `files_to_read`, `scan_files`, `scan_to_schema` and `SchemaTracker` raise."""
         if self._options.schema_location is not None:
-            self._tracker = SchemaTracker(self._options, self._find_input_types())
-            return with_special_columns(self._tracker.columns, self._options, METADATA_TYPE)
+            with stream_hints(self._options):
+                self._tracker = SchemaTracker(self._options, self._find_input_types())
+                return with_special_columns(self._tracker.columns, self._options, METADATA_TYPE)
         options = replace(self._options, columns=tuple(self.chosen_columns))
         self._listed_at = time.time()
         self.snapshot = scan_files(files_to_read(self._paths, options), options)

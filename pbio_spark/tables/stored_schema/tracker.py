@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
 
 import pyarrow as pa
@@ -14,6 +15,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.history import are_one_history
+from pbio_spark.hints import GIVEN_SCHEMA, EntryOptions, fitting_hints
 from pbio_spark.options.options import Options
 from pbio_spark.reading.names import new_columns
 from pbio_spark.reading.planning.own_transforms import list_linked_names
@@ -24,6 +26,7 @@ from pbio_spark.tables.stored_schema.location import update_schema
 from pbio_spark.tables.stored_schema.schema import StoredSchema
 
 NO_FOLDERS = pa.schema([])
+_WITH_LOCATION = EntryOptions({}, ("readerFormat", "transform", "fieldAliases", GIVEN_SCHEMA), "without schemaLocation")
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -150,6 +153,11 @@ class SchemaTracker:
 
 def _describe(columns: pa.Schema) -> set[tuple[str, bytes]]:
     return {(column.name, schema_key(pa.schema([column]))) for column in columns}
+
+
+def stream_hints(options: Options) -> AbstractContextManager[None]:
+    """A block whose hints name no option that `schemaLocation` excludes, if the stream has that."""
+    return nullcontext() if options.schema_location is None else fitting_hints(lambda: _WITH_LOCATION)
 
 
 def refuse_given_columns(options: Options, *, is_projection: bool) -> None:

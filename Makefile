@@ -1,6 +1,6 @@
 # `make demo` and `make test` need nothing but Python 3.11 to 3.14 and make; the rest they set up by themselves.
 .DEFAULT_GOAL := help
-.PHONY: help demo check test test-more durations test-oldest test-sparks test-cluster lock fixtures kills soak lint bench profile docs notebooks clean
+.PHONY: help demo check test test-more durations test-oldest test-sparks test-cluster test-arm lock fixtures kills soak lint bench profile docs notebooks clean
 MAKEFLAGS += --no-print-directory
 
 VENV := .venv
@@ -63,6 +63,9 @@ test-cluster:  ## Ship the wheel to YARN and run jobs on HDFS, also with Kerbero
 	@scripts/install-for-tests.sh $(BIN)/python mvn kinit || true
 	@$(MAKE) --silent $(READY)
 	@$(SPARK) $(BIN)/python -m pytest tests/hadoop/cluster.py -k "$(ONLY)"
+
+test-arm: $(READY)  ## Run the README's examples without Spark on emulated ARM Linux; needs micromamba or conda
+	@$(BIN)/python -m tests.platforms.arm
 
 lock:  ## Pin the versions in conf/ again after a change of pyproject.toml; UPGRADE=1 takes the newest
 	@scripts/lock.sh $(if $(UPGRADE),--upgrade)

@@ -64,7 +64,7 @@ class Finding:
 def find_undeclared(old: Profiles, new: Profiles) -> list[Finding]:
     """Between two versions that no transform links."""
     pairs = {path: (old[path], new[path]) for path in old if path in new}
-    renames = list(_find_renames(old, new))
+    renames = list(_doubt_by_values(list(_find_renames(old, new)), old, new))
     pairs |= {rename.path: (rename.old, rename.new) for rename in renames if not rename.is_doubtful}
     markers = (marker for path, pair in pairs.items() for marker in _find_marker(path, *pair))
     return [*renames, *_find_jumps(old, new, FindingKind.SCALED), *markers]
@@ -169,6 +169,21 @@ def _find_renames(old: Profiles, new: Profiles) -> Iterator[Finding]:
                 yield replace(rename, evidence=f"{rename.evidence}; another field fits as well", is_doubtful=True)
             taken |= {rename.path, rename.new_path}
         taken |= claims.keys()
+
+
+def _doubt_by_values(renames: Sequence[Finding], old: Profiles, new: Profiles) -> Iterator[Finding]:
+    """A rename is doubtful if a new field that no rename explains has the old one's values, and fits much better."""
+    explained = {rename.new_path for rename in renames if not rename.is_doubtful}
+    free = [path for path in new if path not in old and path not in explained and new[path].is_evidence]
+    for rename in renames:
+        before, is_respelled = rename.old, rename.path[-1].lower() == rename.new_path[-1].lower()
+        if not (rename.is_doubtful or is_respelled) and before.is_evidence and len(before.frequencies) >= VARIED:
+            most = min(before.measure_distance(rename.new), CLOSE) / 2
+            rivals = (path for path in free if not _declares_units(before, new[path]))
+            if rival := next((path for path in rivals if before.measure_distance(new[path]) < most), None):
+                evidence = f"{rename.evidence}; but {'.'.join(rival)} has the old values"
+                rename = replace(rename, evidence=evidence, is_doubtful=True)
+        yield rename
 
 
 def _weigh_rename(

@@ -28,7 +28,7 @@ class Kinship(Enum):
     REDEFINED = auto()
 
 
-class _Link(NamedTuple):
+class FieldLink(NamedTuple):
     """The field that has the values of another after a step. Between `units`, its line is NaN if it is unknown."""
 
     path: Path
@@ -46,7 +46,7 @@ class _Step(NamedTuple):
 
     before: Mapping[Path, Field]
     after: Mapping[Path, Field]
-    links: Mapping[Path, _Link]
+    links: Mapping[Path, FieldLink]
     used: frozenset[Path]
 
 
@@ -59,6 +59,11 @@ def find_original(graph: TransformGraph, route: Route, path: Path, candidates: I
     """The one of some fields that a route only renames or retypes to a field."""
     steps = [_find_step(graph, hop) for hop in route]
     return next((origin for origin in sorted(candidates) if _arrives(steps, origin, path)), None)
+
+
+def find_links(graph: TransformGraph, hop: Transform) -> Mapping[Path, FieldLink]:
+    """By the fields of a transform's source, the field that has their values after it. Raises MorphError."""
+    return _find_step(graph, hop).links
 
 
 def _arrives(steps: Sequence[_Step], origin: Path, path: Path) -> bool | None:
@@ -77,7 +82,7 @@ def _arrives(steps: Sequence[_Step], origin: Path, path: Path) -> bool | None:
     return _cancel(others, 1e-9) and (is_trusted or _cancel(conversions, 1e-2))  # people round a unit's constants
 
 
-def _returns_to_unit(conversions: Sequence[_Link]) -> bool:
+def _returns_to_unit(conversions: Sequence[FieldLink]) -> bool:
     """Whether some conversions enter each unit as often as they leave it."""
     return all(
         sum(same_unit(unit, link.units[0]) - same_unit(unit, link.units[1]) for link in conversions) == 0
@@ -85,7 +90,7 @@ def _returns_to_unit(conversions: Sequence[_Link]) -> bool:
     )
 
 
-def _cancel(links: Iterable[_Link], tolerance: float) -> bool:
+def _cancel(links: Iterable[FieldLink], tolerance: float) -> bool:
     factor, offset = 1.0, 0.0
     for link in links:
         factor, offset = factor * link.factor, offset * link.factor + link.offset
@@ -96,7 +101,7 @@ def _follow(steps: Sequence[_Step], path: Path) -> Kinship:
     if (is_same := _arrives(steps, path, path)) is not None:
         return Kinship.SAME if is_same else Kinship.REDEFINED
     keeping = [step for step in steps if path in step.before and path in step.after]
-    if changes := sum(not step.links.get(path, _Link(())).keeps(path) for step in keeping):
+    if changes := sum(not step.links.get(path, FieldLink(())).keeps(path) for step in keeping):
         return Kinship.REBUILT if changes == len(steps) == 2 else Kinship.REDEFINED
     is_used = any(path in step.used for step in steps if (path in step.before) != (path in step.after))
     return Kinship.REBUILT if is_used else Kinship.INTERRUPTED
@@ -150,16 +155,16 @@ def _program_to_steps(program: ecode.Program, upgrade: Upgrade) -> tuple[_Step, 
     new, old = record_to_leaves(source), record_to_leaves(parameter_type(program, ecode.Mode.OUT))
     used = {read for path in old for read in effects[path].sources}
     used |= {path for path in old if not isinstance(effects[path], Unwritten)}
-    down, up = dict[Path, _Link](), dict[Path, _Link]()
+    down, up = dict[Path, FieldLink](), dict[Path, FieldLink]()
     for path, field in old.items():
         is_given_up = any((".".join(path[: depth + 1]), None) in upgrade for depth in range(len(path)))
         if path in new and path not in used and not is_given_up:
-            down[path] = up[path] = _Link(path)
+            down[path] = up[path] = FieldLink(path)
         elif (origin := _find_origin(effects[path], source)) is not None:
             inverse = dict(upgrade).get(".".join(origin))
             is_copied_back = None if inverse is None else inverse == ".".join(path)
             if (link := _link(path, effects[path], new[origin], field, is_copied_back)) is not None:
-                up[path] = _Link(origin, 1 / link.factor, -link.offset / link.factor, link.units[::-1])
+                up[path] = FieldLink(origin, 1 / link.factor, -link.offset / link.factor, link.units[::-1])
                 if origin == path or origin not in down:
                     down[origin] = link
     return _Step(new, old, down, frozenset(used)), _Step(old, new, up, frozenset(used))
@@ -176,21 +181,21 @@ def _find_origin(effect: Effect, source: Record) -> Path | None:
     return min(read) if len(read) == 1 else None
 
 
-def _link(path: Path, effect: Effect, new: Field, old: Field, is_copied_back: bool | None) -> _Link | None:
+def _link(path: Path, effect: Effect, new: Field, old: Field, is_copied_back: bool | None) -> FieldLink | None:
     """None if the old field is no copy or linear function of the new one. In doubt, an `upgrade` decides."""
     if new.notes.units and old.notes.units and not same_unit(new.notes.units, old.notes.units):
         line, new_one, old_one = effect_to_assignment(effect), *(10 ** count_decimals(f.notes) for f in (new, old))
         units = new.notes.units, old.notes.units
         if isinstance(line, Linear) and line.factor:
-            return _Link(path, line.factor * new_one / old_one, line.offset / old_one, units)
-        return _Link(path, math.nan, math.nan, units)
+            return FieldLink(path, line.factor * new_one / old_one, line.offset / old_one, units)
+        return FieldLink(path, math.nan, math.nan, units)
     with suppress(NotExpressibleError):
         # Columns have the names of enumerated values and whole decimals, whatever numbers stand for them.
         digits = notes_to_scale(Notes(new.notes.logical), Notes(old.notes.logical)).factor
         is_doubtful = isinstance(effect, Computed) and not (effect.is_in_place or effect.exact)
         if is_doubtful or (assigned := effect_to_assignment(effect)) is None:
             is_renumbered = digits != 1 or (new.notes.symbols and old.notes.symbols)
-            return _Link(path) if (is_renumbered if is_copied_back is None else is_copied_back) else None
+            return FieldLink(path) if (is_renumbered if is_copied_back is None else is_copied_back) else None
         factor, offset = (assigned.factor, assigned.offset) if isinstance(assigned, Linear) else (1.0, 0.0)
-        return _Link(path, factor / digits, offset) if factor else None
+        return FieldLink(path, factor / digits, offset) if factor else None
     return None

@@ -41,6 +41,13 @@ class ChangeKind(StrEnum):
     UNIT = "other unit"
     UNWRITTEN = "unwritten"
     """A transform does not fill the field."""
+    RESCALED = "rescaled"
+    SHIFTED = "shifted"
+    COMPUTED = "computed"
+
+
+OF_MEANING = (ChangeKind.RESCALED, ChangeKind.SHIFTED, ChangeKind.COMPUTED)
+"""The changes of values, which only a transform shows."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +58,8 @@ class FieldChange:
         path: in the old type; of an added field, in the new one.
         old, new: the field in each type, if it is there.
         loss: what readers of the old type lose; empty if nothing.
+        formula: how a transform fills the old field from the new ones, such as `load = busy / 100`.
+        moved_to: the new path of a renamed field, if it does not follow from that of its structure.
     """
 
     kind: ChangeKind
@@ -58,15 +67,19 @@ class FieldChange:
     old: Field | None
     new: Field | None
     loss: str = ""
+    formula: str = ""
+    moved_to: Path = ()
 
     def __str__(self) -> str:
         old, new, what = self.old, self.new, str(self.kind)
-        if old is not None and new is not None:
+        if self.formula:
+            what += f", {self.formula}"
+        elif old is not None and new is not None:
             what = {
                 ChangeKind.RENAMED: f"renamed to {new.name}, it seems",
                 ChangeKind.RETYPED: f"{type_text(old)} -> {type_text(new)}",
                 ChangeKind.UNIT: f"unit {old.notes.units or 'none'} -> {new.notes.units or 'none'}",
-            }[self.kind]
+            }.get(self.kind, what)
         return f"{'.'.join(self.path)}: {what}{'; ' * bool(self.loss)}{self.loss}"
 
 

@@ -13,6 +13,7 @@ import pyarrow as pa
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.reports import DerivationVersion, versions_of
+from pbio_spark.channels.display import show_channel
 from pbio_spark.channels.log.root import look
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.named import AnyChannel
@@ -99,6 +100,12 @@ class Channel:
         with self.space.history.lock:
             self.space.history.catch_up()
             return self.space.history.state.status(self._find(self.name).id)
+
+    def __repr__(self) -> str:
+        return f"<Channel {self.name!r}>"
+
+    def _repr_html_(self) -> str:
+        return show_channel(self.info, self.space.folder, self.space.history, self.space.formats)
 
     def derivation_versions(self) -> list[DerivationVersion]:
         """The versions of a derived channel's derivation, oldest first; empty for other channels. Reads the log.

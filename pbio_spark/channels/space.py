@@ -23,6 +23,7 @@ from pbio_spark.channels.derive.doubts import doubt_new_code
 from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions, to_modulator
 from pbio_spark.channels.derive.reports import DerivationReport, state_to_reports
 from pbio_spark.channels.derive.source import Source
+from pbio_spark.channels.display import show_space
 from pbio_spark.channels.layout import LIVE
 from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.live.tcp import LiveTcp
@@ -415,6 +416,12 @@ class ChannelSpace:
         """All channels, by name. Raises PBIO_NO_SPACE if the space is gone."""
         with self.history.lock:
             return sorted(look(self.history, self.folder, self.id).channels.values(), key=lambda info: info.name)
+
+    def __repr__(self) -> str:
+        return f"<ChannelSpace {self.id}>"
+
+    def _repr_html_(self) -> str:
+        return show_space(self.channels(), self.folder, self.formats)
 
     def drop_channel(self, name: AnyChannel) -> None:
         """Drop a channel: nothing more can be published to it, and its name becomes free.

@@ -47,7 +47,7 @@ def report(
     """
     from pbio_spark.explore.description import survey_of
     from pbio_spark.explore.html import page
-    from pbio_spark.explore.html.markup import counted
+    from pbio_spark.markup import counted
 
     if output != "-" and not output.lower().endswith((".html", ".htm")):
         raise typer.BadParameter(f"--output {output!r} does not end in .html")

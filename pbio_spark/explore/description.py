@@ -3,7 +3,7 @@
 >>> import pbio_spark as pbio
 >>> old, new = (pbio.Format.of(pbio.parse_record({"Load": {"load": type_}})) for type_ in ("float32", "float64"))
 >>> describe(pbio.MemoryStore([old, new])).changes
-old     new     field  change   before   after    transform
+old     new     field  change   before   after    formula
 Load@1  Load@2  load   retyped  float32  float64
 """
 
@@ -14,6 +14,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property
 from html import escape
+from itertools import islice
 from typing import Any, TypeAlias
 
 from ecode.errors import valid_text
@@ -27,7 +28,7 @@ from pbio_spark.text import printable, table
 
 _Row: TypeAlias = tuple[Any, ...]
 _ROWS, _LETTERS = 60, 48
-"""The most rows of a part as text, and the most letters of a cell."""
+"""The most rows of a part as text, and the most letters of a cell; a formula may have twice as many."""
 
 
 class DescriptionPart:
@@ -53,9 +54,13 @@ class DescriptionPart:
         return require("pandas", "viz").DataFrame(self._rows, columns=list(self.columns))
 
     def __repr__(self) -> str:
-        rows = [tuple(map(_cell, row)) for row in self._rows[:_ROWS]]
+        columns = tuple(name for name in self.columns if name != "transform")  # a program has no room in a cell
+        rows = [
+            tuple(_cell(row[name], _LETTERS * (2 if name == "formula" else 1)) for name in columns)
+            for row in islice(self, _ROWS)
+        ]
         more = f"\nand {len(self) - _ROWS:,} more rows" * (len(self) > _ROWS)
-        return table(self.columns, rows, right="fields records bytes offset size") + more
+        return table(columns, rows, right="fields records bytes offset size") + more
 
     def _repr_html_(self) -> str:
         return self._draw()
@@ -67,10 +72,10 @@ def _valid(value: Any) -> Any:
     return valid_text(value) if isinstance(value, str) else value
 
 
-def _cell(value: object) -> str:
+def _cell(value: object, most: int) -> str:
     text = "" if value is None else ", ".join(value) if isinstance(value, list) else str(value)
     text = printable(" ".join(text.split()))
-    return text if len(text) <= _LETTERS else f"{text[: _LETTERS - 1]}…"
+    return text if len(text) <= most else f"{text[: most - 1]}…"
 
 
 class FormatDescription:
@@ -127,16 +132,17 @@ class FormatDescription:
 
     @cached_property
     def changes(self) -> DescriptionPart:
-        """A row for each change of a field from one version to the next, with the E-code that bridges the step."""
+        """A row for each change of a field from one version to the next, with the E-code that bridges the step, and
+        the formula by which that fills the field."""
         rows: list[_Row] = []
         for step in self._survey.steps:
-            transform = self._survey.transform_of(step)
+            ecode = None if step.transform is None else step.transform.ecode
             changes: list[_Row] = [
-                (".".join(one.path), str(one.kind), *before_and_after(one, step.type_names)) for one in step.changes
+                (".".join(one.path), str(one.kind), *before_and_after(one, step.type_names), ecode, one.formula or None)
+                for one in step.changes
             ]
-            ecode = None if transform is None else transform.ecode
-            rows += [(step.old.label, step.new.label, *change, ecode) for change in changes or [(None,) * 4]]
-        return self._part("changes", "old new field change before after transform", rows)
+            rows += [(step.old.label, step.new.label, *row) for row in changes or [(*[None] * 4, ecode, None)]]
+        return self._part("changes", "old new field change before after transform formula", rows)
 
     @cached_property
     def readers(self) -> DescriptionPart:

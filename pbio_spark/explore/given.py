@@ -19,16 +19,16 @@ Formats: TypeAlias = "Place | Iterable[Format] | TransformGraph"
 _HINT = "give a path, formats such as pbio.read_formats(path) gives, a TransformGraph, or "
 
 
-def given_to_lineage(given: Lineage | Formats) -> Lineage:
+def given_to_lineage(given: Lineage | Formats, other: str = "morph.lineage(graph)") -> Lineage:
     """The lineage of the given formats.
 
     Raises PBIO_BAD_VALUE, PBIO_NO_SCHEMA without a format in the files, and what reading them raises.
     """
-    return given if isinstance(given, Lineage) else lineage(_graph_of(given, "morph.lineage(graph)"))
+    return given if isinstance(given, Lineage) else lineage(_graph_of(given, other))
 
 
 def given_to_versions(
-    given: Mapping[str, Record] | Formats, other: str = "a dict of record types"
+    given: Mapping[str, Record] | Lineage | Formats, other: str = "a dict of record types"
 ) -> dict[str, Record]:
     """Record types, oldest first; those of files, formats and graphs are called `name@version`.
 
@@ -40,7 +40,7 @@ def given_to_versions(
             hint = "give each version's record type: format.record, or pbio.parse_record(...)"
             raise PbioError("PBIO_BAD_VALUE", f"a version cannot be of type {wrong[0]}", hint=hint)
         return dict(given)
-    return {one.label: one.record for one in lineage(_graph_of(given, other)).types if one.record is not None}
+    return {one.label: one.record for one in given_to_lineage(given, other).types if one.record is not None}
 
 
 def _graph_of(given: Formats, other: str) -> TransformGraph:

@@ -54,6 +54,7 @@ class Inventory:
     Attributes:
         sizes: the bytes of records with their headers, uncompressed.
         origins: the files or channels with records.
+        paths: those of the origins, each with its place in their order.
         places: how many of each kind were read: `file`, `channel`, `format store`.
         problems: what could not be counted, and why.
         declared: the formats of ULog files, which declare topics that they do not log.
@@ -63,6 +64,7 @@ class Inventory:
     records: Counter[bytes] = field(default_factory=Counter)
     sizes: Counter[bytes] = field(default_factory=Counter)
     origins: dict[bytes, dict[Origin, None]] = field(default_factory=dict)
+    paths: dict[str, int] = field(default_factory=dict)
     places: Counter[str] = field(default_factory=Counter)
     problems: list[tuple[str, PbioError]] = field(default_factory=list)
     declared: set[bytes] = field(default_factory=set)
@@ -82,6 +84,7 @@ class Inventory:
         self.records[format_id] += records
         self.sizes[format_id] += size
         self.origins.setdefault(format_id, {})[origin] = None
+        self.paths.setdefault(origin.path, len(self.paths))
 
     def name_origins(self, format_id: bytes) -> list[str]:
         return list(dict.fromkeys(origin.name for origin in self.origins.get(format_id, ())))

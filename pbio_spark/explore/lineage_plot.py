@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from morph import Lineage
-from morph.evolution.changes import ChangeKind
+from morph.evolution.changes import OF_MEANING, ChangeKind
 from pbio_spark.explore.axes import (
     LINE,
     MONO,
@@ -65,9 +65,9 @@ def lineage_plot(lineage: Lineage | Formats, ax: Axes | None = None) -> Axes:
     left = CURVES if any(rows[newer] - rows[older] != 1 for newer, older in arrows) else 0
     box = 0.2 + width_of(labels.values())
     texts = [text for listed in remarks.values() for _, text in listed]
-    marks: list[tuple[str, Mapping[str, Any]]] = [("a transform, from the newer to the older version", ARROW)] * bool(
-        arrows
-    )
+    marks: list[tuple[str, Mapping[str, Any]]] = [
+        ("a transform: it fills the older version from the newer", ARROW)
+    ] * bool(arrows)
     marks += [("a format that is not here", UNKNOWN)] * any(not version.name for version in versions)
     legend = Legend(marks, left + box + (0.15 + CHIP + width_of(texts, SMALL, family=MONO) if texts else 0))
     ax = axes_of(ax, 0.15 + legend.width, 0.1 + height + legend.height)
@@ -111,7 +111,9 @@ def _list_changes(step: VersionStep, rows: Mapping[str, int]) -> Iterator[_Remar
     elif rows[step.new.key] - rows[step.old.key] != 1 or len(step.new.older) > 1:
         yield None, wrap(f"Since {step.old.label}")
     for change in step.changes[:MAX_CHANGES]:
-        yield change.kind, wrap(f"{'.'.join(change.path)}  {step.detail(change)}", 72)
+        gap, is_guess = " " if change.kind in OF_MEANING else "  ", step.transform is None
+        doubt = ", it seems" * (is_guess and change.kind is ChangeKind.RENAMED)
+        yield change.kind, wrap(f"{'.'.join(change.path)}{gap}{step.detail(change)}{doubt}", 72)
     if len(step.changes) > MAX_CHANGES:
         yield None, f"and {len(step.changes) - MAX_CHANGES:,} more"
     if not step.changes:

@@ -12,7 +12,9 @@ AMBER = "#eba31c"
 """Lossy, or changed."""
 RED = "#d9485f"
 """Rejected, or removed."""
-SERIES = (BLUE, AMBER, GREEN, RED, "#8a63d2", GREY)
+VIOLET = "#8a63d2"
+"""Of another meaning."""
+SERIES = (BLUE, AMBER, GREEN, RED, VIOLET, GREY)
 """For things that only need to be told apart."""
 
 CSS = f".pbio {{ --grey: {GREY}; --blue: {BLUE}; --green: {GREEN}; --amber: {AMBER}; --red: {RED}; }}\n"
@@ -26,6 +28,12 @@ def mix(colour: str, share: float, base: str = PAPER) -> str:
     """
     channels = zip(bytes.fromhex(colour[1:]), bytes.fromhex(base[1:]), strict=True)
     return "#" + bytes(round(share * own + (1 - share) * other) for own, other in channels).hex()
+
+
+def pick_colour(number: int) -> str:
+    """`SERIES`, then its darker and its lighter shades, and so on in turn."""
+    turn, place = divmod(number % (3 * len(SERIES)), len(SERIES))
+    return mix(SERIES[place], 0.5 if turn else 1, INK if turn == 1 else PAPER)
 
 
 SOFT = mix(INK, 0.68)

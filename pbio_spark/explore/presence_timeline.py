@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from itertools import islice
-from typing import TYPE_CHECKING
+from contextlib import suppress
+from itertools import count, islice
+from typing import TYPE_CHECKING, NamedTuple
 
 from ecode.types import Field, Record, references
+from morph import Lineage, MorphError
+from morph.evolution.changes import OF_MEANING
 from pbio_spark.explore.axes import (
     MANY,
     MONO,
@@ -21,9 +24,10 @@ from pbio_spark.explore.axes import (
     with_plain_text,
     wrap,
 )
-from pbio_spark.explore.given import Formats, given_to_versions
-from pbio_spark.explore.palette import AMBER, BLUE, GREEN, INK, PAPER, RED, mix
-from pbio_spark.explore.type_names import TypeNames
+from pbio_spark.explore.given import Formats, given_to_lineage, given_to_versions
+from pbio_spark.explore.palette import AMBER, BLUE, GREEN, INK, PAPER, RED, VIOLET, mix
+from pbio_spark.explore.steps import VersionStep, steps_of
+from pbio_spark.formats.type_names import TypeNames
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -31,27 +35,52 @@ if TYPE_CHECKING:
 MAX_FIELDS = 200
 """The most fields that are drawn."""
 PRESENT, ADDED, CHANGED, REMOVED = "present", "added", "another type or unit", "removed"
-COLOURS = {PRESENT: mix(BLUE, 0.16), ADDED: mix(GREEN, 0.4), CHANGED: mix(AMBER, 0.45), REMOVED: mix(RED, 0.4)}
+RENAMED, REDEFINED = "renamed", "other values"
+COLOURS = {
+    PRESENT: mix(BLUE, 0.16),
+    ADDED: mix(GREEN, 0.4),
+    RENAMED: mix(BLUE, 0.45),
+    CHANGED: mix(AMBER, 0.45),
+    REDEFINED: mix(VIOLET, 0.4),
+    REMOVED: mix(RED, 0.4),
+}
+
+
+class _TimelineCell(NamedTuple):
+    column: int
+    row: int
+    path: str
+    state: str
+    lines: tuple[str, ...]
 
 
 def presence_timeline(versions: Mapping[str, Record] | Formats, ax: Axes | None = None) -> Axes:
     """A row for each field, a column for each version, oldest first. A cell has the field's type, and its colour says
-    what changed since the version before.
+    what changed since the version before. A field keeps its row through the renames that transforms declare, and a
+    formula gives the earlier field from the later ones.
 
     Args:
         versions: record types by their labels, oldest first; or formats, a graph of them, or paths of files.
 
     Raises PBIO_MISSING_EXTRA, PBIO_BAD_VALUE for anything else, and what `pbio.read_formats` raises.
     """
-    versions = given_to_versions(versions)
+    lineage = Lineage() if isinstance(versions, Mapping) else given_to_lineage(versions, "a dict of record types")
+    versions = given_to_versions(versions if isinstance(versions, Mapping) else lineage)
+    steps: dict[str, VersionStep] = {}
+    with suppress(MorphError):  # of types that are too large to compare, the first fields are still drawn
+        steps = {step.new.label: step for step in steps_of(lineage, only_declared=True)}
     types = {key: dict(islice(field_types(record), MAX_FIELDS + 1)) for key, record in versions.items()}
-    paths = list(dict.fromkeys(path for by_path in types.values() for path in by_path))
-    rows = {path: y for y, path in enumerate(paths[:MAX_FIELDS])}
+    found, names = list(_compare(types, steps)), dict[int, dict[str, None]]()
+    for cell in found:
+        names.setdefault(cell.row, {})[cell.path] = None
+    rows = [" → ".join(paths) for paths in islice(names.values(), MAX_FIELDS)]
     is_narrow = len(versions) > MANY
-    cells = [(x, rows[path], state, wrap(text, 30)) for x, path, state, text in _compare(types) if path in rows]
+    cells = [
+        (x, y, state, "\n".join(wrap(line, 30) for line in lines)) for x, y, _, state, lines in found if y < len(rows)
+    ]
     texts = [] if is_narrow else [text for *_, text in cells]
     name, labels = split_name(versions)
-    title = f"{name} (the first {MAX_FIELDS} fields)".strip() if len(paths) > MAX_FIELDS else name
+    title = f"{name} (the first {MAX_FIELDS} fields)".strip() if len(names) > MAX_FIELDS else name
     heads, fields = ColumnHeads(title, labels.values(), is_narrow=is_narrow), [wrap(path) for path in rows]
     column = max(heads.width, 0 if is_narrow else 1.1, 0.1 + width_of(texts, SMALL, family=MONO))
     states = {state for _, _, state, _ in cells}
@@ -71,15 +100,36 @@ def presence_timeline(versions: Mapping[str, Record] | Formats, ax: Axes | None 
     return with_plain_text(ax)
 
 
-def _compare(types: Mapping[str, Mapping[str, str]]) -> Iterator[tuple[int, str, str, str]]:
-    """The column, the path, the state and the type of each cell. A version follows the last one of its name."""
-    latest: dict[str, Mapping[str, str]] = {}
+def _compare(types: Mapping[str, Mapping[str, str]], steps: Mapping[str, VersionStep]) -> Iterator[_TimelineCell]:
+    """A version follows the one that its transform fills, or else the last one of its name."""
+    latest, by_name, rows, numbers = dict[str, str](), dict[str, int](), dict[str, dict[str, int]](), count()
     for x, (key, now) in enumerate(types.items()):
-        name = key.rpartition("@")[0]
-        before, latest[name] = latest.get(name, now), now
+        name, step = key.rpartition("@")[0], steps.get(key)
+        if step is not None and step.old.label in rows:
+            earlier = step.old.label
+            origins = {".".join(new): ".".join(old) for old, new in step.find_successors().items()}
+            formulas = {".".join(one.path): (one.formula,) for one in step.changes if one.kind in OF_MEANING}
+        else:
+            earlier = latest.get(name, key)
+            origins, formulas = {path: path for path in types[earlier]}, {}
+        before, latest[name] = types[earlier], key
+        origins = {path: origin for path, origin in origins.items() if path in now and origin in before}
+        own = {path: rows[earlier][origin] for path, origin in origins.items() if earlier != key}
         for path, text in now.items():
-            yield x, path, ADDED if path not in before else PRESENT if before[path] == text else CHANGED, text
-        yield from ((x, path, REMOVED, "") for path in before if path not in now)
+            if path not in own:
+                is_free = path in by_name and by_name[path] not in (*own.values(), *rows.get(earlier, {}).values())
+                own[path] = by_name[path] if is_free else next(numbers)
+            if (origin := origins.get(path)) is None:
+                yield _TimelineCell(x, own[path], path, ADDED, (text,))
+                continue
+            is_renamed = origin.rpartition(".")[2] != path.rpartition(".")[2] or origin.count(".") != path.count(".")
+            state = CHANGED if before[origin] != text else RENAMED if is_renamed else PRESENT
+            lines = (*[path] * (is_renamed and origin not in formulas), text, *formulas.get(origin, ()))
+            yield _TimelineCell(x, own[path], path, REDEFINED if origin in formulas else state, lines)
+        rows[key] = own
+        by_name |= own
+        for path in (path for path in before if path not in origins.values()):
+            yield _TimelineCell(x, rows[earlier][path], path, REMOVED, formulas.get(path, ()))
 
 
 def field_types(record: Record) -> Iterator[tuple[str, str]]:
@@ -92,7 +142,7 @@ def field_types(record: Record) -> Iterator[tuple[str, str]]:
         f, path, around = stack.pop()
         if f.notes.hidden:
             continue
-        yield path, type_names.spell(f) + f" in {f.notes.units}" * bool(f.notes.units)
+        yield path, type_names.spell_with_unit(f)
         for name in references(f.type):
             if name not in around:
                 stack += [(g, f"{path}.{g.name}", (*around, name)) for g in reversed(structs[name].fields)]

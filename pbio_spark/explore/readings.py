@@ -16,8 +16,8 @@ from morph.history import History
 from morph.resolution import Verdict
 from pbio_spark.errors import PbioError
 from pbio_spark.explore.steps import before_and_after
-from pbio_spark.explore.type_names import TypeNames
 from pbio_spark.formats import Format
+from pbio_spark.formats.type_names import TypeNames
 
 _UNREAD = (ChangeKind.ADDED, ChangeKind.RENAMED)
 

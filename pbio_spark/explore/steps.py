@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ecode.types import Field, Record
-from morph import Lineage
-from morph.evolution.changes import ChangeKind, FieldChange, field_changes
+from morph import Lineage, MorphError, Transform, TransformGraph
+from morph.evolution.changes import OF_MEANING, ChangeKind, FieldChange, field_changes
+from morph.evolution.declared import declared_changes, find_successors
 from morph.evolution.lineages import Relative
 from morph.evolution.renames import known_renames
-from pbio_spark.explore.type_names import TypeNames
+from morph.units import Path
+from pbio_spark.formats.type_names import TypeNames
 
 if TYPE_CHECKING:
     from pbio_spark.explore.evidence.findings import Finding
@@ -19,34 +22,58 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class VersionStep:
-    """From a version to a later one."""
+    """From a version to a later one; `transform` fills the old one from the new one."""
 
     old: Relative
     new: Relative
     changes: tuple[FieldChange, ...]
     type_names: TypeNames
     records: tuple[Record, Record]
+    transform: Transform | None
     findings: tuple[Finding, ...] = ()
 
     def detail(self, change: FieldChange) -> str:
-        """What stands beside the name of a changed field: `int32`, `→ new_name`, `float32 → float64`."""
+        """What follows the name of a changed field: `int32`, `→ new_name`, `float32 → float64`, `= busy / 100`."""
+        if change.kind in OF_MEANING:
+            return change.formula.removeprefix(f"{'.'.join(change.path)} ")
+        if change.kind is ChangeKind.UNWRITTEN:
+            return "gets no value from the transform"
         before, after = before_and_after(change, self.type_names)
         details = {ChangeKind.ADDED: after, ChangeKind.REMOVED: before, ChangeKind.RENAMED: f"→ {after}"}
         return details.get(change.kind) or f"{before or 'none'} → {after or 'none'}"
 
+    def find_successors(self) -> dict[Path, Path]:
+        """For each field of the old version that the new one still has, its path there."""
+        return find_successors(self.changes, *self.records)
 
-def steps_of(lineage: Lineage) -> Iterator[VersionStep]:
+
+def steps_of(lineage: Lineage, *, only_declared: bool = False) -> Iterator[VersionStep]:
     """Each version follows those that its transforms lead to; without any, the one before it of its name."""
     by_key = {one.key: one for one in lineage.types}
     latest: dict[str, Relative] = {}
     for new in lineage.types:
         olds = [by_key[key] for key in new.older if key != new.key and by_key[key].name]
         for old in olds or ([latest[new.name]] if new.name in latest else []):
-            if old.record is not None and new.record is not None:
-                renames = {} if lineage.graph is None else known_renames(lineage.graph, old.key, new.key)
-                changes = field_changes(old.record, new.record, renames)
-                yield VersionStep(old, new, changes, TypeNames(old.record, new.record), (old.record, new.record))
+            transform = None if lineage.graph is None else _find_transform(lineage.graph, old, new)
+            if old.record is not None and new.record is not None and (transform or not only_declared):
+                records = old.record, new.record
+                changes = _list_changes(lineage.graph, (old.key, new.key), records, transform)
+                yield VersionStep(old, new, changes, TypeNames(*records), records, transform)
         latest[new.name] = new
+
+
+def _find_transform(graph: TransformGraph, old: Relative, new: Relative) -> Transform | None:
+    carried = (hop for key in (new.key, *new.others) for hop in graph.transforms_of(key))
+    return next((hop for hop in carried if hop.target in (old.key, *old.others)), None)
+
+
+def _list_changes(
+    graph: TransformGraph | None, keys: tuple[str, str], records: tuple[Record, Record], transform: Transform | None
+) -> tuple[FieldChange, ...]:
+    if graph is not None and transform is not None:
+        with suppress(MorphError):  # reads do not use such a transform either
+            return declared_changes(graph, transform)
+    return field_changes(*records, {} if graph is None else known_renames(graph, *keys))
 
 
 def families_of(lineage: Lineage) -> list[list[Relative]]:
@@ -72,4 +99,6 @@ def before_and_after(change: FieldChange, type_names: TypeNames) -> tuple[str | 
             return field.notes.units
         return field.name if change.kind is ChangeKind.RENAMED else type_names.spell(field)
 
+    if change.moved_to:
+        return ".".join(change.path), ".".join(change.moved_to)
     return describe(change.old), describe(change.new)

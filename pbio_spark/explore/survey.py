@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
-from itertools import accumulate, groupby
+from itertools import accumulate
 
 from ecode.types import Basic, Kind, Ref
 from morph import Lineage, MorphError, Transform
@@ -31,12 +31,12 @@ from pbio_spark.explore.evidence.suggestions import StepEntries, findings_to_ren
 from pbio_spark.explore.inventory import Advance, Inventory
 from pbio_spark.explore.readings import Reading, readings_by
 from pbio_spark.explore.steps import VersionStep, families_of, steps_of
-from pbio_spark.explore.type_names import TypeNames
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.slots import slot_content, slot_size
 from pbio_spark.formats.formats_to_graph import formats_to_graph
 from pbio_spark.formats.merge import nulls_to_pointers
 from pbio_spark.formats.record_json import record_to_json
+from pbio_spark.formats.type_names import TypeNames
 from pbio_spark.reading.catalogue import Catalogue
 
 MOST_COMPARED = 100
@@ -83,36 +83,43 @@ class FormatSurvey:
     def formats(self) -> Iterator[tuple[Relative, Format]]:
         """Each format after its version."""
         for version in (one for family in self.families for one in family):
-            yield from ((version, form) for form in self._formats_of(version))
+            yield from ((version, form) for form in self.formats_of(version))
 
     @cached_property
     def steps(self) -> list[VersionStep]:
-        order = {one.key: number for number, family in enumerate(self.families) for one in family}
-        steps = sorted(steps_of(self.lineage), key=lambda step: order[step.new.key])
-        return [step for _, own in groupby(steps, lambda step: order[step.new.key]) for step in self._weigh(list(own))]
+        return [step for family in self.families for step in self.find_steps(family)]
+
+    def find_steps(self, family: list[Relative]) -> list[VersionStep]:
+        """Those of one family, for which no other is sampled."""
+        keys = {version.key for version in family}
+        return list(self._weigh([step for step in self._unweighed_steps if step.new.key in keys]))
+
+    @cached_property
+    def _unweighed_steps(self) -> list[VersionStep]:
+        return list(steps_of(self.lineage))
 
     @cached_property
     def undeclared(self) -> list[StepEntries]:
-        steps = [step for step in self.steps if self.transform_of(step) is None]
+        steps = [step for step in self.steps if step.transform is None]
         return [steps_to_entries([step for step in steps if step.new in family]) for family in self.families]
 
     def profile(self, version: Relative, reader: Relative | None = None) -> Profiles:
         """The fields of a version, or those that a reader gets of its records."""
-        widest = max(self._formats_of(reader or version), key=lambda form: count_nullable(form.record))
-        return self._profiler.profile(self._formats_of(version), widest)
+        widest = max(self.formats_of(reader or version), key=lambda form: count_nullable(form.record))
+        return self._profiler.profile(self.formats_of(version), widest)
 
-    def _formats_of(self, version: Relative) -> list[Format]:
+    def formats_of(self, version: Relative) -> list[Format]:
         return [self.inventory.formats[bytes.fromhex(key)] for key in (version.key, *version.others)]
 
-    def _count(self, version: Relative) -> int:
-        return sum(self.inventory.records[form.id] for form in self._formats_of(version))
+    def count_records(self, version: Relative) -> int:
+        return sum(self.inventory.records[form.id] for form in self.formats_of(version))
 
     def _weigh(self, family: list[VersionStep]) -> Iterator[VersionStep]:
         """The steps of a family, of which those without a transform get their findings."""
-        pairs = [(self.profile(step.old), self.profile(step.new)) for step in family if not self.transform_of(step)]
+        pairs = [(self.profile(step.old), self.profile(step.new)) for step in family if not step.transform]
         weighed = doubt_unsteady([(old, new, find_undeclared(old, new)) for old, new in pairs])
         for step in family:
-            if self.transform_of(step):
+            if step.transform:
                 yield step
             else:
                 renames = findings_to_renames(step.records[0], findings := next(weighed))
@@ -120,7 +127,7 @@ class FormatSurvey:
 
     def spell(self, version: Relative) -> object:
         """For `from` or `to`: its type, which also serves files without the version; its ID if that is ambiguous."""
-        formats = self._formats_of(version)
+        formats = self.formats_of(version)
         namesakes = Catalogue(form for form in self.inventory.formats.values() if form.name == version.name)
         with suppress(PbioError):
             if {
@@ -133,8 +140,10 @@ class FormatSurvey:
     def findings(self) -> list[tuple[VersionStep, Finding, str | None]]:
         """Each with its suggestion as JSON. Those that put wrong values into a table come first, then the newest."""
         findings: list[tuple[VersionStep, Finding, str | None]] = []
-        declared = [step for step in self.steps if self.transform_of(step)]
-        declared = [step for step in declared if min(self._count(step.old), self._count(step.new)) >= ENOUGH]
+        declared = [step for step in self.steps if step.transform]
+        declared = [
+            step for step in declared if min(self.count_records(step.old), self.count_records(step.new)) >= ENOUGH
+        ]
         for done, step in enumerate(declared := declared[-MOST_RUN:]):
             self._advance("transforms", done, len(declared))
             jumps = find_remaining_jumps(self.profile(step.old), self.profile(step.new, step.old))
@@ -151,11 +160,6 @@ class FormatSurvey:
         return sorted(
             findings, key=lambda row: (row[1].is_doubtful, row[1].scale is None, row[1].kind is FindingKind.RENAMED)
         )
-
-    def transform_of(self, step: VersionStep) -> Transform | None:
-        """The transform from the new version of a step to the old one."""
-        carried = (hop for key in (step.new.key, *step.new.others) for hop in self.graph.transforms_of(key))
-        return next((hop for hop in carried if hop.target in (step.old.key, *step.old.others)), None)
 
     def flaw_of(self, transform: Transform) -> str:
         """Why a transform cannot be used; empty if it can."""

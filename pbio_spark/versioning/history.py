@@ -76,6 +76,11 @@ class KnownVersions:
         may_move = any(carries_implied_step(other) or is_event(other) for other in relatives)
         return form.id.hex() if may_move or self.locate(form) not in self.history.fixed_numbers else self.label(form)
 
+    def title(self, form: Format) -> str:
+        """What people see of a format: `name@N` if options can call it so, or else its name and its ID."""
+        name = self.name(form) if form.id in self.by_id else form.id.hex()
+        return f"{form.name} {name}" if name == form.id.hex() else name
+
     def select_relatives(self, formats: Iterable[Format]) -> KnownVersions:
         """Some known formats, and those that steps link to them."""
         formats = tuple(formats)

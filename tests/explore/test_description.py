@@ -52,11 +52,12 @@ def test_bytes_are_those_of_pbio_formats(folder: Path, request: pytest.FixtureRe
 
 def test_each_step_has_its_changes_and_its_transform(folder: Path) -> None:
     assert [tuple(row.values()) for row in pbio.describe(folder).changes] == [
-        ("Reading@4", "Reading@1", "flag", "removed", "int16", None, None),
-        ("Reading@4", "Reading@1", "place", "added", None, "string", None),
-        ("Reading@1", "Reading@2", "station", "retyped", "int32", "int64", BACK),
-        ("Reading@1", "Reading@2", "temp", "other unit", "C", "K", BACK),
-        ("Reading@1", "Reading@2", "place", "renamed", "place", "places", BACK),
+        ("Reading@4", "Reading@1", "flag", "removed", "int16", None, None, None),
+        ("Reading@4", "Reading@1", "place", "added", None, "string", None, None),
+        ("Reading@1", "Reading@2", "station", "retyped", "int32", "int64", BACK, None),
+        ("Reading@1", "Reading@2", "temp", "other unit", "C", "K", BACK, None),
+        ("Reading@1", "Reading@2", "temp", "shifted", "float32", "float32", BACK, "temp = temp - 273"),
+        ("Reading@1", "Reading@2", "place", "renamed", "place", "places", BACK, "place = places"),
     ]
 
 
@@ -161,7 +162,7 @@ def test_a_store_has_versions_without_records(tmp_path: Path) -> None:
     for given in (store, tmp_path, tmp_path / "_formats", pbio.MemoryStore(store)):
         found = pbio.describe(given)
         assert columns(found.versions, "format_id records") == [(SECOND.id.hex(), 0), (THIRD.id.hex(), 0)]
-        assert (len(found.changes), found.problems) == (3, [])
+        assert (len(found.changes), found.problems) == (4, [])
         assert "Transform to @1" in found.to_html()
 
 

@@ -113,6 +113,7 @@ def test_many_changes_of_a_step_stay_in_their_column(show, page, tmp_path):
 def test_names_stay_text(show: Callable[[Path], None], page: Page, tmp_path: Path) -> None:
     show(odd(tmp_path / "<s>&amp;"))
     assert click(page, 1, 2).startswith("<i>$a_$@1 read as <i>$a_$@2")
+    page.get_by_text("Transform to @1").click()
     text = page.locator("main").inner_text()
     assert [name for name in (*ODD[:-1], "a\\x1b[2J", "</pre><script>", "<s>1.ffs", "<u>") if name not in text] == []
     assert page.title().endswith("<s>&amp;")

@@ -1,8 +1,8 @@
 """A survey as HTML, for notebooks and as a page. It loads nothing, and takes its ink and paper from what surrounds it.
 
-markup    elements in which names stay text
 findings  changes that nobody declared, with pictures of the values
 versions  the table of formats, and the steps between versions
+values    the values of the fields that changed, as stored and as read
 matrix    who can read whom, with an explanation for each cell
 layouts   the bytes of each format
 """
@@ -16,16 +16,18 @@ from importlib.resources import files
 from pbio_spark.explore import palette
 from pbio_spark.explore.html.findings import findings
 from pbio_spark.explore.html.layouts import layouts
-from pbio_spark.explore.html.markup import Markup, counted, joined, tag
 from pbio_spark.explore.html.matrix import readers
+from pbio_spark.explore.html.values import values
 from pbio_spark.explore.html.versions import changes, versions
 from pbio_spark.explore.survey import FormatSurvey
+from pbio_spark.markup import Markup, counted, joined, tag
 from pbio_spark.text import size_text
 
 SECTIONS = {
     "findings": ("Findings", findings),
     "versions": ("Versions", versions),
     "changes": ("What changed", changes),
+    "values": ("Values", values),
     "readers": ("Who can read whom", readers),
     "layouts": ("Bytes on each machine", layouts),
 }

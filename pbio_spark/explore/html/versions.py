@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from textwrap import dedent
 
-from morph.evolution.changes import ChangeKind, FieldChange
-from pbio_spark.explore.html.markup import Markup, counted, folded, joined, tag
+from morph.evolution.changes import OF_MEANING, ChangeKind, FieldChange
 from pbio_spark.explore.steps import VersionStep
 from pbio_spark.explore.survey import FormatSurvey
 from pbio_spark.formats import Format
+from pbio_spark.markup import Markup, counted, folded, joined, tag
 from pbio_spark.text import size_text
 
 _ROWS, _STEPS = 8, 6
 """How many are not folded."""
-_BREAKING = (ChangeKind.REMOVED, ChangeKind.RENAMED)
+_BREAKING = (ChangeKind.REMOVED, ChangeKind.RENAMED, ChangeKind.UNWRITTEN, *OF_MEANING)
 
 
 def machine_text(form: Format) -> str:
@@ -57,7 +57,7 @@ def versions(survey: FormatSurvey) -> Markup:
 def changes(survey: FormatSurvey) -> Markup:
     if not survey.steps:
         return tag("p.note", "Each record type has one version.")
-    note = "A transform fills the old version from the new one. Without one, a rename is a guess."
+    note = "A transform fills the old version from the new one, as its formulas say. Without one, a rename is a guess."
     if any(step.old.key not in step.new.older for step in survey.steps):
         is_store = set(survey.inventory.places) == {"format store"}
         order = "of their IDs, since a store keeps no other" if is_store else "of their appearance"
@@ -76,15 +76,14 @@ def _step(survey: FormatSurvey, step: VersionStep) -> Markup:
         if listed
         else tag("div.soft", "The same fields")
     )
-    transform = survey.transform_of(step)
-    if transform is None:
+    if (transform := step.transform) is None:
         return tag("div.step", name, said, tag("div.soft", "No transform"))
     first, *rest = transform.ecode.strip().expandtabs(4).split("\n")
     lines = [first, *dedent("\n".join(rest)).splitlines()]
     code = tag("pre", map(_code_line, lines))
     flaw = survey.flaw_of(transform)
     summary = tag("summary", f"Transform to {old}", tag("span.soft", f" · {counted(len(lines), 'line')}"))
-    bridge = tag("details", summary, code, open="" if flaw or len(survey.steps) <= 3 else None)
+    bridge = tag("details", summary, code, open="" if flaw else None)
     return tag(
         "div.step", name, said, tag("div", bridge, tag("div.ink.rejected", f"Not used: {flaw}") if flaw else None)
     )
@@ -98,5 +97,8 @@ def _code_line(line: str) -> Markup:
 
 def _change(step: VersionStep, change: FieldChange) -> list[Markup]:
     colour = {ChangeKind.ADDED: "complete", ChangeKind.REMOVED: "rejected"}.get(change.kind, "lossy")
-    field = tag("span", tag("code", ".".join(change.path)), " ", tag("code.soft", step.detail(change)))
+    is_formula = change.kind in OF_MEANING
+    field = tag(
+        "span", tag("code", ".".join(change.path)), " ", tag("code" if is_formula else "code.soft", step.detail(change))
+    )
     return [tag(f"span.chip.{colour}", str(change.kind)), field]

@@ -5,7 +5,6 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Iterable, Iterator, Sequence
-from html import escape
 from threading import Lock
 from typing import TYPE_CHECKING, Any, Unpack, overload
 
@@ -13,12 +12,16 @@ import pyarrow as pa
 
 from pbio_spark.errors import PbioError
 from pbio_spark.extras import require
+from pbio_spark.formats.arrow.metadata import metadata_to_notes
+from pbio_spark.formats.arrow.tags import had_steps, list_carried, list_tags
+from pbio_spark.markup import Markup, tag, to_output, to_table
 from pbio_spark.pushdown.predicates import TRUE
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.tables.api import Path, TableQuery, python_to_table, query_table
 from pbio_spark.tables.base import ScanTask
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.text import printable, table
+from pbio_spark.versioning.history import KnownVersions
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -117,16 +120,21 @@ class LazyTable:
         return self._read().__arrow_c_stream__(requested_schema)
 
     def __repr__(self) -> str:
-        return table(("column", "type"), [(printable(field.name), printable(str(field.type))) for field in self.schema])
+        rows = [(field.name, str(field.type), _list_units(field)) for field in self.schema]
+        width = 3 if any(unit for *_, unit in rows) else 2
+        return table(("column", "type", "unit")[:width], [row[:width] for row in rows])
 
     def _repr_html_(self) -> str:
-        rows = self.head(_ROWS + 1)
-        names = "".join(f"<th>{_show(field.name)}<br><small>{_show(field.type)}</small></th>" for field in self.schema)
-        lines = zip(*rows.slice(0, _ROWS).columns, strict=True)
-        body = "".join(f"<tr>{''.join(f'<td>{_show(value)}</td>' for value in line)}</tr>" for line in lines)
-        more = f"<small>only showing the first {_ROWS} rows</small>" * (len(rows) > _ROWS)
-        content = f"<table><thead><tr>{names}</tr></thead><tbody>{body}</tbody></table>{more}"
-        return f'<div class="tex2jax_ignore mathjax_ignore" style="overflow-x: auto">{content}</div>'
+        rows, versions = self.head(_ROWS + 1), _name_versions(self.schema)
+        shared = set(versions.values()) if len(versions) == len(self.schema) else set()
+        caption = tag("p", f"Read as {min(shared)}") if len(shared) == 1 else None
+        headers = []
+        for field in self.schema:
+            notes = (_show(field.type), _list_units(field), "" if caption else versions.get(field.name, ""))
+            headers.append([_show(field.name), *([Markup("<br>"), tag("small", note)] for note in notes if note)])
+        lines = (map(_show, line) for line in zip(*rows.slice(0, _ROWS).columns, strict=True))
+        more = tag("small", f"only showing the first {_ROWS} rows") if len(rows) > _ROWS else None
+        return to_output(caption, to_table(headers, lines), more)
 
     def _read(self, pushdown: Pushdown | None = None) -> pa.RecordBatchReader:
         with _planning:
@@ -144,12 +152,34 @@ def _limit(batches: Iterator[pa.RecordBatch], rows: int) -> Iterator[pa.RecordBa
         rows -= batch.num_rows
 
 
+def _name_versions(schema: pa.Schema) -> dict[str, str]:
+    """For each column with a tag, the version that it is read as. Only steps give it a number outside its folder."""
+    known = KnownVersions(list_carried(schema))
+    tags = {key for _, key in list_tags(schema)}
+    tagged, has_steps = {form.id.hex(): form for form in known.formats if form.id.hex() in tags}, had_steps(schema)
+    titles = {key: known.title(form) if has_steps else f"{form.name} {key}" for key, form in tagged.items()}
+    return {name: titles.get(key, key) for (name,), key in list_tags(schema)}
+
+
+def _list_units(field: pa.Field) -> str:
+    """The unit of a column, or those of its parts with their names."""
+    return ", ".join(f"{'.'.join(path)} in {unit}" if path else unit for path, unit in _find_units(field))
+
+
+def _find_units(field: pa.Field, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], str]]:
+    if unit := metadata_to_notes(field).units:
+        yield path, unit
+        return
+    for part in map(field.type.field, range(field.type.num_fields)):
+        yield from _find_units(part, (*path, part.name) if pa.types.is_struct(field.type) else path)
+
+
 def _show(value: object) -> str:
     try:
         text = "null" if isinstance(value, pa.Scalar) and not value.is_valid else printable(str(value))
     except (OverflowError, ValueError):  # a time beyond Python's years
         text = "…"
-    return escape(text if len(text) <= _LETTERS else f"{text[: _LETTERS - 1]}…")
+    return text if len(text) <= _LETTERS else f"{text[: _LETTERS - 1]}…"
 
 
 def _show_progress(tasks: Sequence[ScanTask]) -> Iterator[ScanTask]:

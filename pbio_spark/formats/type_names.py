@@ -27,6 +27,9 @@ class TypeNames:
         has_more = field.notes.bits or field.notes.symbols or field.notes.constants
         return type_text(field) if has_more or field not in self._spellings else self._spellings[field]
 
+    def spell_with_unit(self, field: Field) -> str:
+        return self.spell(field) + f" in {field.notes.units}" * bool(field.notes.units)
+
     @cached_property
     def _spellings(self) -> dict[Field, str]:
         spellings = {}

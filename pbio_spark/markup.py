@@ -58,3 +58,14 @@ def folded(items: list[Markup], shown: int, noun: str, box: str, *, shows_first:
     if shows_first:
         return tag("div", tag(box, items[:shown]), tag("details.fold", summary, tag(box, items[shown:])))
     return tag("div", tag("details.fold", summary, tag(box, items[:-shown])), tag(box, items[-shown:]))
+
+
+def to_table(headers: Iterable[Content], rows: Iterable[Iterable[Content]]) -> Markup:
+    """A table in the style of the notebook that shows it."""
+    body = (tag("tr", (tag("td", cell) for cell in row)) for row in rows)
+    return tag("table", tag("thead", tag("tr", (tag("th", header) for header in headers))), tag("tbody", body))
+
+
+def to_output(*content: Content) -> str:
+    """The output of a notebook's cell. Without these classes, Jupyter typesets what stands between two dollar signs."""
+    return str(tag("div.tex2jax_ignore.mathjax_ignore", content, style="overflow-x: auto"))

@@ -1,0 +1,105 @@
+"""`declared_changes`: what a transform says of each field, by the test of meaning that reads use.
+
+>>> from ecode.types import FLOAT64, Field, record
+>>> old, new = (record("node", [Field(name, FLOAT64)]) for name in ("load", "busy"))
+>>> step = Transform("v2", "v1", "{ old.load = new.busy / 100.0; }")
+>>> print(*declared_changes(TransformGraph({"v1": old, "v2": new}, [step]), step), sep="\\n")
+load: renamed, load = busy / 100
+load: rescaled, load = busy / 100
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import replace
+
+from ecode.types import Record
+from morph.effects import Effect, Unwritten, find_exact_source
+from morph.evolution.changes import OF_MEANING, ChangeKind, FieldChange, field_changes, value_changes
+from morph.evolution.formulas import line_to_formula, program_to_formulas
+from morph.evolution.renames import known_renames
+from morph.namesakes import FieldLink, find_links
+from morph.transforms import Transform, TransformGraph
+from morph.units import Path, record_to_fields, record_to_leaves
+
+_WITH_FORMULA = (ChangeKind.RENAMED, *OF_MEANING)
+
+
+def declared_changes(graph: TransformGraph, transform: Transform) -> tuple[FieldChange, ...]:
+    """`field_changes` from the target of a written transform to its source, with the fields that it renames, rescales,
+    shifts, computes or leaves empty.
+
+    Raises what `TransformGraph.effects` raises.
+    """
+    old, new = graph.known(transform.target), graph.known(transform.source)
+    links, effects = find_links(graph, transform), graph.effects((transform,))
+    origins = {link.path: origin for origin, link in links.items()}
+    changes = field_changes(old, new, known_renames(graph, transform.target, transform.source))
+    changes = tuple(_move(changes, origins, old, new))
+    olds, news, successors = record_to_fields(old), record_to_fields(new), find_successors(changes, old, new)
+    formulas: dict[Path, str] = {}
+    meanings: list[FieldChange] = []
+    written: Mapping[Path, str] | None = None
+    for path in record_to_leaves(old):
+        if path in origins and not math.isnan((link := links[origins[path]]).factor):
+            kind, formulas[path] = _link_to_kind(link), line_to_formula(origins[path], link.factor, link.offset)
+        elif isinstance(effects[path], Unwritten):
+            kind = ChangeKind.UNWRITTEN if path in successors else None
+        elif (copied := find_exact_source(effects[path])) and copied == successors.get(path):
+            kind, formulas[path] = None, ".".join(copied)
+        else:
+            written = program_to_formulas(graph.program(transform)) if written is None else written
+            kind, formulas[path] = ChangeKind.COMPUTED, written.get(path) or _list_operands(effects[path], new)
+        meanings += [FieldChange(kind, path, olds[path], news.get(successors.get(path, ())))] if kind else []
+    order = {path: number for number, path in enumerate(olds)}
+    listed = sorted((*changes, *meanings), key=lambda change: order[change.path] if change.old else len(order))
+    return tuple(
+        replace(change, loss="", formula=f"{'.'.join(change.path)} = {formulas[change.path]}")
+        if change.kind in _WITH_FORMULA and change.path in formulas
+        else change
+        for change in listed
+    )
+
+
+def find_successors(changes: Iterable[FieldChange], old: Record, new: Record) -> dict[Path, Path]:
+    """For each field of the old type that the new one still has, its path there. Raises MORPH_TOO_COMPLEX."""
+    moves = {change.path: change for change in changes if change.kind in (ChangeKind.RENAMED, ChangeKind.REMOVED)}
+    news, successors = record_to_fields(new), dict[Path, Path]()
+    for path, field in record_to_fields(old).items():
+        later, around = moves[path].new if path in moves else field, successors.get(path[:-1], ())
+        if path in moves and moves[path].moved_to:
+            successors[path] = moves[path].moved_to
+        elif later is not None and len(around) == len(path) - 1 and (*around, later.name) in news:
+            successors[path] = (*around, later.name)
+    return successors
+
+
+def _link_to_kind(link: FieldLink) -> ChangeKind | None:
+    if not math.isclose(link.factor, 1):
+        return ChangeKind.RESCALED
+    return ChangeKind.SHIFTED if link.offset else None
+
+
+def _list_operands(effect: Effect, new: Record) -> str:
+    """A formula that only names what it reads."""
+    visible = record_to_fields(new)
+    return f"f({', '.join('.'.join(path) for path in visible if path in effect.sources)})"
+
+
+def _move(
+    changes: tuple[FieldChange, ...], origins: Mapping[Path, Path], old: Record, new: Record
+) -> Iterator[FieldChange]:
+    """The changes with the renames that types cannot show: into another structure, or to the name of another field."""
+    paired, olds, news = find_successors(changes, old, new), record_to_fields(old), record_to_fields(new)
+    moved = {path: origin for path, origin in origins.items() if paired.get(path) != origin}
+    taken = set(moved.values())
+    displaced = [path for path, later in paired.items() if later in taken and path not in moved]
+    freed = [paired[path] for path in moved if path in paired and paired[path] not in taken]
+    mistaken = {*moved, *displaced}
+    yield from (change for change in changes if change.path not in (mistaken if change.old else taken))
+    for path, origin in moved.items():
+        yield FieldChange(ChangeKind.RENAMED, path, olds[path], news[origin], moved_to=origin)
+        yield from value_changes(path, olds[path], news[origin])
+    yield from (FieldChange(ChangeKind.REMOVED, path, olds[path], None) for path in displaced)
+    yield from (FieldChange(ChangeKind.ADDED, path, None, news[path]) for path in freed)

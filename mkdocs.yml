@@ -53,6 +53,7 @@ nav:
       - notebooks/03-eager-handlers.md
       - notebooks/04-from-a-simulation.md
       - notebooks/05-over-the-network.md
+      - notebooks/06-the-papers.md
   - Reference:
       - reference/options.md
       - reference/types.md

@@ -62,14 +62,21 @@ def event(size: int, t: int = 0) -> dict[str, Any]:
     return {"t": t, "data": bytes(size - 8)}
 
 
-def sink(pipe: Connection, root: str, names: Sequence[str], then: str | None, modulator: Modulator | None) -> None:
+def sink(
+    pipe: Connection,
+    root: str,
+    names: Sequence[str],
+    then: str | None,
+    modulator: Modulator | None,
+    delivery: Any = "async",
+) -> None:
     """Passes events on to a channel, or reports the last."""
     space = ChannelSpace.open(root)
     onward = None if then is None else space.channel(then).submit
 
     def handle(event: Any) -> None:
         if onward is not None:
-            onward(event.values)
+            onward(event.values, delivery=delivery)
         elif event.values["t"] == LAST:
             pipe.send(None)
 

@@ -98,16 +98,25 @@ def compare_with_xml(space: ChannelSpace) -> Iterator[Row]:
         )
 
 
+def make_message(size: int) -> dict[str, Any]:
+    """The paper's new message, with as many processors as make its record so large."""
+    lengths = np.random.default_rng(size).integers(0, 100, (size - 32) // 4, np.int32)
+    return {"number_of_cpus": len(lengths), "rqueue_length": lengths, **TOTALS}
+
+
+def to_xml(row: dict[str, Any]) -> bytes:
+    texts = row | {"rqueue_length": "".join(f"<i>{length}</i>" for length in row["rqueue_length"].tolist())}
+    elements = "".join(f"<{name}>{text}</{name}>" for name, text in texts.items())
+    return f"<NewMonitoringMsg>{elements}</NewMonitoringMsg>".encode()
+
+
 def time_receiving(space: ChannelSpace, size: int) -> list[float]:
     """From a message in memory to an `Event` of the old type, to one of its own, and to lxml's tree of the old type."""
     from lxml import etree
 
     channel, count = space.create_channel(f"paper {size}", evolve(OLD, NEW, TO_OLD), live=True), max(200_000 // size, 2)
-    lengths = np.random.default_rng(size).integers(0, 100, (size - 32) // 4, np.int32)
-    row = {"number_of_cpus": len(lengths), "rqueue_length": lengths, **TOTALS}
-    texts = row | {"rqueue_length": "".join(f"<i>{length}</i>" for length in lengths)}
-    elements = "".join(f"<{name}>{text}</{name}>" for name, text in texts.items())
-    xml = f"<NewMonitoringMsg>{elements}</NewMonitoringMsg>".encode()
+    row = make_message(size)
+    xml = to_xml(row)
     transform = etree.XSLT(etree.fromstring(XSLT))
     with channel.subscribe({Format.of(OLD): None}) as old, channel.subscribe() as new:
         morphed, plain = old.events(None), new.events(None)

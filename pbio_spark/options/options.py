@@ -674,9 +674,14 @@ def declared_formats(options: Options) -> tuple[Format, ...]:
     return () if options.c_header is None else options.c_header.formats
 
 
+def tolerates_tail(options: Options) -> bool:
+    """Whether `truncatedTail` lets a file end inside a record, or still be open for writing."""
+    return options.truncated_tail not in (None, "error")
+
+
 def fails_on_truncation(options: Options) -> bool:
     """Whether a truncated file fails a batch: neither `truncatedTail` nor `mode` tolerates it."""
-    return options.truncated_tail in (None, "error") and options.mode == "FAILFAST"
+    return not tolerates_tail(options) and options.mode == "FAILFAST"
 
 
 def name_of(options: Options) -> str:

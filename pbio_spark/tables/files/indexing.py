@@ -27,7 +27,7 @@ from ecode.native.cache import folder, write_whole
 from pbio_spark.errors import PbioError, StillOpenError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.options.options import Options, fails_on_truncation
+from pbio_spark.options.options import Options, fails_on_truncation, tolerates_tail
 from pbio_spark.reading.ranges import RangeFinder
 from pbio_spark.reading.walking.chunkers import choose_chunker
 from pbio_spark.reading.walking.chunks import Chunker, Resumption
@@ -99,7 +99,7 @@ def index_files(
         try:
             indexed, error = _file_index(file, file.path in walked, options, store, is_read=file.path not in unread)
         except StillOpenError:
-            if options.truncated_tail in (None, "error") and not options.ignore_missing_files:
+            if not (tolerates_tail(options) or options.ignore_missing_files):
                 raise
             return FileIndex(file.size, file.modified, (), (), (), False)  # its task decides
         except FileNotFoundError:

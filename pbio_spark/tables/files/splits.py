@@ -14,7 +14,7 @@ import pyarrow as pa
 
 from pbio_spark.errors import LimitError, PbioError, StillOpenError
 from pbio_spark.formats.store import FormatFinder
-from pbio_spark.options.options import Options
+from pbio_spark.options.options import Options, tolerates_tail
 from pbio_spark.reading.counters import COUNTERS
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan
@@ -143,7 +143,7 @@ def read_split(
         log.warning("%s has vanished since it was listed", path)
         COUNTERS["missingFiles"] += 1
     except StillOpenError:
-        if is_stream or options.truncated_tail in (None, "error"):
+        if is_stream or not tolerates_tail(options):
             raise
         log.warning("%s is left out, since a sender still has it open", path)
     except PbioError as error:

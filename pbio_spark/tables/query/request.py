@@ -18,7 +18,7 @@ from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
 from pbio_spark.formats.arrow.schema import Presentation
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.kafka.stores import open_store
-from pbio_spark.options.options import Options, Unstated, declared_formats
+from pbio_spark.options.options import Options, Unstated, declared_formats, tolerates_tail
 from pbio_spark.pushdown.binding import bound
 from pbio_spark.pushdown.predicates import Predicate, all_of
 from pbio_spark.pushdown.pruning import Pushdown
@@ -50,7 +50,7 @@ def options_to_request(
     pushdown = options_to_pushdown(options, schema, pushdown)
     selection = _options_to_selection(options, schema, folders, metadata_type, is_projection)
     is_union = options.merge_schema and not (is_projection or options.reader_format)
-    is_tail_error = options.truncated_tail in (None, "error")
+    is_tail_error = not tolerates_tail(options)
     return ReadRequest(
         selection=replace(selection, query=uuid4().hex) if is_union else selection,
         is_projection=is_projection,

@@ -58,6 +58,9 @@ nav:
       - reference/options.md
       - reference/types.md
       - reference/versions.md
+      - reference/streams.md
+      - reference/channels.md
+      - reference/python.md
       - Python API: reference/api.md
       - reference/cli.md
       - reference/limits.md

@@ -10,7 +10,7 @@ import pytest
 import pbio_spark as pbio
 from tests.pages.manual import DOCS
 
-TABLE = (DOCS / "python.md").read_text("utf-8").partition("### pandas dtypes")[2]
+TABLE = (DOCS / "reference" / "python.md").read_text("utf-8").partition("## pandas dtypes")[2]
 DTYPES = {
     dtype: (whole, with_gap)
     for written, whole, with_gap in re.findall(r"^\| (`.*?) \| `?(.*?)`? \| `?(.*?)`? \|", TABLE, re.MULTILINE)

@@ -1,7 +1,7 @@
 """Follows a growing folder from one offset of a stream to the next.
 
 A file is read as far as its records are complete. It is identified by what was read of it, not by its name: see
-`matching`, and `docs/streams.md` for the consequences.
+`matching`, and `docs/reference/streams.md` for the consequences.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@
                         "stamp": "c58f02ba9b249e71", "modified": 1764280000.25}}, "remembered": "eJxjYG..."}
 
 `to` is the end of a record, the number of records up to there, and their digest, which identifies the file. If a batch
-reads from a file, `from` says where it starts. `docs/streams.md` explains the consequences.
+reads from a file, `from` says where it starts. `docs/reference/streams.md` explains the consequences.
 
 `files` has the files that the batch reads, those that wait for something, and the last `SHOWN` others; the rest,
 including vanished files, is packed into about 55 bytes each. A file that was read is remembered while it exists; one

@@ -1,4 +1,4 @@
-"""How a stream identifies a file, case by case of `docs/streams.md`, also where records are alike."""
+"""How a stream identifies a file, case by case of `docs/reference/streams.md`, also where records are alike."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
-from pbio_spark.channels.presence.watch import watch
+from pbio_spark.channels.presence.watch import watch, watch_parent
 from pbio_spark.channels.types import channel_format, stored_format
 from pbio_spark.channels.versions import load_versions, needs_step
 from pbio_spark.doubts import Doubt, report_doubt
@@ -336,8 +336,9 @@ class Control:
             info = self.history.channel_named(name)
             is_new = info is not None and subscribers.read(folder, info.id, presence) is None
             if info is not None and watch(self.history, folder, info, presence, expire_after, start):
-                if not is_new and self._derivation(info).parameters.values != derivation.parameters.values:
-                    log.warning("%r keeps the parameters that were set: set_parameters changes them", presence)
+                watch_parent(self.history, parent.id)
+                if not is_new:
+                    _warn_if_changed(presence, self._derivation(info), derivation)
                 if is_new and subscriber and not is_moving and self._has_other_code(folder, parent, info, subscriber):
                     log.warning(
                         "%r has other code at the sources of %r, which keeps its unread events until it expires; "
@@ -427,6 +428,14 @@ class Control:
                 hint="derive_channel makes one that has; parameter blocks also have parameters",
             )
         return info.derivation
+
+
+def _warn_if_changed(subscriber: str, kept: Derivation, given: Derivation) -> None:
+    """Tell a returning subscriber that what it has changed at the sources overrides what it gives now."""
+    if making(kept) != making(given):
+        log.warning("%r keeps the code that replaced this modulator: replace changes it again", subscriber)
+    elif kept.parameters.values != given.parameters.values:
+        log.warning("%r keeps the parameters that were set: set_parameters changes them", subscriber)
 
 
 def _check_lengths(block: ParameterBlock) -> ParameterBlock:

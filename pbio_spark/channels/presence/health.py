@@ -11,7 +11,7 @@ from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.expiry import expired
-from pbio_spark.channels.presence.subscribers import Subscriber, count_unread
+from pbio_spark.channels.presence.subscribers import Subscriber, count_unread, count_waiting
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +49,7 @@ def list_health(folder: Folder, history: CommitHistory, info: ChannelInfo) -> li
     def measure(subscriber: Subscriber) -> SubscriberHealth:
         channel = channels[subscriber.channel]
         end = moves.get((subscriber.name, channel.id), channel.last + 1)  # where it has left shared code
-        unread = count_unread(history, subscriber, channel.first, end)
+        unread = count_waiting(history, subscriber, channel, end)
         lost = count_unread(history, subscriber, 0, min(channel.first, end)).total()
         oldest, at_cut = history.entry(min(unread)) if unread else None, history.channels_at_cut().get(channel.id)
         return SubscriberHealth(

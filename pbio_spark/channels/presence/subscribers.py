@@ -7,7 +7,7 @@ import time
 import uuid
 from collections import Counter
 from collections.abc import Container
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from datetime import timedelta
 from typing import Annotated
 
@@ -28,6 +28,7 @@ from pbio_spark.channels.commits.checked import (
 from pbio_spark.channels.layout import SUBSCRIBERS, is_subscriber_named, missing_path, name_to_channel, subscriber_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
+from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.errors import PbioError
 from pbio_spark.quantities import Duration, span_to_microseconds
@@ -195,8 +196,16 @@ def backlog(history: CommitHistory, subscriber: Subscriber) -> tuple[int, int]:
     It reads every commit after the subscriber's position.
     """
     info = history.channel(subscriber.channel)
-    left = Counter[int]() if info is None else count_unread(history, subscriber, info.first, info.last + 1)
+    left = Counter[int]() if info is None else count_waiting(history, subscriber, info, info.last + 1)
     return len(left), left.total()
+
+
+def count_waiting(history: CommitHistory, subscriber: Subscriber, info: ChannelInfo, end: int) -> Counter[int]:
+    """`count_unread` for the kept events of its channel, and those of the parent that its code has yet to see."""
+    left = count_unread(history, subscriber, info.first, end)
+    if subscriber.is_catching_up and info.derivation and (parent := history.channel(info.derivation.parent)):
+        left += count_unread(history, replace(subscriber, channel=parent.id), parent.first, info.id)
+    return left
 
 
 def count_unread(history: CommitHistory, subscriber: Subscriber, first: int, end: int) -> Counter[int]:

@@ -47,15 +47,35 @@ def watch(
 
 
 def release(history: CommitHistory, folder: Folder, channel: int) -> None:
-    """Once the last subscriber has left, drop a channel that was derived for subscribers, or stop deriving it."""
+    """Once the last subscriber has left, drop a channel that was derived for subscribers, or stop deriving it.
+
+    A subscriber with a modulator counts for the parent, too.
+    """
+    parent: ChannelInfo | None = None
 
     def change(state: State) -> Drop | Watch | None:
+        nonlocal parent
         info = state.channels.get(channel)
         how = None if info is None else info.derivation
         if info is None or how is None or subscribers.files(folder, {channel}):
             return None
         if how.is_temporary and not state.children(channel):
+            parent = state.channels[how.parent]
             return Drop(channel)
-        return Watch(channel, False) if how.when == "subscribed" and info.is_watched else None
+        has_code = any(child.derivation and child.derivation.is_temporary for child in state.children(channel))
+        return Watch(channel, False) if how.when == "subscribed" and info.is_watched and not has_code else None
+
+    history.commit(change)
+    if parent is not None and parent.is_watched:
+        release(history, folder, parent.id)
+
+
+def watch_parent(history: CommitHistory, parent: int) -> None:
+    """Let sources derive a modulator's parent, if they do so only while it has subscribers."""
+
+    def change(state: State) -> Watch | None:
+        info = state.channels.get(parent)
+        is_paused = info is not None and info.derivation is not None and not (info.is_derived or info.is_live)
+        return Watch(parent, True) if is_paused else None
 
     history.commit(change)

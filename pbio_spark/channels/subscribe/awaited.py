@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Iterator
-from concurrent.futures import Executor, Future
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Self, TypeAlias
 
 from pbio_spark.channels.subscribe.delivered import Event
@@ -22,13 +22,20 @@ _SLICE = 0.1
 
 
 class AwaitedEvents:
-    """It survives a cancelled `anext`, as in `asyncio.wait_for`, which would end a generator."""
+    """Tasks may share one. It survives a cancelled `anext`, as in `asyncio.wait_for`, which would end a generator."""
 
-    def __init__(self, polls: Iterator[Ready | bool], thread: Executor) -> None:
-        """`polls` may block; it yields False whenever it has looked for events in vain."""
-        self._polls, self._thread = polls, thread
+    def __init__(self, open_polls: Callable[[], Iterator[Ready | bool]]) -> None:
+        """`open_polls` reads from the present position on. It may block, and yields False after a look in vain."""
+        self._open_polls, self._polls = open_polls, open_polls()
+        self._thread = ThreadPoolExecutor(1, "pbio poll")
         self._ready: Ready | None = iter(())
         self._fetch: Future[Ready | None] | None = None
+
+    def rewind(self) -> None:
+        """Wait for the thread, and forget what it has read ahead, since another read is about to move the position."""
+        if self._fetch is not None:
+            self._fetch.result()
+        self._polls, self._ready, self._fetch = self._open_polls(), iter(()), None
 
     def __aiter__(self) -> Self:
         return self
@@ -37,10 +44,11 @@ class AwaitedEvents:
         while self._ready is not None:
             if (event := next(self._ready, None)) is not None:
                 return event
-            fetch = self._fetch = self._fetch or self._start_fetch()
-            ready = await asyncio.wrap_future(fetch)
+            if (fetch := self._fetch) is None or not fetch.done():
+                fetch = self._fetch = fetch or self._start_fetch()
+                await asyncio.wrap_future(fetch)
             if self._fetch is fetch:  # another task may have been faster
-                self._ready, self._fetch = ready, None
+                self._ready, self._fetch = fetch.result(), None
         raise StopAsyncIteration
 
     def _start_fetch(self) -> Future[Ready | None]:
@@ -59,6 +67,7 @@ class AwaitedEvents:
                 if time.monotonic() >= deadline:
                     return iter(())
         except BaseException as error:
+            self._polls = self._open_polls()
             return _raising(error)
         return None
 

@@ -16,8 +16,10 @@ import numpy as np
 import pyarrow as pa
 
 from pbio_spark.channels.commits.checked import PUT_BACK
+from pbio_spark.channels.commits.commit import Create
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.prepared import find_item_offsets
+from pbio_spark.channels.derive.control import making
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.step import EventSlice, Tally
 from pbio_spark.channels.log.state import ChannelInfo
@@ -46,12 +48,18 @@ def plan_catch_up(consumer: Consumer, name: str, deriver: Deriver) -> CatchUp | 
         return None
     if (parent := history.channel(code.parent)) is None:
         return None
+    # The backlog is older than any change of the code or its parameters, so it gets those of the beginning.
+    first = getattr(history.entry(child.id), "change", None)
+    if not isinstance(first, Create) or (making(first.derivation), first.format) != (making(code), child.format):
+        warn_of_missed(history, parent, name, stored.position, child.id, "its code was replaced before they were read")
+        return None
     if code.is_ordered or code.writes or code.services:
         why = "code that has state or calls services runs only at the sources"
         warn_of_missed(history, parent, name, stored.position, child.id, why)
         return None
     if stored.position < parent.gone:
         warn_of_missed(history, parent, name, stored.position, min(parent.first, child.id), GONE)
+    child = replace(child, derivation=first.derivation, version=child.id)
     return CatchUp(consumer, parent, child, max(stored.position, parent.gone), deriver)
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import threading
 import warnings
 from collections.abc import AsyncIterator, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Protocol, Self, TypeVar
 
@@ -23,7 +22,7 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.quantities import Duration
 
 if TYPE_CHECKING:
-    from pbio_spark.channels.subscribe.awaited import Ready
+    from pbio_spark.channels.subscribe.awaited import AwaitedEvents, Ready
 
 T = TypeVar("T")
 
@@ -62,8 +61,8 @@ class Subscription:
 
     _feed: EventFeed
     _leaving: threading.Thread | None = None
-    _poller: ThreadPoolExecutor | None = None
-    """The thread that reads for `async for`."""
+    _awaited: AwaitedEvents | None = None
+    """What each `async for` reads, so that none repeats the work or the events of another."""
 
     def __init__(
         self,
@@ -95,7 +94,7 @@ class Subscription:
 
     @position.setter
     def position(self, position: Position) -> None:
-        self._await_poller()
+        self._rewind_awaited()
         self._feed.position = position
 
     @property
@@ -131,14 +130,15 @@ class Subscription:
         """The events from `position` on, for `async for`, until `close`. A thread waits for them and decodes them.
 
         A cancelled task loses no event: `position` is always after the last one that it got. As with `events`, call
-        `acknowledge` yourself.
+        `acknowledge` yourself. Several tasks share the events.
         """
         from pbio_spark.channels.subscribe.awaited import AwaitedEvents  # asyncio takes long to import
 
         self._check_open(None)
-        self._poller = self._poller or ThreadPoolExecutor(1, "pbio poll")
-        polls = self._feed.polls()
-        return AwaitedEvents(polls if self.channel.is_live else self._consumer.turns.iterate(polls), self._poller)
+        if self._awaited is None:
+            feed, turns = self._feed, self._consumer.turns
+            self._awaited = AwaitedEvents(feed.polls if self.channel.is_live else lambda: turns.iterate(feed.polls()))
+        return self._awaited
 
     def run(self, timeout: Duration | None = 0) -> int:
         """Pass the events to the handlers and acknowledge them; returns the number of events.
@@ -149,7 +149,7 @@ class Subscription:
         `run`, and the next call continues after an event whose handler has raised.
         """
         self._check_open(timeout)
-        self._await_poller()
+        self._rewind_awaited()
         with nullcontext() if self.channel.is_live else self._consumer.turns.take():
             count = self._feed.run(timeout)
         self._await_leaving()
@@ -168,7 +168,7 @@ class Subscription:
 
         Raises PBIO_EVENTS_GONE; PBIO_BAD_OPTION, always on a live channel.
         """
-        self._await_poller()
+        self._rewind_awaited()
         self._feed.seek(start)
 
     def close(self) -> None:
@@ -194,10 +194,10 @@ class Subscription:
         if self._leaving is not None and self._leaving is not threading.current_thread():
             self._leaving.join()
 
-    def _await_poller(self) -> None:
-        """The thread of a cancelled `async for` may still be reading the log."""
-        if self._poller is not None and not self.channel.is_live:
-            self._poller.submit(int).result()
+    def _rewind_awaited(self) -> None:
+        """What is read ahead on a live channel stays in its queue, which all reads share."""
+        if self._awaited is not None and not self.channel.is_live:
+            self._awaited.rewind()
 
     def __enter__(self) -> Self:
         return self
@@ -207,7 +207,7 @@ class Subscription:
 
     def _in_turn(self, items: Iterator[T]) -> Iterator[T]:
         """Threads can share the queue of a live channel, but not a position in the log."""
-        self._await_poller()
+        self._rewind_awaited()
         return items if self.channel.is_live else self._consumer.turns.iterate(items)
 
     def _check_open(self, timeout: Duration | None) -> None:

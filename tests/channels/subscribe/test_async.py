@@ -80,6 +80,35 @@ def test_cancelling_at_any_moment_loses_and_repeats_nothing(channel):
         assert seen + numbers(subscription.events()) == [*range(120)]
 
 
+def test_tasks_share_the_events(channel):
+    async def main():
+        with channel.subscribe() as subscription:
+            readers = asyncio.gather(collect(subscription, seen), collect(subscription, seen))
+            for n in range(20):
+                await asyncio.to_thread(channel.submit, sample(n))
+            while 19 not in seen:
+                await asyncio.sleep(0.001)
+        await readers
+
+    seen = []
+    asyncio.run(main())
+    assert seen == [*range(20)]
+
+
+def test_loops_that_are_cancelled_at_once_still_get_events(channel):
+    async def main():
+        while len(seen) < 5:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(0):
+                    await collect(subscription, seen)
+
+    seen = []
+    with channel.subscribe() as subscription:
+        channel.submit(samples(5))
+        asyncio.run(asyncio.wait_for(main(), 60))
+    assert seen == [*range(5)]
+
+
 def test_an_iterator_goes_on_after_a_timeout(channel):
     async def main():
         events = aiter(subscription)

@@ -83,6 +83,37 @@ def test_a_subscriber_that_dies_in_its_backlog_goes_on_there(loads):
     assert page(loads, HIGH) == [12, 13, 14]
 
 
+def test_the_backlog_keeps_the_parameters_of_its_time_and_is_counted(loads):
+    page(loads)
+    loads.submit(rows(1, 11))
+    with loads.subscribe(name="pager", modulator=above(5.0)) as pager:
+        pager.set_parameters({"least": 50.0})
+    loads.submit(rows(12, 51))
+    assert loads.space.backlog(loads.space.subscribers()[-1]) == (2, 3)
+    assert page(loads, above(5.0)) == [11, 51]
+
+
+def test_code_that_was_replaced_before_it_caught_up_is_told(loads, caplog):
+    page(loads)
+    loads.submit(rows(1, 11))
+    with loads.subscribe(name="pager", modulator=HIGH) as pager:
+        pager.replace(TWICE)
+    loads.submit(rows(12))
+    assert page(loads, HIGH) == [24]
+    assert "'pager' misses 2 events" in caplog.text
+    assert "'pager' keeps the code that replaced this modulator" in caplog.text
+
+
+def test_a_modulator_is_a_subscriber_of_a_channel_that_needs_one(loads):
+    odd = loads.space.derive_channel("odd", loads, filter="{ return (int) input.load % 2; }", when="subscribed")
+    with odd.subscribe(modulator=HIGH) as pager:
+        odd.subscribe().close()
+        loads.submit(rows(1, 11, 12))
+        assert [event.values["load"] for event in pager.events()] == [11]
+    loads.submit(rows(13))
+    assert odd.info.events == 2
+
+
 def test_a_commit_that_the_old_code_has_read_in_part_comes_again(loads):
     pager = loads.subscribe(name="pager", modulator=HIGH)
     loads.submit(rows(11))

@@ -6,6 +6,7 @@ busy / 100; celsius * 1.8 + 32
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from contextlib import suppress
 
@@ -30,12 +31,22 @@ _NEW, _OLD = FFS_NAMES
 
 def line_to_formula(source: Path, factor: float, offset: float) -> str:
     """The shorter of a product and a quotient, with the offset."""
-    size, shift = abs(factor), f"{abs(offset):.12g}"
-    scalings = [f" * {size:.10g}", *([f" / {1 / size:.10g}"] if 0 < size < 1 else [])]
+    size, shift = abs(factor), _spell_number(abs(offset))
+    scalings = [f" * {_spell_number(size)}", *([f" / {_spell_number(1 / size)}"] if 0 < size < 1 else [])]
     term = ".".join(source) + ("" if scalings[0] == " * 1" else min(reversed(scalings), key=len))
     if factor < 0 < offset:
         return f"{shift} - {term}"
     return "-" * (factor < 0) + term + f" {'-' if offset < 0 else '+'} {shift}" * (offset != 0)
+
+
+def _spell_number(number: float) -> str:
+    """A number without the noise of its computation. One that must lose more digits is marked.
+
+    >>> [_spell_number(number) for number in (31.999999999999936, 1767225600.125, 160 / 9)]
+    ['32', '1767225600.125', '≈17.7778']
+    """
+    text = f"{number:.13g}"
+    return text if math.isclose(float(text), number, rel_tol=5e-15) else f"≈{number:.6g}"
 
 
 def program_to_formulas(program: Program) -> dict[Path, str]:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 
+from morph import MorphError
 from morph.units import Path, record_to_leaves
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
@@ -12,6 +14,7 @@ from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.health import list_health
 from pbio_spark.channels.types import stored_format
 from pbio_spark.formats import Format
+from pbio_spark.formats.formats_to_graph import formats_to_graph
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.type_names import TypeNames
 from pbio_spark.markup import Markup, counted, tag, to_output, to_table
@@ -22,7 +25,7 @@ _ROWS, _VERSIONS = 60, 8
 
 
 def show_channel(info: ChannelInfo, folder: Folder, history: CommitHistory, store: FormatStore) -> str:
-    """The fields of each version of its type, and its named subscribers."""
+    """The fields of each version of its type, its changes, and its named subscribers."""
     versions = [stored_format(key, store) for key in info.types[-_VERSIONS:]]
     known, types = KnownVersions(store), [_spell_fields(version) for version in versions]
     paths = dict.fromkeys(path for own in reversed(types) for path in own)
@@ -36,6 +39,7 @@ def show_channel(info: ChannelInfo, folder: Folder, history: CommitHistory, stor
     return to_output(
         tag("p", "Channel ", tag("b", info.name), f": {counted(len(info.types), 'version')}, {events}"),
         _shorten(("field", *headers), fields),
+        _shorten(("version", "gives readers of the one before"), _list_formulas(versions, known, store)),
         _shorten(("subscriber", "unacknowledged events", "seen", "status"), readers) or tag("p", "No named subscriber"),
     )
 
@@ -60,6 +64,20 @@ def show_space(channels: Sequence[ChannelInfo], folder: Folder, store: FormatSto
     ]
     headers = ("channel", "type", "versions", "events", "derived from", "subscribers")
     return to_output(tag("p", f"A space with {counted(len(rows), 'channel')}"), _shorten(headers, rows))
+
+
+def _list_formulas(versions: Sequence[Format], known: KnownVersions, store: FormatStore) -> list[tuple[str, str]]:
+    """What the transforms of some versions rename or compute, which their types do not show."""
+    from morph.evolution.declared import declared_changes  # with the compiler, which takes long to load
+
+    rows: dict[tuple[str, str], None] = {}
+    with suppress(MorphError):  # reads do not use such transforms either
+        graph = formats_to_graph(versions, store)
+        for version in versions:
+            for transform in graph.transforms_of(version.id.hex()):
+                changes = declared_changes(graph, transform)
+                rows |= {(known.title(version), change.formula): None for change in changes if change.formula}
+    return list(rows)
 
 
 def _spell_fields(form: Format) -> dict[Path, str]:

@@ -76,7 +76,7 @@ def _draw_sample(sample: FieldSample, field: str) -> Figure:
     (left, right), (below_left, below_right) = figure.subplots(2, 2, height_ratios=(1, 0.001))
     right.sharex(left)
     _draw_panel(left, sample.stored, sample, "As stored", sample.shared_name or "names and units as below")
-    _draw_panel(right, read.dots, sample, "As the reader gets it", read.label)
+    _draw_panel(right, read.dots, sample, "As the reader gets it", read.number_label)
     legend.draw(below_left)
     below_right.annotate(note, (0, 1), (0, -4), "axes fraction", "offset points", va="top", size=SMALL, color=SOFT)
     below_left.set_axis_off()

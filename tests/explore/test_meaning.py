@@ -105,6 +105,10 @@ def test_values_are_drawn_as_stored_and_as_a_folder_is_read(folder: Path) -> Non
     assert "<small>&lt;b&gt;$a_$</small><br><small>node@2</small>" in shown
 
 
+def test_a_time_is_drawn_with_its_unit(space: pbio.ChannelSpace) -> None:
+    assert [ax.get_ylabel() for ax in values_plot(space, "at").axes[:2]] == ["at in seconds since 1970"] * 2
+
+
 def test_values_of_a_channel_are_drawn_in_its_current_version(space: pbio.ChannelSpace) -> None:
     stored, read = dots_of(values_plot(space, "load", "at"))
     day = 20_089  # 2025-01-01
@@ -136,6 +140,7 @@ def test_a_channel_and_a_space_show_types_versions_and_subscribers(space: pbio.C
     assert f"<td>busy</td><td></td><td>float64 in {odd}</td>" in of_channel
     assert all(text in of_channel for text in ("<th>node@1</th><th>node@2 (current)", f"<td>{odd}</td><td>3</td>"))
     assert f"<td>nodes</td><td>node@2</td><td>2</td><td>3</td><td></td><td>{odd}</td>" in of_space
+    assert "<td>node@2</td><td>load = busy / 100</td>" in of_channel
     assert repr(channel) == "<Channel 'nodes'>"
 
 

@@ -12,6 +12,7 @@ import numpy.typing as npt
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from ecode.types import Notes
 from morph.evolution.lineages import Relative
 from morph.units import Path, field_at
 from pbio_spark.errors import PbioError
@@ -35,6 +36,7 @@ from pbio_spark.tables.api import open_table, query_table
 from pbio_spark.tables.query.schema import infer_schema, tag_columns
 
 _PLACE = "_place_of_the_sampled_record"
+_SINCE_1970 = "seconds since 1970"
 _NOT_STORED = "not stored"
 _ITEMS = 4 * RECORDS
 """The most items of arrays that are kept of a version."""
@@ -67,6 +69,11 @@ class ReadColumn:
     @property
     def label(self) -> str:
         return _with_unit(self.path, self.unit)
+
+    @property
+    def number_label(self) -> str:
+        """`label` for an axis of numbers."""
+        return _with_unit(self.path, _SINCE_1970 if self.is_time else self.unit)
 
     def explain_gaps(self, labels: dict[Relative, str]) -> list[str]:
         """The versions of which the reader gets no value, and the first error."""
@@ -132,7 +139,8 @@ def sample_field(
         own = [(piece, np.array(ranks[number])) for number, piece in enumerate(pieces) if piece.version == version]
         path = track.paths.get(version, ())
         stored[version] = _join([_to_dots(piece.table, path, records) for piece, records in own])
-        unit = found.notes.units if (found := field_at(own[0][0].form.record, path)) else None
+        notes = found.notes if (found := field_at(own[0][0].form.record, path)) else Notes()
+        unit = _SINCE_1970 if notes.logical in ("timestamp", "timestamp_ntz", "date") else notes.units
         names[version] = _with_unit(path, unit) if path else _NOT_STORED
         for column in columns:
             tables = ((_read_again(survey, piece, column), records) for piece, records in own)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections import Counter
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 import pyarrow as pa
@@ -12,7 +13,7 @@ from pbio_spark.cli.spark_parquet import find_spark_footer
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats.arrow.metadata import nested_fields
 from pbio_spark.values.leaves import has_decimals
-from pbio_spark.values.losses import warn_of_partition
+from pbio_spark.values.losses import warn_of_folders, warn_of_partition
 
 _IN_MICROSECONDS: Final = ds.ParquetFileFormat(coerce_int96_timestamp_unit="us")
 """Spark's instants have no nanoseconds, in which only the years 1678 to 2261 would fit."""
@@ -30,6 +31,14 @@ def list_partition_columns(dataset: ds.FileSystemDataset) -> pa.Schema:
             warn_of_partition(folder, name, int(text))
             numbers.remove(name)
     return columns
+
+
+def check_folders(paths: Iterable[str], columns: pa.Schema) -> None:
+    """Warn of the `k=v` folders that tell files apart, and are no column."""
+    folders = {folder for path in paths for folder in path.split("/")[:-1] if "=" in folder}
+    for name, count in sorted(Counter(folder.partition("=")[0] for folder in folders).items()):
+        if count > 1 and name not in columns.names:
+            warn_of_folders(name)
 
 
 class ParquetInput:

@@ -69,8 +69,8 @@ def _suggest_entry(name: str, error: PbioError) -> None:
     """Show the form of the entry of `--transforms` that merges a field of two versions."""
     if error.code == "PBIO_CANNOT_MERGE" and error.field:
         changes = {error.field.removeprefix("$."): "EXPRESSION"}
-        entry = json.dumps({"from": f"{name}@2", "to": f"{name}@1", "changes": changes})
-        error.hint = f"link the versions that `pbio lineage` shows with an entry of --transforms, such as {entry}"
+        entry = json.dumps([{"from": f"{name}@2", "to": f"{name}@1", "changes": changes}])
+        error.hint = f"link the versions that `pbio lineage` shows with --transforms, such as {entry}"
 
 
 def _gather(batches: Iterable[tuple[str, pa.RecordBatch]]) -> Iterator[tuple[str, pa.Table]]:

@@ -67,6 +67,11 @@ def warn_of_partition(folder: str, column: str, number: int) -> None:
     )
 
 
+def warn_of_folders(column: str) -> None:
+    """For files that are named one by one, or by a glob, and lie in different folders `column=...`."""
+    _warn_once(f"the folders {column}=... give no column; to keep their values, name the folder that contains them")
+
+
 def find_zones(type_: pa.DataType) -> Iterator[str]:
     """The time zones in a type, at any depth."""
     if isinstance(type_, pa.TimestampType) and type_.tz:

@@ -477,3 +477,9 @@ def test_a_partition_that_loses_its_zero_warns(tmp_path, caplog):
     pq.write_to_dataset(pa.table({"n": [1], "zip": ["02134"]}), tmp_path / "t.parquet", ["zip"])
     parquet_to_records([str(tmp_path / "t.parquet")], str(tmp_path / "a.ffs"), None)
     assert "zip=02134" in caplog.text
+
+
+def test_partitions_that_give_no_column_warn(tmp_path, caplog):
+    pq.write_to_dataset(pa.table({"n": [1, 2], "site": ["a", "b"]}), tmp_path / "t", ["site"])
+    parquet_to_records(list(map(str, tmp_path.glob("t/*/*.parquet"))), str(tmp_path / "a.ffs"), None)
+    assert "the folders site=... give no column" in caplog.text

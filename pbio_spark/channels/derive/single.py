@@ -36,12 +36,14 @@ class _Loan:
     """A converter that works on the state of a producer.
 
     Attributes:
+        test: its predicate, if it is only a filter.
         statics: the memory of that state.
         held: the state when it was lent.
         most: the characters that it may come to.
     """
 
     converter: SingleConverter
+    test: Callable[[Item], bool | None] | None
     statics: memoryview
     held: Held
     most: int
@@ -80,6 +82,7 @@ class SingleStep:
     def run(self, item: Item, producer: str | None) -> Item | Literal[False] | None:
         """The derived event; False if the code refuses the item; None if it is left to the batch path, after `undo`."""
         holder = producer or self._holder if self._is_ordered else ""
+        row: Any
         try:
             if (loan := self._loans.get(holder) or self._borrow(holder)) is None:
                 return None
@@ -92,7 +95,8 @@ class SingleStep:
                 self._before = item, loan.statics, loan.statics.tobytes()
             if self._is_sampled:
                 loan.converter.sample(self._step.sample())
-            row = loan.converter.convert(item)
+            if loan.test is None or (row := loan.test(item)) is None:
+                row = loan.converter.convert(item)
             if row is False or row is True:
                 return row and item
             if row is not None and self._encode is not None and (event := self._encode(row)) is not None:
@@ -150,9 +154,10 @@ class SingleStep:
         )
         if self._is_ordered and (most > self._source.max_state or most + others > self._source.max_states):
             return None
-        self._loans[holder] = _Loan(single, memory["statics"].data.cast("B"), held, most)
-        if step.selects and not (self._is_ordered or self._is_sampled):
-            self.test = single.to_predicate()
+        test = single.to_predicate() if step.selects else None
+        self._loans[holder] = _Loan(single, test, memory["statics"].data.cast("B"), held, most)
+        if not (self._is_ordered or self._is_sampled):
+            self.test = test
         return self._loans[holder]
 
 

@@ -158,8 +158,8 @@ def test_a_newer_program_derives_the_shared_channel_between_two_calls_of_an_old_
     assert values(shared) == [row(1, 1)]
 
 
-@pytest.mark.parametrize(("least", "backlog"), [(1.0, [9]), (5.0, [9]), (7.0, [])])
-def test_a_subscriber_returns_with_its_first_or_its_last_parameters(space, least, backlog):
+@pytest.mark.parametrize(("least", "backlog"), [(1.0, [9]), (5.0, [9]), (7.0, [9]), (2.0, [3, 9])])
+def test_a_subscriber_returns_with_its_first_its_last_or_new_parameters(space, least, backlog):
     def subscribe(least):
         code = Modulator(filter="{ return input.temp > param.least; }", parameters={"least": least})
         return restart(space).subscribe(name="desk", modulator=code)

@@ -336,7 +336,7 @@ class Control:
             info = self.history.channel_named(name)
             is_new = info is not None and subscribers.read(folder, info.id, presence) is None
             if info is not None and watch(self.history, folder, info, presence, expire_after, start):
-                watch_parent(self.history, parent.id)
+                watch_parent(self.history, parent)
                 if not is_new:
                     _warn_if_changed(presence, self._derivation(info), derivation)
                 if is_new and subscriber and not is_moving and self._has_other_code(folder, parent, info, subscriber):

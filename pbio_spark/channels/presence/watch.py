@@ -70,12 +70,12 @@ def release(history: CommitHistory, folder: Folder, channel: int) -> None:
         release(history, folder, parent.id)
 
 
-def watch_parent(history: CommitHistory, parent: int) -> None:
+def watch_parent(history: CommitHistory, parent: ChannelInfo) -> None:
     """Let sources derive a modulator's parent, if they do so only while it has subscribers."""
 
     def change(state: State) -> Watch | None:
-        info = state.channels.get(parent)
-        is_paused = info is not None and info.derivation is not None and not (info.is_derived or info.is_live)
-        return Watch(parent, True) if is_paused else None
+        info = state.channels.get(parent.id)
+        return None if info is None or info.is_derived else Watch(parent.id, True)
 
-    history.commit(change)
+    if parent.derivation is not None and not parent.is_live:
+        history.commit(change)

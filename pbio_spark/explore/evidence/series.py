@@ -83,7 +83,8 @@ class ReadColumn:
 
 @dataclass(frozen=True, slots=True)
 class FieldSample:
-    """
+    """The sampled values of one field, as stored and as read.
+
     Attributes:
         stored, names: for each sampled version its values, and the field's name and unit there.
         read: the field, and those that were asked for beside it.

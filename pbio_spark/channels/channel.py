@@ -378,7 +378,7 @@ class Channel:
         """
         space = self.space
         children = space.history.children(self.id)
-        own = [child.id for child in children if child.derivation is not None and child.derivation.is_temporary]
+        own = [child.id for child in children if child.is_temporary]
         codes = [id_ for id_ in own if subscribers.read(space.folder, id_, name) is not None]
         for id_ in (self.id, *codes):
             subscribers.forget(space.folder, id_, name)

@@ -48,7 +48,7 @@ def show_space(channels: Sequence[ChannelInfo], folder: Folder, store: FormatSto
     """A row for each channel that is not one subscriber's own."""
     known, names = KnownVersions(store), {info.id: info.name for info in channels}
     parents = {info.id: info.derivation.parent for info in channels if info.derivation}
-    hidden = {info.id for info in channels if info.derivation and info.derivation.is_temporary}
+    hidden = {info.id for info in channels if info.is_temporary}
     readers: dict[int, dict[str, None]] = {}
     for own in (own for own in subscribers.read_all(folder) if not own.is_anonymous):
         readers.setdefault(parents[own.channel] if own.channel in hidden else own.channel, {})[own.name] = None

@@ -392,7 +392,7 @@ class Control:
     def _has_other_code(self, folder: Folder, parent: ChannelInfo, own: ChannelInfo, subscriber: str) -> bool:
         """Whether a subscriber has already given code to a channel's sources under the same name."""
         children = self.history.children(parent.id)
-        others = {child.id for child in children if self._derivation(child).is_temporary} - {own.id}
+        others = {child.id for child in children if child.is_temporary} - {own.id}
         return any(one.channel in others for one in subscribers.of_name(folder, subscriber))
 
     def _holder(self, name: AnyChannel, state: State) -> ChannelInfo | SharedBlock:

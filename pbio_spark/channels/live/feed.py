@@ -328,8 +328,7 @@ class SocketFeed:
                 self.debts.clear()
         for source in debtors:
             self._inlet.grant(source, self._channel.id, is_prompt=True)
-        how = self._channel.derivation
-        if how is not None and how.is_temporary and time.monotonic() - self._stayed > PRESENCE.total_seconds() / 60:
+        if self._channel.is_temporary and time.monotonic() - self._stayed > PRESENCE.total_seconds() / 60:
             self._stayed = time.monotonic()
             self._consumer.renew_presence()
 

@@ -144,6 +144,6 @@ def subscribe(
 ) -> LiveSubscription:
     """`Channel.subscribe` for a live channel, without a modulator."""
     presence = new_anonymous()
-    if info.derivation is not None and info.derivation.is_temporary:
+    if info.is_temporary:
         watch(space.history, space.folder, info, presence)
     return LiveSubscription(space, info, handlers, presence, options, demodulator, live)

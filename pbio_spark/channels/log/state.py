@@ -121,6 +121,11 @@ class ChannelInfo:
         return self.derivation is not None and self.derivation.is_ordered
 
     @property
+    def is_temporary(self) -> bool:
+        """Whether it is the hidden channel of a modulator, which goes with its last subscriber."""
+        return self.derivation is not None and self.derivation.is_temporary
+
+    @property
     def is_derived(self) -> bool:
         """Whether sources derive it now."""
         return self.derivation is not None and (self.derivation.when == "always" or self.is_watched)

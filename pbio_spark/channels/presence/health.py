@@ -38,7 +38,7 @@ class SubscriberHealth:
 
 def list_health(folder: Folder, history: CommitHistory, info: ChannelInfo) -> list[SubscriberHealth]:
     """By name. It reads every commit after a subscriber's position, and writes nothing."""
-    hidden = (child for child in history.children(info.id) if child.derivation and child.derivation.is_temporary)
+    hidden = (child for child in history.children(info.id) if child.is_temporary)
     channels, now = {channel.id: channel for channel in (info, *hidden)}, times.now()
     named = [
         stored for stored in subscribers.read_all(folder) if stored.channel in channels and not stored.is_anonymous

@@ -30,7 +30,7 @@ def find_last_position(
         expired: what was kept of the name's code that has expired.
     """
     children = history.children(channel)
-    family = {channel, *(child.id for child in children if child.derivation and child.derivation.is_temporary)}
+    family = {channel, *(child.id for child in children if child.is_temporary)}
     known = {one.channel: one for one in subscribers.of_name(folder, name) if one.channel in family}
     begun = [one for one in (*known.values(), *expired) if one.after not in known]
     return max((_in_parent(history, channel, one) for one in begun), default=None)

@@ -62,7 +62,7 @@ def release(history: CommitHistory, folder: Folder, channel: int) -> None:
         if how.is_temporary and not state.children(channel):
             parent = state.channels[how.parent]
             return Drop(channel)
-        has_code = any(child.derivation and child.derivation.is_temporary for child in state.children(channel))
+        has_code = any(child.is_temporary for child in state.children(channel))
         return Watch(channel, False) if how.when == "subscribed" and info.is_watched and not has_code else None
 
     history.commit(change)

@@ -171,8 +171,7 @@ class Consumer:
         return True
 
     def _leave_channel(self, channel: ChannelInfo) -> None:
-        is_temporary = channel.derivation is not None and channel.derivation.is_temporary
-        if self.presence is not None and (is_temporary or not channel.is_live):
+        if self.presence is not None and (channel.is_temporary or not channel.is_live):
             subscribers.forget(self.folder, channel.id, self.presence)
             release(self.history, self.folder, channel.id)
 

@@ -151,7 +151,7 @@ def _first_unread(info: ChannelInfo, family: Sequence[Subscriber], gone: Sequenc
     readers = [subscriber for subscriber in family if subscriber.channel == info.id] or family
     # If all have expired, their positions still count: otherwise unseen events would be removed.
     present = [subscriber for subscriber in readers if subscriber not in gone] or readers
-    if info.derivation is None or not info.derivation.is_temporary:
+    if not info.is_temporary:
         present = [*present, *(one for one in family if one.is_catching_up and one not in gone)]
     return min(subscriber.position.version for subscriber in present)
 

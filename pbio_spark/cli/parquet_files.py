@@ -12,6 +12,7 @@ import pyarrow.dataset as ds
 from pbio_spark.cli.spark_parquet import find_spark_footer
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats.arrow.metadata import nested_fields
+from pbio_spark.tables.files.partitions import loses_spelling
 from pbio_spark.values.leaves import has_decimals
 from pbio_spark.values.losses import warn_of_folders, warn_of_partition
 
@@ -27,7 +28,7 @@ def list_partition_columns(dataset: ds.FileSystemDataset) -> pa.Schema:
     numbers = {column.name for column in columns if pa.types.is_integer(column.type)}
     for folder in sorted({folder for path in dataset.files for folder in path.split("/")[:-1]}):
         name, _, text = folder.partition("=")
-        if name in numbers and text.lstrip("-").isdecimal() and text != str(int(text)):
+        if name in numbers and text.lstrip("-").isdecimal() and loses_spelling(name, text):
             warn_of_partition(folder, name, int(text))
             numbers.remove(name)
     return columns

@@ -474,9 +474,10 @@ def test_files_whose_common_type_would_round_are_refused(tmp_path, exact, wrap):
 
 
 def test_a_partition_that_loses_its_zero_warns(tmp_path, caplog):
-    pq.write_to_dataset(pa.table({"n": [1], "zip": ["02134"]}), tmp_path / "t.parquet", ["zip"])
-    parquet_to_records([str(tmp_path / "t.parquet")], str(tmp_path / "a.ffs"), None)
+    pq.write_to_dataset(pa.table({"n": [1], "zip": ["02134"], "month": ["01"]}), tmp_path / "t", ["zip", "month"])
+    parquet_to_records([str(tmp_path / "t")], str(tmp_path / "a.ffs"), None)
     assert "zip=02134" in caplog.text
+    assert "month" not in caplog.text
 
 
 def test_partitions_that_give_no_column_warn(tmp_path, caplog):

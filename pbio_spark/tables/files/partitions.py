@@ -98,8 +98,7 @@ class FolderSpellings:
                 message = "the folders %s=%s and %s=%s are read as one number; to keep them apart, %s"
                 log.warning(message, name, other, name, text, self._remedy)
         for name, text in folders if self._is_inferred else ():
-            is_padded_time = len(text) == 2 and _TIME_UNIT.search(name)
-            if _LOSES_SPELLING.fullmatch(text) and not is_padded_time and name not in self._merged | self._changed:
+            if loses_spelling(name, text) and name not in self._merged | self._changed:
                 self._changed.add(name)
                 number = int(text) if _INTEGER.fullmatch(text) else float(text)
                 message = "the folder %s=%s is read as the number %s; to keep its text, %s"
@@ -108,6 +107,12 @@ class FolderSpellings:
     def _list_numbers(self, partitions: Iterable[_Folders]) -> list[tuple[str, str]]:
         folders = {(name, text) for partition in set(partitions) for name, text in partition if text}
         return sorted((name, text) for name, text in folders if name.lower() in self._numbers and _is_decimal(text))
+
+
+def loses_spelling(name: str, text: str) -> bool:
+    """Whether the folder `name=text` may say more than the number that it is read as."""
+    is_padded_time = len(text) == 2 and _TIME_UNIT.search(name)
+    return bool(_LOSES_SPELLING.fullmatch(text)) and not is_padded_time
 
 
 def _is_decimal(text: str) -> bool:

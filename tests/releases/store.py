@@ -42,6 +42,12 @@ WIDE, PRODUCERS = 12_000, 2_000
 SENSOR = {"sensor": {"n": "int64", "rh": "float64"}}
 LATER_SENSOR = {"sensor": {"n": "int64", "humidity": "float64", "site": "string"}}
 RECORD_HIGH = "{ if (input.n <= param.most) return 0; param.most = input.n; return 1; }"
+EVEN = "{ return input.n % 2 == 0; }"
+PLAIN_DEPTH = {"probe": {"depth": "float64"}}
+
+
+def in_unit(unit):
+    return {"probe": {"depth": {"type": "float64", "units": unit}}}
 
 
 def meters(*numbers):
@@ -87,6 +93,14 @@ def copy_to_folder(spark, root):
     writer = spark.readStream.format("pbio").schema("n BIGINT").load(str(root / "unsunk")).writeStream.format("pbio")
     writer = writer.trigger(availableNow=True).option("checkpointLocation", str(root / "sinking/checkpoint"))
     writer.start(str(root / "sunk")).awaitTermination()
+
+
+def copy_racks(spark, root):
+    """Copies what is new in all channels of `racks` into the folder `merged`."""
+    reader = spark.readStream.format("pbio").options(channelPattern="rack-.*", startingOffsets="earliest")
+    writer = reader.schema("depth DOUBLE").load(str(root / "racks")).writeStream.trigger(availableNow=True)
+    writer = writer.format("pbio").option("checkpointLocation", str(root / "merging/checkpoint"))
+    writer.start(str(root / "merged")).awaitTermination()
 
 
 def index(path, *flags):
@@ -215,6 +229,44 @@ def store_origin(root):
     pbio_spark.write(pbio_spark.scan(space.root, channel="sales"), str(root / "export"))
 
 
+def store_senders(root):
+    """Since 1.4: a stored schema in which a sender without a unit keeps the first of two columns."""
+    from pyspark.sql import SparkSession
+
+    (root / "depths").mkdir()
+    spark = SparkSession.builder.getOrCreate()
+    reader = spark.readStream.format("pbio").option("schemaLocation", str(root / "depth-schema"))
+    for day in ({"km": in_unit("km"), "plain": PLAIN_DEPTH}, {"m": in_unit("m")}):
+        for name, type_ in day.items():
+            with pbio_spark.open_writer(root / f"depths/{name}.ffs", type_) as writer:
+                writer.write({"depth": 1.0})
+        rows = reader.load(str(root / "depths"))
+        rows.writeStream.format("noop").trigger(availableNow=True).start().awaitTermination()
+    for path in root.glob("depths/*.ffs"):
+        path.unlink()
+
+
+def store_returned(root):
+    """Since 1.4: a subscriber that has come back with a modulator, and has not yet caught up in the parent."""
+    channel = ChannelSpace.create(str(root / "returned")).create_channel("meters", METER)
+    named = {"name": "pager", "expire_after": timedelta(99_999)}
+    channel.subscribe(**named).close()
+    channel.submit(meters(1, 2))
+    channel.subscribe(modulator=pbio_spark.Modulator(filter=EVEN), **named).close()
+    channel.submit(meters(3, 4))
+
+
+def store_union(root):
+    """Since 1.4: the offset of a stream of several channels, which has the version of each column."""
+    from pyspark.sql import SparkSession
+
+    space = ChannelSpace.create(str(root / "racks"))
+    for name in ("rack-1", "rack-2"):
+        space.create_channel(name, in_unit("km")).submit({"depth": 1.0})
+    copy_racks(SparkSession.builder.getOrCreate(), root)
+    hide_root(root, "merging")
+
+
 def store_receipt(root):
     """Since 1.0: a stream that writes to a folder."""
     from pyspark.sql import SparkSession
@@ -256,7 +308,7 @@ if __name__ == "__main__":
         store_finite(Path(sys.argv[1]))
         store_schema(Path(sys.argv[1]))
         store_skipped(Path(sys.argv[1]))
-    if IS_SINCE_1_4:
-        store_origin(Path(sys.argv[1]))
+    for store in (store_origin, store_senders, store_returned, store_union) if IS_SINCE_1_4 else ():
+        store(Path(sys.argv[1]))
     if not IS_FIRST_RELEASE:
         store_in_kafka(Path(sys.argv[1]), sys.argv[2])

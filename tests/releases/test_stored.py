@@ -17,6 +17,7 @@ from tests.kafka.test_store import make, say
 from tests.releases.conftest import after_the_first, since
 from tests.releases.reading import numbers
 from tests.releases.store import (
+    EVEN,
     LATER,
     METER,
     PRODUCERS,
@@ -31,6 +32,7 @@ from tests.releases.store import (
     store_evolution,
     store_finite,
     store_origin,
+    store_returned,
     store_skipped,
     store_swap,
 )
@@ -62,6 +64,11 @@ def test_a_later_version_joins_an_export_by_its_origin(root):
     space.evolve_channel("sales", pbio.evolve(sale, sale, changes={"price": "price / 100.0"}))
     pbio.write(pbio.scan(space.root, channel="sales"), root / "export", mode="append")
     assert pbio.read_arrow(root / "export", readerFormat="record@1")["price"].to_pylist() == [2.5, 2.5]
+
+
+@since("1.4", store_returned)
+def test_a_subscriber_goes_on_catching_up_with_its_new_code(root):
+    assert numbers(root / "returned", "meters", name="pager", modulator=pbio.Modulator(filter=EVEN)) == [2, 4]
 
 
 @since("1.3", store_skipped)

@@ -9,7 +9,20 @@ import pbio_spark as pbio
 from pbio_spark.cli import app
 from tests.releases.conftest import since
 from tests.releases.reading import COLUMNS, numbers, offset
-from tests.releases.store import LATER, append, copy_stream, copy_to_folder, feed, store_receipt, store_schema
+from tests.releases.store import (
+    LATER,
+    PLAIN_DEPTH,
+    append,
+    copy_racks,
+    copy_stream,
+    copy_to_folder,
+    feed,
+    in_unit,
+    store_receipt,
+    store_schema,
+    store_senders,
+    store_union,
+)
 from tests.spark.ingest.job import Job
 from tests.spark.local import RUNS_AFTER_A_CRASH, next_offset, source
 
@@ -110,6 +123,23 @@ def test_a_stored_schema_keeps_its_columns(root):
     job = Job(root / "landing", schemaLocation=root / "schema")
     job.land(LATER, {"tenths": 21, "site": "roof"})
     assert job.run() == [{"n": 2, "site": "roof", "tenths": 21}]
+
+
+@since("1.4", store_senders)
+def test_a_sender_keeps_its_column_of_a_stored_schema(spark, root):
+    job = Job(root / "depths", schemaLocation=root / "depth-schema")
+    job.land(PLAIN_DEPTH, {"depth": 2.0})
+    assert job.run() == [{"depth": 2.0, "depth_2": None}]
+
+
+@since("1.4", store_union)
+def test_a_column_of_several_channels_keeps_its_unit_when_they_are_replaced(spark, root):
+    space = pbio.ChannelSpace.open(root / "racks")
+    for name in ("rack-1", "rack-2"):
+        space.drop_channel(name)
+    space.create_channel("rack-3", pbio.evolve(in_unit("km"), in_unit("m"), changes={})).submit({"depth": 500.0})
+    copy_racks(spark, root)
+    assert sorted(row["depth"] for row in pbio.read(root / "merged")) == [0.5, 1.0, 1.0]
 
 
 def test_a_checkpoint_continues_with_a_stored_schema(root):

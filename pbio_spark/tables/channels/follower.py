@@ -26,14 +26,18 @@ from pbio_spark.reading.request import ReadRequest
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.tables.base import UNREAD, Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.channels.kept_types import (
+    OWN_TYPE,
     READER_FORMATS,
     REFERENCES,
     TYPES,
     UNION,
+    UNITS,
     bound_to_json,
     find_input_types,
     find_meanings,
     find_outdated_tag,
+    find_restart_doubts,
+    find_units,
     keep_bound,
     keep_types,
     report_dropped,
@@ -79,7 +83,7 @@ class ChannelFollower(Follower):
         self._end: Position | None = None
         self._backoff, self._pause = Backoff(0.01, LONGEST_PAUSE), 0.0
         self._made: Offset | None = None
-        self._has_moved = False
+        self._has_moved = self._has_compared = False
 
     def _open(
         self, stored: Mapping[str, Any] | None = None
@@ -97,7 +101,7 @@ class ChannelFollower(Follower):
             try:
                 self._keep_types(log, stored)
                 if self._tracker is not None:
-                    self._tracker.start(find_meanings(log, stored or {}), ())
+                    self._tracker.start(find_meanings(log, stored or {}), (), find_units(stored or {}))
                 elif not (self._request.is_projection or self._types.types):
                     report_dropped(log, stored or {})
                 planner = self._start_planning(log, stored or {})
@@ -142,11 +146,25 @@ class ChannelFollower(Follower):
             stored[READER] = log.eager.name
         if self._fixed:
             stored[READER_FORMATS] = self._fixed
+        elif self._types.types:
+            stored[OWN_TYPE] = True
+        if units := planner.units:
+            stored[UNITS] = [[*path, unit] for path, unit in units.items()]
         if planner.bound:
             stored[UNION] = bound_to_json(planner.bound)
         if self._tracker is not None:
             stored[REFERENCES] = [[*path, key] for path, key in self._tracker.references]
         return stored
+
+    def _compare_meanings(self, stored: Mapping[str, Any]) -> None:
+        """Report, once in a run, the columns that it gives another meaning than they have at a stored offset."""
+        if not self._has_compared:
+            log, *_ = self._open()
+            now, columns = self._to_json(json_to_offset(stored, log.space.id)), self._request.selection.data_schema
+            known = (*self._options.format_bodies, *(() if self._tracker is None else self._tracker.schema.formats))
+            for doubt in find_restart_doubts(log, stored, now, columns, known):
+                report_doubt(doubt, self._options.strict, place=self._root)
+            self._has_compared = True
 
     def _admit(self, start: LogOffset, end: LogOffset) -> None:
         """Raises what `SchemaTracker.admit` raises."""
@@ -179,6 +197,7 @@ class ChannelFollower(Follower):
         log, _, subscriber = self._open(start)
         stored = json_to_offset(start, log.space.id)
         log.checked(max((stored.position, *stored.starts.values())))
+        self._compare_meanings(start)
         place = self._resumed(start)
         if log.eager is not None:
             log.eager.stay()
@@ -195,7 +214,7 @@ class ChannelFollower(Follower):
             self._backoff.reset()
         self._pause = self._backoff.pause() if is_idle else 0.0
         self._made = self._to_json(stored if latest == place else latest)
-        types = dict.fromkeys((TYPES, REFERENCES, UNION))
+        types = dict.fromkeys((TYPES, REFERENCES, UNION, UNITS, OWN_TYPE))
         if self._made | types == start | types:  # other types alone make no batch
             self._made = start
         return self._made
@@ -216,6 +235,7 @@ class ChannelFollower(Follower):
             self._opened = log, planner, subscriber
         first, last = (json_to_offset(stored, log.space.id) for stored in (start, end))
         if end != self._made:
+            self._compare_meanings(end)
             self._admit(self._resumed(start), last)
         pieces = log.pieces(self._resumed(start), last.position)
         # A failed batch is planned again without announcing its formats: the user has seen why it failed.

@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cache
 from typing import Any
 
 import msgspec
+import pyarrow as pa
 
-from morph.units import Path, record_to_leaves
+from morph.units import Path, Units, record_to_leaves
 from pbio_spark.channels import ChannelInfo, ChannelSpace, LogOffset, describe_event, find_redefined, stored_format
 from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
+from pbio_spark.pushdown.pruning import leaves
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.names import warn_of_dropped
 from pbio_spark.tables.channels.columns import ChannelColumns
 from pbio_spark.tables.channels.log import ChannelLog
+from pbio_spark.tables.query.restart import StreamMeanings, find_changes
 from pbio_spark.tables.stored_schema.tracker import InputTypes
 from pbio_spark.versioning.history import KnownVersions
 from pbio_spark.versioning.implied import link_aliases
@@ -34,6 +38,12 @@ REFERENCES = "columnVersions"
 
 UNION = "unionVersions"
 """The key of the versions to which the columns of several channels are bound: for each format's ID, its columns."""
+
+UNITS = "units"
+"""The key of the columns that have a unit, each with that unit."""
+
+OWN_TYPE = "hasOwnType"
+"""The key that is present if `readerFormat` is a record type, whose version the offset does not know."""
 
 
 def types_to_json(log: ChannelLog, offset: LogOffset) -> dict[str, Any]:
@@ -115,16 +125,49 @@ def find_outdated_tag(kept: Format, inferred: Format, catalogue: Catalogue) -> D
     return Doubt("PBIO_TAG_CONFLICT", reason, f"give readerFormat={known.name(kept)}", column, versions)
 
 
-def find_meanings(log: ChannelLog, offset: Mapping[str, Any]) -> dict[Path, Format]:
+def find_meanings(log: ChannelLog, offset: Mapping[str, Any], known: Iterable[Format] = ()) -> dict[Path, Format]:
     """For each column at an offset, a format of its version. Raises PBIO_BAD_OFFSET, PBIO_UNKNOWN_FORMAT."""
     with reading_offset(offset, CHANNEL_OFFSET, "is not an offset of channels", "start with a new checkpoint"):
         stored = msgspec.convert(offset, dict[str, Any])
         types = msgspec.convert(stored.get(READER_FORMATS) or stored.get(TYPES, {}), dict[str, str])
         keys = {tuple(path): key for *path, key in msgspec.convert(stored.get(REFERENCES, []), list[list[str]])}
+        bound = msgspec.convert(stored.get(UNION, {}), dict[str, list[str]])
+    by_key = {form.id.hex(): form for form in known}
+
+    def find(key: str) -> Format:
+        return by_key.get(key) or stored_format(key, log.space.formats)
+
     if keys:
-        return {path: stored_format(key, log.space.formats) for path, key in keys.items()}
-    formats = (stored_format(key, log.space.formats) for key in reversed(types.values()))
-    return {path: form for form in formats for path in record_to_leaves(form.record)}
+        return {path: find(key) for path, key in keys.items()}
+    meanings = {path: form for form in map(find, reversed(types.values())) for path in record_to_leaves(form.record)}
+    for form, names in ((find(key), set(names)) for key, names in bound.items()):
+        meanings |= {path: form for path in record_to_leaves(form.record) if path[0] in names}
+    return meanings
+
+
+def find_units(offset: Mapping[str, Any]) -> Units:
+    """The units of the columns at an offset. Raises PBIO_BAD_OFFSET."""
+    with reading_offset(offset, CHANNEL_OFFSET, "is not an offset of channels", "start with a new checkpoint"):
+        stored = msgspec.convert(msgspec.convert(offset, dict[str, Any]).get(UNITS, []), list[list[str]])
+        return Units(tuple((tuple(path), unit) for *path, unit in stored))
+
+
+def find_restart_doubts(
+    log: ChannelLog, before: Mapping[str, Any], after: Mapping[str, Any], columns: pa.Schema, known: Sequence[Format]
+) -> Iterator[Doubt]:
+    """The columns to which a run gives another unit or scale than they have at an offset. Raises PBIO_BAD_OFFSET."""
+
+    def read(offset: Mapping[str, Any]) -> StreamMeanings:
+        units, versions = find_units(offset), {}
+        if OWN_TYPE not in offset:
+            with suppress(PbioError):  # an earlier `readerFormat` may be from a store that the query no longer names
+                versions = find_meanings(log, offset, known)
+        return StreamMeanings(versions, units)
+
+    old, new = read(before), read(after)
+    if old != new:
+        formats = link_aliases(Catalogue(known, log.space.formats).with_stored())
+        yield from find_changes(old, new, leaves(columns), formats)
 
 
 def report_dropped(log: ChannelLog, offset: Mapping[str, Any]) -> None:

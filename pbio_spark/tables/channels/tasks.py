@@ -13,6 +13,7 @@ from itertools import chain, groupby
 import pyarrow as pa
 
 from morph import Rejection
+from morph.units import Path
 from pbio_spark.channels import (
     DataFiles,
     EventRange,
@@ -95,6 +96,11 @@ class ChannelTasks:
         self.plans: dict[str, ReadPlan] = {}
         if request.is_stream:  # report before the first event what the channels' types leave null
             self._plan(())
+
+    @property
+    def units(self) -> dict[Path, str]:
+        """Those that the columns have in the plans."""
+        return dict(pair for plan in self.plans.values() for pair in plan.selection.units.wanted)
 
     def push_down(self, pushdown: Pushdown | None) -> None:
         """Have later tasks read only what a batch of a stream needs."""

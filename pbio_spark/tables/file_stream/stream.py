@@ -32,7 +32,12 @@ from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import UNREAD, Errand, Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.file_stream.follower import FileFollower, refuse_loss
 from pbio_spark.tables.file_stream.matching import Comparer, match
-from pbio_spark.tables.file_stream.meanings import find_changes, find_meanings, find_wrong_tags, warn_of_lost_columns
+from pbio_spark.tables.file_stream.meanings import (
+    find_meanings,
+    find_restart_doubts,
+    find_wrong_tags,
+    warn_of_lost_columns,
+)
 from pbio_spark.tables.file_stream.migration import migrate
 from pbio_spark.tables.file_stream.progress import (
     FileProgress,
@@ -159,7 +164,7 @@ class FileStream(Follower):
         if self._latest is None or latest.units.wanted != before.units.wanted:
             known = self._catalogue.formats
             warn_of_lost_columns(before, latest)
-            for doubt in (*find_changes(before, latest, known), *find_wrong_tags(self._schema, latest, known)):
+            for doubt in (*find_restart_doubts(before, latest, known), *find_wrong_tags(self._schema, latest, known)):
                 report_doubt(doubt, self._options.strict)
         self._renamed = self._report_renamed(before)
         renamed = (*before.renamed, *(form.id.hex() for form in self._renamed))
@@ -202,7 +207,19 @@ class FileStream(Follower):
             # The batch has failed before. A format that has come since may say how its records fill the columns.
             self._catalogue.add(self._look_ahead())
             plans = self._plan_tasks(groups, progress, pushdown)
+        if plans and self._latest is None:
+            self._compare_repeated(progress, plans[0])
         return [partial(read, plan, group) for plan, group in zip(plans, groups, strict=True)]
+
+    def _compare_repeated(self, progress: Progress, plan: ReadPlan) -> None:
+        """Report the columns to which this run gives another meaning in a batch that an earlier run has planned."""
+        look_up = partial(self._types.look_up, self._catalogue, self._formats_read(progress))
+        fixed = self._types.fix(dict(progress.reader_types), self._catalogue, look_up)
+        types = tuple((name, form.id.hex()) for name, form in fixed.items())
+        now = replace(progress, units=plan.selection.units, reader_types=types)
+        now = replace(now, references=() if fixed else now.references or self._find_references(now, were_unbound=True))
+        for doubt in find_restart_doubts(progress, now, self._catalogue.formats):
+            report_doubt(doubt, self._options.strict)
 
     def _resume(self, progress: Progress) -> None:
         """Hold the columns of this run to what they have meant. Raises what `SchemaTracker.start` raises."""

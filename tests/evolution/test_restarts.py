@@ -1,0 +1,67 @@
+"""A restart that gives a column other values is a doubt, over files and channels alike; any other is none."""
+
+import json
+from itertools import product
+
+import pyarrow as pa
+import pytest
+
+import pbio_spark as pbio
+from tests.evolution.test_read_doubts import KM, M, codes, versions_in
+from tests.evolution.test_rules import fill, typed, unit
+from tests.spark.channels.query import Query, columns
+
+PLAIN = typed(x="float64")
+HISTORIES = {"units": (KM, M), "a step": (PLAIN, pbio.evolve(PLAIN, PLAIN, changes={"x": "x / 1000.0"}))}
+SCHEMA = {"schema": columns(("id", pa.int32()), ("x", pa.float64()))}
+NAMED = [SCHEMA, {"readerFormat": "m@1"}, {"readerFormat": "m@2"}, SCHEMA | {"readerFormat": "m@2"}]
+WITH_UNITS = [{"readerFormat": json.dumps(typed(x=unit(name)))} for name in ("km", "m")]
+
+
+@pytest.mark.parametrize("is_repeated", [False, True], ids=["next batch", "repeated batch"])
+@pytest.mark.parametrize("history", HISTORIES)
+@pytest.mark.parametrize("source", ["channel", "folder"])
+def test_a_restart_is_in_doubt_if_it_changes_the_values(tmp_path, caplog, source, history, is_repeated):
+    old, new = HISTORIES[history]
+    if source == "channel":
+        space = pbio.ChannelSpace.create(tmp_path)
+        space.create_channel("c", old)
+        channel = space.evolve_channel("c", new)
+
+    def send():
+        channel.submit({"id": 0, "x": 3000.0}) if source == "channel" else fill(tmp_path, (new, {"x": 3000.0}))
+
+    where = {"channel": "c", "startingOffsets": "earliest"} if source == "channel" else {}
+    ways = [where | way for way in NAMED + WITH_UNITS * (history == "units")]
+    if source == "folder":
+        fill(tmp_path, (old, {"x": 3.0}))
+    send()
+    queries = [Query(tmp_path, **way) for way in ways]
+    firsts = [(query.batch()[-1]["x"], query) for query in queries]
+    send()
+    for (before, query), way in product(firsts, ways):
+        end = query.end()
+
+        def restart(query=query, end=end, **options):
+            restarted = Query(tmp_path, query.offset, **options)
+            return (restarted.tasks(end)[0] if is_repeated else restarted.batch())[-1]["x"]
+
+        caplog.clear()
+        has_changed = restart(**way) != before
+        is_in_doubt = "PBIO_MEANING_CHANGED" in codes(caplog)
+        # A folder's stream that drops `readerFormat` keeps its units, but is bound to the first version again.
+        assert is_in_doubt == has_changed or (is_in_doubt and way == SCHEMA), (query.offset, way)
+        if has_changed:
+            with pytest.raises(pbio.PbioError, match="PBIO_MEANING_CHANGED") as caught:
+                restart(**way, strict="true")
+            for kept in versions_in(caught.value.hint):
+                assert restart(**where, readerFormat=kept, strict="true") == before
+
+
+def test_a_stored_schema_does_not_take_over_another_unit_from_a_channel(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    space.create_channel("c", M).submit({"id": 0, "x": 3000.0})
+    query = Query(space, channel="c", startingOffsets="earliest", **WITH_UNITS[0])
+    assert query.batch() == [{"id": 0, "x": 3.0}]
+    with pytest.raises(pbio.PbioError, match="PBIO_CANNOT_MERGE"):
+        Query(space, query.offset, channel="c", schemaLocation=str(tmp_path / "schema")).batch()

@@ -54,7 +54,8 @@ REMEDIES = {
     "PBIO_NO_PATH": "For a table, call `register(spark)`, or [give the path](../spark.md#without-the-adapter).",
     "PBIO_OTHER_BATCH": "Nothing was written. Usually the checkpoint is outdated: start a new one from the first "
     "missing row, or with `sequenceColumn` from any earlier one. If a query with `rand()` or `uuid()` failed just "
-    "after its commit, run it once with `failOnDataLoss=false`.",
+    "after its commit, run it once with `failOnDataLoss=false`. If you have changed the query since a crash, run the "
+    "earlier one once.",
     "PBIO_OUT_OF_ORDER": "Nothing was published. Repartition by producer, and sort within partitions.",
     "PBIO_REJECTED": "The hint suggests [a transform](../versions.md#reading-as-your-own-type).",
     "PBIO_SEVERAL_FORMATS": "Choose one with `formatName`; `pbio formats FOLDER` lists them.",

@@ -151,5 +151,6 @@ def _other_batch(
         f"batch {number} of {application[:80]!r} {was}; the last one published is {last}",
         hint="nothing is published. Either the checkpoint is older than the space (restored, or files were lost), "
         "or the query makes different rows each time (rand, uuid). Start it with a new checkpoint, from the first "
-        "event that the space does not have; failOnDataLoss=false takes the batch as published, for one run",
+        "event that the space does not have; failOnDataLoss=false takes the batch as published, for one run. If the "
+        "query has changed since a crash, run the earlier one once",
     )

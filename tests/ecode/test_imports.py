@@ -6,7 +6,7 @@ from tests.test_layers import SOURCES, imports, is_in
 
 
 def test_the_typed_tree_imports_no_later_stage():
-    graph = nx.DiGraph((module, name) for module in SOURCES if is_in(module, "ecode") for name in imports(module))
+    graph = nx.DiGraph({module: list(imports(module)) for module in SOURCES if is_in(module, "ecode")})
     reached = nx.descendants(graph, "ecode.typed.statements")
     assert "ecode.in_a_row" in reached
     assert reached.isdisjoint({"ecode.program", "ecode.outcome", "ecode.typed_to_numba", "ecode.columns"})

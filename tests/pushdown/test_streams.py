@@ -10,10 +10,10 @@ from pyspark.sql import functions as sf
 from pyspark.sql.datasource import CaseInsensitiveDict
 
 import pbio_spark as pbio
-from pbio_spark.spark.compat import ReadAllAvailable
 from pbio_spark.spark.datasource import PbioDataSource
 from tests.adapter import adapter, setting
 from tests.bp5.made import make
+from tests.spark.local import next_offset
 
 RECORD = {"r": {"n": "int64", "name": "string", "load": "float64"}}
 FORMAT = pbio.Format.of(RECORD)
@@ -97,7 +97,7 @@ def test_each_batch_may_need_other_columns_and_rows(tmp_path, source):
     made = PbioDataSource(CaseInsensitiveDict(options | (CHANNEL if source == "channel" else {})))
     reader = made.streamReader(made.schema())
     start = reader.initialOffset()
-    end = reader.latestOffset(start, ReadAllAvailable())
+    end = next_offset(reader, start)
 
     def read(column, *filters):
         query = {"columns": [column], "filters": filters, "parallelism": 2}
@@ -148,14 +148,15 @@ def test_a_schema_must_have_the_columns_of_the_option(spark, tmp_path):
 PLAN = """
 import sys
 from pyspark.sql.datasource import CaseInsensitiveDict
-from pbio_spark.spark.compat import ReadAllAvailable
+from pbio_spark.spark.compat import VERSION, ReadAllAvailable
 from pbio_spark.spark.datasource import PbioDataSource
 
 options = {"path": sys.argv[1], "channel": "c", "startingOffsets": "earliest", "predicate": "n > 1 AND name <> 'n'"}
 source = PbioDataSource(CaseInsensitiveDict(options))
 reader = source.streamReader(source.schema())
 start = reader.initialOffset()
-print(len(reader.partitions(start, reader.latestOffset(start, ReadAllAvailable()))), "pandas" in sys.modules)
+end = reader.latestOffset(start, ReadAllAvailable()) if VERSION >= (4, 2) else reader.latestOffset()
+print(len(reader.partitions(start, end)), "pandas" in sys.modules)
 """
 
 

@@ -8,6 +8,7 @@ import pbio_spark as pbio
 from pbio_spark.functions import from_pbio
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import HADOOP, parse_options
+from pbio_spark.spark.compat import VERSION
 from pbio_spark.storage.hadoop import wanted
 from tests.adapter import adapter
 from tests.evolution.test_read_doubts import LENGTHS, M
@@ -46,6 +47,7 @@ def test_a_strict_session_refuses_a_doubt_even_if_planning_has_not_seen_the_sett
         from_pbio("value", "x DOUBLE", [M])
 
 
+@pytest.mark.skipif(VERSION < (4, 1), reason="Spark 4.0 does not let a session replace an installed source")
 def test_the_variable_of_the_driver_reaches_planning(session, tmp_path, monkeypatch):
     fill(tmp_path, *LENGTHS)
     monkeypatch.setenv("PBIO_STRICT", "1")

@@ -43,9 +43,9 @@ def table(spark: SparkSession) -> Iterator[str]:
 
 def check(found: DataFrame, rows: DataFrame) -> None:
     assert found.schema.simpleString() == rows.schema.simpleString()
-    untagged = found.select(
-        *(found[field.name].alias(field.name, metadata=without_tags(field)) for field in found.schema)
-    )
+    untagged = found
+    for field in found.schema:  # on Spark 4.0, `alias` ignores empty metadata
+        untagged = untagged.withMetadata(field.name, without_tags(field))
     assert_df_equality(untagged.orderBy(rows.columns[0]), rows.orderBy(rows.columns[0]), ignore_nullable=True)
 
 

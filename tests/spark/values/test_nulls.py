@@ -8,7 +8,9 @@ from pathlib import Path
 
 import pytest
 from chispa import assert_df_equality
+from chispa.schema_comparer import assert_schema_equality
 from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql.types import StructField, StructType
 
 from ecode.types import CHAR, FLOAT32, INT32, STRING, UINT16, Array, Field, Pointer, Ref, Struct, record
 from pbio_spark.channels import ChannelSpace
@@ -43,10 +45,12 @@ def table(spark: SparkSession) -> Iterator[str]:
 
 def check(found: DataFrame, rows: DataFrame) -> None:
     assert found.schema.simpleString() == rows.schema.simpleString()
-    untagged = found
-    for field in found.schema:  # on Spark 4.0, `alias` ignores empty metadata
-        untagged = untagged.withMetadata(field.name, without_tags(field))
-    assert_df_equality(untagged.orderBy(rows.columns[0]), rows.orderBy(rows.columns[0]), ignore_nullable=True)
+    untagged = StructType(
+        [StructField(field.name, field.dataType, metadata=without_tags(field)) for field in found.schema]
+    )
+    assert_schema_equality(untagged, rows.schema, ignore_nullable=True)
+    first = rows.columns[0]
+    assert_df_equality(found.orderBy(first), rows.orderBy(first), ignore_nullable=True, ignore_metadata=True)
 
 
 def without_tags(field):

@@ -256,8 +256,9 @@ class Job:
             scan = pbio.scan(path, **options)
             return scan if self.engine == "scan" else self._compute(scan.to_arrow())
         # Spark logs in other processes, so for its doubts even a job with a session first reads here.
-        schema = local.source(path, **options).schema()
-        rows = local.load(path, schema=schema, **options)
+        source = local.source(path, **options)
+        schema = source.schema()
+        rows = [row for batch in local.batches(source.reader(schema)) for row in batch.to_pylist()]
         if spark is None:
             return self._compute(pa.Table.from_pylist(rows, spark_to_arrow(schema)))
         return self._compute_in_spark(spark.read.format("pbio").options(**options).load(str(path)))

@@ -125,6 +125,7 @@ def test_a_stored_schema_keeps_its_columns(root):
     assert job.run() == [{"n": 2, "site": "roof", "tenths": 21}]
 
 
+@pytest.mark.more  # its example takes a run of a query to store
 @since("1.4", store_senders)
 def test_a_sender_keeps_its_column_of_a_stored_schema(spark, root):
     job = Job(root / "depths", schemaLocation=root / "depth-schema")
@@ -132,6 +133,7 @@ def test_a_sender_keeps_its_column_of_a_stored_schema(spark, root):
     assert job.run() == [{"depth": 2.0, "depth_2": None}]
 
 
+@pytest.mark.more  # its example takes a run of a query to store
 @since("1.4", store_union)
 def test_a_column_of_several_channels_keeps_its_unit_when_they_are_replaced(spark, root):
     space = pbio.ChannelSpace.open(root / "racks")

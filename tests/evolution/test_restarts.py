@@ -1,4 +1,4 @@
-"""A restart that gives a column other values is a doubt, over files and channels alike; any other is none."""
+"""A restart that gives a column other values is a doubt, over files and channels alike."""
 
 import json
 from itertools import product
@@ -50,7 +50,8 @@ def test_a_restart_is_in_doubt_if_it_changes_the_values(tmp_path, caplog, source
         has_changed = restart(**way) != before
         is_in_doubt = "PBIO_MEANING_CHANGED" in codes(caplog)
         # A folder's stream that drops `readerFormat` keeps its units, but is bound to the first version again.
-        assert is_in_doubt == has_changed or (is_in_doubt and way == SCHEMA), (query.offset, way)
+        may_be_false = (source, history, way) == ("folder", "units", SCHEMA)
+        assert is_in_doubt == has_changed or (is_in_doubt and may_be_false), (query.offset, way)
         if has_changed:
             with pytest.raises(pbio.PbioError, match="PBIO_MEANING_CHANGED") as caught:
                 restart(**way, strict="true")
@@ -65,3 +66,39 @@ def test_a_stored_schema_does_not_take_over_another_unit_from_a_channel(tmp_path
     assert query.batch() == [{"id": 0, "x": 3.0}]
     with pytest.raises(pbio.PbioError, match="PBIO_CANNOT_MERGE"):
         Query(space, query.offset, channel="c", schemaLocation=str(tmp_path / "schema")).batch()
+
+
+def test_only_the_step_that_rescales_puts_a_restart_in_doubt(tmp_path):
+    first = pa.schema([("id", pa.int32()), ("x", pa.float64())])
+    space = pbio.ChannelSpace.create(tmp_path)
+    space.create_channel("c", first)
+    second = pbio.evolve(space.channel("c").format, first.append(pa.field("note", pa.string())), changes={})
+    space.evolve_channel("c", second)
+    channel = space.evolve_channel("c", pbio.evolve(second, second.record, changes={"x": "x / 1000.0"}))
+
+    def restart(offset, version):
+        channel.submit([{"id": 0, "x": 3.0, "note": None}, {"id": 1, "x": None, "note": "n"}])
+        name = f"{second.name}@{version}"
+        query = Query(space, offset, channel="c", startingOffsets="earliest", readerFormat=name, strict="true")
+        return [row["x"] for row in query.batch()], query.offset
+
+    values, offset = restart(None, 1)
+    assert values == [0.003, None]
+    values, offset = restart(offset, 2)
+    assert values == [0.003, None]
+    with pytest.raises(pbio.PbioError, match="PBIO_MEANING_CHANGED") as caught:
+        restart(offset, 3)
+    assert caught.value.field == "$.x"
+
+
+def test_units_are_compared_if_the_earlier_reader_format_is_not_at_hand(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path)
+    channel = space.create_channel("c", M)
+    channel.submit({"id": 0, "x": 3000.0})
+    query = Query(space, channel="c", startingOffsets="earliest", readerFormat="m@2")
+    query.batch()
+    offset = query.offset | {"readerFormats": {"elsewhere@1": "02" + "ab" * 11}}
+    channel.submit({"id": 1, "x": 3000.0})
+    assert Query(space, offset, channel="c", strict="true", **WITH_UNITS[1]).batch() == [{"id": 1, "x": 3000.0}]
+    with pytest.raises(pbio.PbioError, match="PBIO_MEANING_CHANGED"):
+        Query(space, offset, channel="c", strict="true", **WITH_UNITS[0]).batch()

@@ -46,6 +46,7 @@ from pbio_spark.tables.channels.kept_types import (
 from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
 from pbio_spark.tables.query.reader_types import ReaderTypes
+from pbio_spark.tables.query.restart import paths_to_json
 from pbio_spark.tables.stored_schema.tracker import SchemaTracker
 
 LONGEST_PAUSE = 0.5
@@ -149,11 +150,11 @@ class ChannelFollower(Follower):
         elif self._types.types:
             stored[OWN_TYPE] = True
         if units := planner.units:
-            stored[UNITS] = [[*path, unit] for path, unit in units.items()]
+            stored[UNITS] = paths_to_json(units.items())
         if planner.bound:
             stored[UNION] = bound_to_json(planner.bound)
         if self._tracker is not None:
-            stored[REFERENCES] = [[*path, key] for path, key in self._tracker.references]
+            stored[REFERENCES] = paths_to_json(self._tracker.references)
         return stored
 
     def _compare_meanings(self, stored: Mapping[str, Any]) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import cache
 from typing import Any
 
@@ -21,7 +20,7 @@ from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.names import warn_of_dropped
 from pbio_spark.tables.channels.columns import ChannelColumns
 from pbio_spark.tables.channels.log import ChannelLog
-from pbio_spark.tables.query.restart import StreamMeanings, find_changes
+from pbio_spark.tables.query.restart import StreamMeanings, find_changes, json_to_paths
 from pbio_spark.tables.stored_schema.tracker import InputTypes
 from pbio_spark.versioning.history import KnownVersions
 from pbio_spark.versioning.implied import link_aliases
@@ -130,7 +129,7 @@ def find_meanings(log: ChannelLog, offset: Mapping[str, Any], known: Iterable[Fo
     with reading_offset(offset, CHANNEL_OFFSET, "is not an offset of channels", "start with a new checkpoint"):
         stored = msgspec.convert(offset, dict[str, Any])
         types = msgspec.convert(stored.get(READER_FORMATS) or stored.get(TYPES, {}), dict[str, str])
-        keys = {tuple(path): key for *path, key in msgspec.convert(stored.get(REFERENCES, []), list[list[str]])}
+        keys = dict(json_to_paths(stored.get(REFERENCES, [])))
         bound = msgspec.convert(stored.get(UNION, {}), dict[str, list[str]])
     by_key = {form.id.hex(): form for form in known}
 
@@ -148,8 +147,7 @@ def find_meanings(log: ChannelLog, offset: Mapping[str, Any], known: Iterable[Fo
 def find_units(offset: Mapping[str, Any]) -> Units:
     """The units of the columns at an offset. Raises PBIO_BAD_OFFSET."""
     with reading_offset(offset, CHANNEL_OFFSET, "is not an offset of channels", "start with a new checkpoint"):
-        stored = msgspec.convert(msgspec.convert(offset, dict[str, Any]).get(UNITS, []), list[list[str]])
-        return Units(tuple((tuple(path), unit) for *path, unit in stored))
+        return Units(json_to_paths(msgspec.convert(offset, dict[str, Any]).get(UNITS, [])))
 
 
 def find_restart_doubts(
@@ -158,11 +156,13 @@ def find_restart_doubts(
     """The columns to which a run gives another unit or scale than they have at an offset. Raises PBIO_BAD_OFFSET."""
 
     def read(offset: Mapping[str, Any]) -> StreamMeanings:
-        units, versions = find_units(offset), {}
-        if OWN_TYPE not in offset:
-            with suppress(PbioError):  # an earlier `readerFormat` may be from a store that the query no longer names
-                versions = find_meanings(log, offset, known)
-        return StreamMeanings(versions, units)
+        units = find_units(offset)
+        try:
+            return StreamMeanings({} if OWN_TYPE in offset else find_meanings(log, offset, known), units)
+        except PbioError as error:
+            if error.code != "PBIO_UNKNOWN_FORMAT":
+                raise
+            return StreamMeanings({}, units)  # an earlier `readerFormat` is from a store that the query no longer names
 
     old, new = read(before), read(after)
     if old != new:

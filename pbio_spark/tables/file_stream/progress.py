@@ -27,6 +27,7 @@ from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.digest import XXH3, Mark
 from pbio_spark.tables.file_stream.packed_offsets import NO_ID, Row, pack, pack_bodies, unpack, unpack_bodies
 from pbio_spark.tables.file_stream.stat import key_of, short_id
+from pbio_spark.tables.query.restart import json_to_paths, paths_to_json
 from pbio_spark.versions import FILE_OFFSET, reading_offset
 
 SHOWN = 100
@@ -157,13 +158,13 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
     if packed:
         offset["remembered"] = pack([_to_row(file) for file in packed])
     if progress.units.wanted:
-        offset["units"] = [[*path, unit] for path, unit in progress.units.wanted]
+        offset["units"] = paths_to_json(progress.units.wanted)
     if progress.bodies:
         offset["bodies"] = pack_bodies(progress.bodies)
     if progress.reader_types:
         offset["readerFormats"] = dict(progress.reader_types)
     if progress.references:
-        offset["columnVersions"] = [[*path, key] for path, key in progress.references]
+        offset["columnVersions"] = paths_to_json(progress.references)
     lists = {"columns": list(map(list, progress.columns)), "late": [*progress.late], "renamed": [*progress.renamed]}
     return FILE_OFFSET.marked(offset | {key: values for key, values in lists.items() if values})
 
@@ -213,18 +214,16 @@ def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
             files.append(FileProgress(key, mark, head, known, stamp, modified / 1e6, is_gone=bool(flags & _IS_GONE)))
         if not math.isfinite(stored.watermark):
             raise ValueError(f"the watermark is {stored.watermark}")
-        units = Units(tuple((tuple(path), unit) for *path, unit in stored.units))
         formats, bodies = tuple(map(bytes.fromhex, stored.formats)), unpack_bodies(stored.bodies)
-        references = tuple((tuple(path), key) for *path, key in stored.references)
         return Progress(
             stored.names,
             formats,
             stored.watermark,
             tuple(files),
-            units,
+            Units(json_to_paths(stored.units)),
             bodies,
             tuple(stored.reader_types.items()),
-            references,
+            json_to_paths(stored.references),
             stored.columns,
             stored.late,
             stored.renamed,

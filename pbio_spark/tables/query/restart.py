@@ -6,6 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
 
+import msgspec
+
 from morph.planning.binding import fold
 from morph.units import Path, Units, units_differ
 from pbio_spark.doubts import Doubt
@@ -23,6 +25,20 @@ class StreamMeanings:
 
     versions: Mapping[Path, Format]
     units: Units
+
+
+def paths_to_json(values: Iterable[tuple[Path, str]]) -> list[list[str]]:
+    """How an offset holds a value for each column, such as its unit.
+
+    >>> paths_to_json([(("gps", "alt"), "m")])
+    [['gps', 'alt', 'm']]
+    """
+    return [[*path, value] for path, value in values]
+
+
+def json_to_paths(stored: object) -> tuple[tuple[Path, str], ...]:
+    """The inverse of `paths_to_json`. Raises ValueError."""
+    return tuple((tuple(path), value) for *path, value in msgspec.convert(stored, list[list[str]]))
 
 
 def find_changes(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import logging
 import os
 import subprocess
 import sys
@@ -62,6 +63,7 @@ def write_history(folder: Path, count: int, *, is_renamed: bool) -> None:
 
 def compare_queries() -> Iterator[Row]:
     """The same readings in three versions, which rename a field and change two units, and in one."""
+    logging.getLogger("pbio_spark").setLevel(logging.ERROR)  # each read would warn that it names no version
     with TemporaryDirectory() as three, TemporaryDirectory() as single:
         _write_readings(Path(three), [("rh", "degF"), ("humidity", "degC"), ("humidity", "K")])
         _write_readings(Path(single), [("rh", "degF")] * 3)

@@ -13,6 +13,8 @@ import pytest
 
 CHECK, TEST, MORE = TIERS = ("check", "test", "more")
 BUDGETS = {CHECK: 0.25, TEST: 2.0}
+LONGEST = 15.0
+"""A file's fastest test is in `make test` even beyond the budget, if it takes at most these seconds."""
 DURATIONS = "tests/durations.json"
 
 SERVERS = ("brokers", "azure", "minio", "gcs", "hdfs", "webhdfs", "browser")
@@ -49,7 +51,7 @@ def needs_more(item):
 
 
 def assign_tiers(items, durations):
-    """The first tier of each test. The fastest one of each file is in `make test`, and its fastest one in Spark."""
+    """The first tier of each test. In each file, the fastest one in Spark and the fastest other get `LONGEST`."""
     tiers, cases, files = dict.fromkeys(items, MORE), Counter(), defaultdict(dict)
     for item in items:
         if needs_more(item):
@@ -62,7 +64,8 @@ def assign_tiers(items, durations):
         tiers[item] = next((tier for tier in fitting if tier != CHECK or not in_spark), MORE)
         files[file, in_spark][item] = seconds
     for times in files.values():
-        if tiers[fastest := min(times, key=times.get)] == MORE:
+        fastest = min(times, key=times.get)
+        if tiers[fastest] == MORE and times[fastest] <= LONGEST:
             tiers[fastest] = TEST
     return tiers
 

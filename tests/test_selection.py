@@ -6,7 +6,7 @@ import re
 import pytest
 
 from tests.conftest import ROOT
-from tests.tiers import BUDGETS, DURATIONS
+from tests.tiers import BUDGETS, DURATIONS, LONGEST
 
 SUITE = """
 import pytest
@@ -57,7 +57,7 @@ def test_unmarked(): need("a server")
 def test_tiers_follow_durations_and_leave_no_test_out(run, pytester):
     pytester.makepyfile(test_timed=TIMED)
     pytester.mkdir("tests")
-    seconds = {"test_campaign": BUDGETS["test"] / 2, "test_model": 99, "test_query": 99}
+    seconds = {"test_campaign": BUDGETS["test"] / 2, "test_model": 99, "test_query": LONGEST}
     (durations := pytester.path / DURATIONS).write_text(json.dumps({"test_timed.py": seconds}))
     outputs = [str(run("test_timed.py", "-v", "--tier", tier).stdout) for tier in ("check", "test", "more")]
     assert [re.findall(r"::test_(\S+) PASSED", output) for output in outputs] == [
@@ -68,3 +68,5 @@ def test_tiers_follow_durations_and_leave_no_test_out(run, pytester):
     assert "mark this test `more`" in outputs[1]
     run("test_timed.py", "--store-durations").assert_outcomes(passed=9)
     assert "test_new" in json.loads(durations.read_text())["test_timed.py"]
+    durations.write_text(json.dumps({"test_timed.py": {"test_query": LONGEST + 1}}))
+    run("test_timed.py::test_query", "--tier", "more").assert_outcomes(passed=1)

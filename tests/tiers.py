@@ -51,7 +51,8 @@ def needs_more(item):
 
 
 def assign_tiers(items, durations):
-    """The first tier of each test. In each file, the fastest one in Spark and the fastest other get `LONGEST`."""
+    """The first tier of each test. Each file's fastest test in Spark, and its fastest other one, are in `make test`
+    unless they take longer than `LONGEST`."""
     tiers, cases, files = dict.fromkeys(items, MORE), Counter(), defaultdict(dict)
     for item in items:
         if needs_more(item):

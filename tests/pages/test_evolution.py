@@ -49,20 +49,35 @@ TYPES = [
     ({"lat": "double"}, {"gps": "at"}, {}, GPS),
     ({"gps": "at"}, {"lat": "double"}, GPS, {}),
     ({"hosts": "host[]"}, {"nodes": "node[]"}, {"host": {"name": "string"}}, {"node": {"label": "string"}}),
-    ({"volts": "double[]"}, {"raw": "int[]", "gain": "double"}),
+    ({"volts": "double[]"}, {"raw": "double[]", "gain": "double"}),
     ({"temp F": "double"}, {"temp C": "double"}),
 ]
 """For each example of `changes` in the table: the old and the new fields, and the structures that they use."""
 
+VALUES = {
+    "us / 1000": ({"us": 1999}, {"ms": 1}),
+    "t + 1e9": ({"t": 7}, {"t": 1_000_000_007}),
+    "armed << 8": ({"armed": True}, {"flags": 256}),
+    "raw * gain": ({"raw": [2, 4], "gain": 0.5}, {"volts": [1, 2]}),
+}
+"""For each expression whose row states values: a new record, and what an old reader gets."""
 
-def test_the_table_of_changes() -> None:
+
+def test_the_table_of_changes(tmp_path) -> None:
     table = PAGE.read_text(encoding="utf-8").partition("| change | `changes` |")[2].partition("\n\n")[0]
     rows = [
         [[ast.literal_eval(text) for text in re.findall(r"`(\{.*?\})`", cell)] for cell in row.split("|")[2:4]]
         for row in table.splitlines()[2:]
     ]
     examples = [(changes, upgrades[0] if upgrades else None) for cell, upgrades in rows for changes in cell]
+    formats = {}
     for (changes, upgrade), (old, new, *structures) in zip(examples, TYPES, strict=True):
         inner_old, inner_new = structures or ({}, {})
         evolved = pbio.evolve({"r": old, **inner_old}, {"r": new, **inner_new}, changes=changes, upgrade=upgrade)
         assert {name for name in old if name not in evolved.transforms[0].ecode} == {"flag"} & set(old)
+        formats |= dict.fromkeys(changes.values(), evolved)
+    for number, (expression, (record, expected)) in enumerate(VALUES.items()):
+        path = tmp_path / f"{number}.ffs"
+        with pbio.open_writer(path, formats[expression]) as writer:
+            writer.write(record)
+        assert pbio.read_arrow(path, readerFormat="r@1").to_pylist() == [expected]

@@ -31,7 +31,7 @@ from pbio_spark.formats.spellings import RecordType
 
 SPELLINGS = {
     "str": (values.text, values.predicate, values.time_zone, values.glob, values.pattern, values.machine),
-    "bool | str": (values.boolean,),
+    "bool | str": (values.boolean, values.strictness),
     "int | str": (
         *(values.positive, values.whole, values.depth, values.size, values.size_from_zero),
         *(values.size_or_expression, values.count_or_expression, values.starting_place, values.ending_place),

@@ -48,6 +48,7 @@ from pbio_spark.channels.upkeep.evolution import Evolution
 from pbio_spark.channels.upkeep.retention import Removed, vacuum
 from pbio_spark.channels.versions import find_version, is_successor
 from pbio_spark.columns import checksum_kernel
+from pbio_spark.doubts import Strict
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.spellings import is_label
@@ -87,13 +88,13 @@ class ChannelSpace:
         concentrator_timeout: Duration = TIMEOUT,
         *,
         tcp: LiveTcp | None = None,
-        strict: bool | None = None,
+        strict: Strict | None = None,
     ) -> None:
         """Use `create` or `open`."""
         if not isinstance(tcp, LiveTcp | None):
             raise PbioError("PBIO_BAD_OPTION", f"tcp cannot be {tcp!r:.80}", hint="give LiveTcp(host, key)")
-        if not isinstance(strict, bool | None):
-            raise PbioError("PBIO_BAD_OPTION", f"strict cannot be {strict!r:.80}", hint="give True or False")
+        if not isinstance(strict, bool | None) and strict != "all":
+            raise PbioError("PBIO_BAD_OPTION", f"strict cannot be {strict!r:.80}", hint='give "all", True or False')
         self.tcp = tcp
         self.strict = strict
         self.root = folder.root
@@ -123,7 +124,7 @@ class ChannelSpace:
         concentrator: Use = "auto",
         concentrator_timeout: Duration = TIMEOUT,
         tcp: LiveTcp | None = None,
-        strict: bool | None = None,
+        strict: Strict | None = None,
         **storage_options: Any,
     ) -> Self:
         """Create a channel space in a folder.
@@ -151,7 +152,7 @@ class ChannelSpace:
         concentrator: Use = "auto",
         concentrator_timeout: Duration = TIMEOUT,
         tcp: LiveTcp | None = None,
-        strict: bool | None = None,
+        strict: Strict | None = None,
         **storage_options: Any,
     ) -> Self:
         """Open a channel space.
@@ -165,7 +166,7 @@ class ChannelSpace:
                 means seconds.
             tcp: lets live channels reach other machines; by default they reach only this user on this machine.
             strict: whether a doubt about the meaning of a field is an error, before anything is stored or delivered.
-                By default it is a warning, unless the environment has `PBIO_STRICT=1`.
+                `"all"` covers every doubt, and `True` those of release 1.4. By default `PBIO_STRICT` decides.
             storage_options: arguments for fsspec.
 
         Raises PBIO_NO_SPACE, PBIO_CANNOT_CREATE, PBIO_BAD_LOG if it is damaged, PBIO_BAD_OPTION, and PBIO_CONCENTRATOR.

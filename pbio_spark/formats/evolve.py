@@ -35,7 +35,7 @@ from morph.shortform.writer import hidden_structs
 from morph.spellings import PREFIXED_TEMPERATURE
 from morph.units import Path
 from morph.versions import IMPLIED, record_to_shape
-from pbio_spark.doubts import Doubt, report_doubt
+from pbio_spark.doubts import Doubt, Strict, report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.layouts import layouts_to_body
 from pbio_spark.formats.body.opt_info import (
@@ -66,7 +66,7 @@ def evolve(
     *,
     changes: Changes | None = None,
     upgrade: Changes | None = None,
-    strict: bool | None = None,
+    strict: Strict | None = None,
 ) -> Format:
     """The new format with a transform to the old one, so that readers of each version read records of both.
 
@@ -81,8 +81,8 @@ def evolve(
             copied from the one of its name, and converted if its unit differs, unless `ecode` writes it.
         upgrade: for a new field, an expression over the old fields. Copies, and linear functions into floating-point
             fields, need none: they are inverted.
-        strict: whether an expression that may overlook a scale is an error. By default it gives a warning, unless the
-            environment has `PBIO_STRICT=1`.
+        strict: whether a doubt about an expression is an error, and not a warning. `"all"` covers every doubt, and
+            `True` those of release 1.4. By default `PBIO_STRICT` decides.
 
     Raises:
         MorphError: MORPH_BAD_CHANGES, also for an old field that nothing fills; MORPH_BAD_TRANSFORM with all mistakes
@@ -117,7 +117,7 @@ def evolve(
     return with_transforms(new, [transform], history)
 
 
-def _report_scale(path: Path, doubt: ScaleDoubt, *, strict: bool | None) -> None:
+def _report_scale(path: Path, doubt: ScaleDoubt, *, strict: Strict | None) -> None:
     report_doubt(Doubt("PBIO_DOUBTFUL_SCALE", doubt.reason, doubt.hint, ".".join(path)), strict, log=log)
 
 

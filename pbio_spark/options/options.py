@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from ecode.types import Default, Record
 from pbio_spark.columns import NullValue, null_replacement
+from pbio_spark.doubts import Strict
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.opt_info import Nulls
@@ -407,13 +408,14 @@ class Options:
         "precedence over the transforms that formats carry. For writing, the format carries them, and `to` names a "
         "version of the target, of `formatStore`, or of a channel's space.",
     )
-    strict: bool | None = option(
-        values.boolean,
+    strict: Strict | None = option(
+        values.strictness,
         None,
         *DECODES,
         *ENCODES,
         doc="Whether a doubt about the meaning of a column is an error, before any row is stored or delivered. "
-        "Otherwise it is a warning. By default `spark.pbio.strict` or `PBIO_STRICT=1` decides.",
+        "Otherwise it is a warning. `all` covers every doubt, including those that later releases add; `true` covers "
+        "those of release 1.4. By default `spark.pbio.strict` or `PBIO_STRICT` decides.",
     )
     on_reject: Literal["fail", "drop", "corrupt"] = option(
         values.one_of("fail", "drop", "corrupt"),

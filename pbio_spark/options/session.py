@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from dataclasses import fields
 from typing import Any
 
+from pbio_spark.doubts import Strict
 from pbio_spark.errors import PbioError
-from pbio_spark.options.values import boolean
+from pbio_spark.options.values import strictness
 
 STRICT_SETTING = "spark.pbio.strict"
 
@@ -27,12 +28,12 @@ def settings_to_defaults(table: type[Any], settings: Mapping[str, str]) -> dict[
     return {entry.name: entry.metadata["parse"](text) for entry, text in given if not text.startswith(("0", "-"))}
 
 
-def setting_to_strict(text: str | None) -> bool | None:
+def setting_to_strict(text: str | None) -> Strict | None:
     """The value of `spark.pbio.strict`; None if it is not set. Raises PBIO_BAD_OPTION."""
     if text is None or not text.strip():
         return None
     try:
-        return boolean(text.strip())
+        return strictness(text.strip())
     except KeyError:
         reason = f"{STRICT_SETTING} cannot be {text[:80]!r}"
-        raise PbioError("PBIO_BAD_OPTION", reason, hint="set it to true or false") from None
+        raise PbioError("PBIO_BAD_OPTION", reason, hint="set it to all, true or false") from None

@@ -19,6 +19,7 @@ from zoneinfo import ZoneInfo
 from ecode.json_text import parse_json
 from ecode.suggest import did_you_mean
 from ecode.types import Default, Record
+from pbio_spark.doubts import STRICT_WORDS, Strict
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.lookup3 import id_length
@@ -167,6 +168,11 @@ def format_ids(value: str) -> tuple[bytes, ...]:
 def boolean(value: str) -> bool:
     """`true` or `false`"""
     return {"true": True, "false": False}[value.lower()]
+
+
+def strictness(value: str) -> Strict:
+    """`all`, `true` or `false`"""
+    return STRICT_WORDS[value.lower()]
 
 
 def positive(value: str) -> int:

@@ -13,7 +13,7 @@ from ecode.types import Default, Record
 from morph import PAPER, Policy, Transform
 from morph.planning.reader import Pin, ReaderSpec
 from morph.units import NO_UNITS, Units
-from pbio_spark.doubts import Doubt
+from pbio_spark.doubts import Doubt, Strict
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arrow
@@ -28,7 +28,7 @@ STATE = "state"
 
 
 OnReject: TypeAlias = Literal["fail", "drop", "corrupt"]
-Strictness: TypeAlias = bool | Literal["silent"] | None
+Strictness: TypeAlias = Strict | Literal["silent"] | None
 
 
 @dataclass(frozen=True, slots=True)

@@ -29,11 +29,11 @@ def deferring_doubts(name: str, call: Callable[[], Any], owner: Any, *args: Any)
             result = call()
         for planned in result if name == "partitions" else [result]:
             # Some of these objects are frozen.
-            vars(planned).update(follows_session=True, first_doubt=next(iter(errors), None))
+            vars(planned).update(follows_session=True, first_doubts=errors)
         return result
     context = TaskContext.get()
-    if context is not None and setting_to_strict(context.getLocalProperty(STRICT_SETTING)):
+    if context is not None and (strict := setting_to_strict(context.getLocalProperty(STRICT_SETTING))):
         for carrier in (owner, *args):
-            if (error := getattr(carrier, "first_doubt", None)) is not None:
+            if (error := getattr(carrier, "first_doubts", {}).get(strict)) is not None:
                 raise error
     return call()

@@ -15,7 +15,7 @@ from pyspark import SparkContext
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
-from pbio_spark.doubts import is_strict
+from pbio_spark.doubts import resolve_strict
 from pbio_spark.errors import PbioError
 from pbio_spark.options.session import STRICT_SETTING
 from pbio_spark.spark.adapter.jar import adapter_jar
@@ -70,7 +70,7 @@ def register(spark: SparkSession) -> bool:
     Returns whether it is on. It stays off if `spark.pbio.adapter.enabled` is false, and with a warning if it does not
     fit this Spark. Queries give the same answers without it (docs/spark.md).
     Either way the sources get Hadoop's settings, and plans hide the options `storage.*` (docs/operating.md).
-    With `PBIO_STRICT=1`, it sets `spark.pbio.strict` unless the session has that setting.
+    It copies `PBIO_STRICT` to `spark.pbio.strict`, unless the session has that setting.
     It also registers the sources if Spark has not found them, as with `--py-files`.
 
     Args:
@@ -85,9 +85,9 @@ def register(spark: SparkSession) -> bool:
         _add_sources(spark)
     if _STORAGE not in (redacted := spark.conf.get(REDACTED)):
         spark.conf.set(REDACTED, f"{redacted}|{_STORAGE}")
-    if is_strict(None) and spark.conf.get(STRICT_SETTING, None) is None:
+    if (strict := resolve_strict(None)) and spark.conf.get(STRICT_SETTING, None) is None:
         # Spark's processes have the environment of the JVM, which may have started earlier or on another machine.
-        spark.conf.set(STRICT_SETTING, "true")
+        spark.conf.set(STRICT_SETTING, str(strict).lower())
     is_wanted = spark.conf.get(ADAPTER, "true").lower() != "false"
     if is_wanted and spark not in _registered:
         _registered[spark] = _add_jar(spark)

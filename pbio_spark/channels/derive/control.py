@@ -30,7 +30,7 @@ from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
 from pbio_spark.channels.presence.watch import watch, watch_parent
 from pbio_spark.channels.types import channel_format, stored_format
 from pbio_spark.channels.versions import load_versions, needs_step
-from pbio_spark.doubts import Doubt, report_doubt
+from pbio_spark.doubts import Doubt, Strict, report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
@@ -50,7 +50,7 @@ class Control:
     deriver: Deriver
     named: Callable[[AnyChannel, State], ChannelInfo]
     """The channel of a name. Raises PBIO_UNKNOWN_CHANNEL."""
-    strict: bool | None = None
+    strict: Strict | None = None
     _costs: dict[tuple[int, int, str], int | None] = field(default_factory=dict)
 
     def cost(self, info: ChannelInfo) -> int | None:

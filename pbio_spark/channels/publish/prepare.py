@@ -33,7 +33,7 @@ from pbio_spark.columns import (
     rows_to_batch,
     with_row,
 )
-from pbio_spark.doubts import Doubt, report_doubt
+from pbio_spark.doubts import Doubt, Strict, report_doubt
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
@@ -88,7 +88,7 @@ class Preparer:
         nulls: Nulls | None = None,
         null_value: NullValue | None = None,
         version: Format | None = None,
-        strict: bool | None = None,
+        strict: Strict | None = None,
     ) -> None:
         """The options concern events that are given as columns.
 

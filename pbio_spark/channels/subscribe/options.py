@@ -12,6 +12,7 @@ from pbio_spark.channels.commits.checked import check_word
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.times import to_microseconds
 from pbio_spark.channels.types import is_event_type
+from pbio_spark.doubts import Strict
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.quantities import Duration, Size, parse_duration
@@ -48,7 +49,7 @@ class SubscriptionOptions:
     skip_blocks: bool = True
     is_new: bool = False
     version: str | None = None
-    strict: bool | None = None
+    strict: Strict | None = None
     on_error: OnError | None = None
     left_at: Position | None = None
 

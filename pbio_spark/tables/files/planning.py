@@ -13,7 +13,7 @@ from itertools import compress
 
 import pyarrow as pa
 
-from pbio_spark.doubts import is_strict
+from pbio_spark.doubts import resolve_strict
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.predicates import TRUE, rewritten
@@ -234,7 +234,8 @@ def scan_files(
     are_read = may_have_rows(files, known.predicate, table)
     unread = frozenset(file.path for file, is_read in zip(files, are_read, strict=True) if not is_read)
     has_routes = bool(options.reader_format or options.transforms or options.filter or options.transform)
-    all_formats = schema is None or has_routes or is_strict(options.strict)  # a doubt must come before the first row
+    is_strict = bool(resolve_strict(options.strict))
+    all_formats = schema is None or has_routes or is_strict  # a doubt must come before the first row
     file_indexes = index_files(files, options, all_formats=all_formats, unread=unread)
     formats = tuple(wanted_formats(file_indexes, options))
     return FileScan(options, _with_frames(files, file_indexes), tuple(file_indexes), formats, unread)

@@ -11,7 +11,7 @@ from uuid import uuid4
 import pyarrow as pa
 
 from morph import Policy
-from pbio_spark.doubts import is_strict
+from pbio_spark.doubts import resolve_strict
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
@@ -67,7 +67,7 @@ def options_to_request(
             options.mode, "error" if is_tail_error else "ignore", options.ignore_corrupt_files, options.resync
         ),
         limits=BatchLimits(options.records_per_batch, options.max_batch_bytes),
-        strict=is_strict(options.strict),  # tasks may run where the variable is not set
+        strict=resolve_strict(options.strict),  # tasks may run where the variable is not set
         type_names=tuple(type_ for type_ in options.reader_format if isinstance(type_, str)),
         has_options=True,
         machine_doubts=() if options.c_header is None else options.c_header.doubts,

@@ -27,7 +27,7 @@ from morph.shortform.numbers import is_moment_and_number
 from morph.twins import is_nullable, with_null_bit, with_null_elements
 from morph.units import Path, field_at, record_to_fields, struct_at
 from morph.versions import record_to_shape
-from pbio_spark.doubts import Doubt, report_doubt
+from pbio_spark.doubts import Doubt, Strict, report_doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.formats.arrow.written import columns_to_record
@@ -69,7 +69,7 @@ class Placement:
     doubt: Doubt | None = None
     unless_restarted: Doubt | None = None
     origin: CopyOrigin | None = None
-    strict: bool | None = False
+    strict: Strict | None = False
 
     def to_format(self, nulls: Nulls, machine: str) -> Format:
         """The format with its history. Raises what `columns_to_record`, `record_to_format` and `evolve` raise."""

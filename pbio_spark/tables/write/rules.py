@@ -19,7 +19,7 @@ from dataclasses import replace
 
 import pyarrow as pa
 
-from pbio_spark.doubts import Doubt, is_strict
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import NOTHING
@@ -56,7 +56,7 @@ def place_rows(
     is_named = options.write_format is not None or bool(options.transforms)
     placement = write.place_as_named() if is_named else write.place_by_columns()
     placement = replace(placement, doubt=placement.doubt or write.find_lost_correction(placement))
-    if placement.doubt is not None and is_strict(options.strict):
+    if placement.doubt is not None and placement.doubt.is_error(options.strict):
         raise placement.doubt.to_error(target.path)
     return replace(placement, origin=write.find_origin(placement))
 

@@ -21,7 +21,7 @@ from morph.shortform.writer import ProgramDraft
 from morph.twins import count_nullable
 from morph.units import NO_UNITS, Path, record_to_fields, units_match
 from morph.versions import Version
-from pbio_spark.doubts import Doubt, report_doubt
+from pbio_spark.doubts import Doubt, Strict, report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.written import columns_to_record
@@ -157,7 +157,7 @@ def _has_other_changes(latest: Version, history: History) -> MorphError:
 
 
 def find_parent(
-    text: TransformText, record: Record, known: KnownVersions, read: Sequence[Format], strict: bool | None
+    text: TransformText, record: Record, known: KnownVersions, read: Sequence[Format], strict: Strict | None
 ) -> Format:
     """The older format of a step from a record type, with its whole history.
 

@@ -43,7 +43,7 @@ not_in_nav: |
 nav:
   - Start: index.md
   - concepts.md
-  - Reading and writing: [python.md, spark.md, streams.md, c-logs.md, bp5.md]
+  - Reading and writing: [python.md, spark.md, streams.md, lakehouse.md, c-logs.md, bp5.md]
   - Changing records: [versions.md, changes.md]
   - Events: [channels.md, code.md, kafka.md, gateways.md]
   - Production: [operating.md, hdfs.md, speed.md, upgrading.md, changelog.md]

@@ -50,7 +50,7 @@ from pbio_spark.formats.arrow.schema import DEFAULT, TABLE, Presentation, record
 from pbio_spark.formats.body.type_string import type_to_type_string
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spark_names import BINARY, SPARK_NAMES
-from pbio_spark.options.options import READS, Options, option_name
+from pbio_spark.options.options import OLDER_NAMES, READS, Options, option_name
 
 REFERENCE = Path(__file__).parent
 
@@ -103,6 +103,10 @@ def options() -> str:
         value = entry.metadata["parse"].__doc__
         cells = (meaning, _default(entry.default), kinds.get(value, value), "; ".join(scopes))
         lines.append(f"| `{option_name(name)}` | {' | '.join(cells)} |")
+        if name in OLDER_NAMES:
+            lines.append(
+                f"| `{OLDER_NAMES[name]}` | An older name of `{option_name(name)}`. | {' | '.join(cells[1:])} |"
+            )
     return "\n".join(lines) + "\n"
 
 

@@ -68,7 +68,9 @@ REMEDIES = {
     "notice of what 1.1.0 meant by a number is never an error.",
     "PBIO_DOUBTFUL_SCALE": DOUBT + "Use the corrected expression, or cast the field to mean its stored numbers.",
     "PBIO_TWO_MEANINGS": DOUBT + "Give `readerFormat=name@N`, or state the unit. A stream's checkpoint and "
-    "`schemaLocation` settle it too. Types that no step links need an entry in `transforms`.",
+    "`pbio.schemaLocation` settle it too. Types that no step links need an entry in `transforms`.",
+    "PBIO_UNIT_CONFLICT": "This is a warning, or with `strict=all` an error. "
+    "[Read with the table's schema](../lakehouse.md#appending-and-merging).",
     "PBIO_TWO_PROGRAMS": DOUBT + "Choose one with an entry of `transforms` that has `from` and `to`.",
     "PBIO_UNUSED_TRANSFORM": DOUBT + "A stored step wins over it. The hint spells out the entry that wins.",
     "PBIO_MEANING_CHANGED": DOUBT + "Keep the meaning with the `readerFormat` in the hint, or use a new checkpoint.",

@@ -60,6 +60,7 @@ class ReadOptions(TypedDict, total=False):
     charArraysAs: Literal["string", "binary", "array"] | None
     unsignedLongAs: Literal["decimal", "long", "binary"] | None
     encoding: Literal["UTF-8", "ISO-8859-1", "binary"] | None
+    columnNotes: Literal["all", "units", "comment"] | None
     fieldAliases: Mapping[str, Any] | str | None
     defaults: Mapping[str, Any] | str | None
     readerFormat: RecordType | Sequence[RecordType] | None

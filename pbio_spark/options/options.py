@@ -31,6 +31,9 @@ if TYPE_CHECKING:
 KAFKA_PREFIX = "kafka."
 """The prefix of settings for Kafka's clients, each of which is an option."""
 
+OLDER_NAMES = {"schema_location": "schemaLocation"}
+"""By attribute, another name under which an option is accepted."""
+
 
 class Scope(StrEnum):
     """Where an option applies, in Spark's terms."""
@@ -65,6 +68,8 @@ def option_name(attribute: str) -> str:
     >>> option_name("max_partition_bytes"), option_name("apply_unit_si")
     ('maxPartitionBytes', 'applyUnitSI')
     """
+    if attribute == "schema_location":  # Delta takes the name without a prefix for its own option, in any stream
+        return "pbio.schemaLocation"
     first, *rest = attribute.split("_")
     return first + "".join("SI" if word == "si" else word.capitalize() for word in rest)
 
@@ -357,6 +362,13 @@ class Options:
         *DECODES,
         doc="The encoding of strings; `binary` leaves them as bytes.",
     )
+    column_notes: Literal["all", "units", "comment"] = option(
+        values.one_of("all", "units", "comment"),
+        "all",
+        *READS,
+        doc="The metadata of inferred columns. `units` leaves out the version tags. `comment` does too, and repeats "
+        "each unit at the end of its column's comment; see [Delta and Iceberg](../lakehouse.md).",
+    )
     field_aliases: Mapping[str, str] = option(
         values.aliases, dict, *DECODES, doc="An additional name of a column's field; its own name takes precedence."
     )
@@ -471,7 +483,7 @@ class Options:
         Unstated(604800.0),
         Scope.STREAM,
         doc="A file that the stream has not read from is ignored while it is older than the newest one by more than "
-        "this time, and a file of that age that has disappeared is forgotten. With `schemaLocation`, no file is "
+        "this time, and a file of that age that has disappeared is forgotten. With `pbio.schemaLocation`, no file is "
         "ignored unless this option is given.",
     )
     on_new_format: Literal["ignore", "log", "fail"] = option(
@@ -724,5 +736,5 @@ def refuse_inference(schema_inference: bool) -> None:
             "PBIO_NO_SCHEMA",
             "a stream needs its columns before the first file",
             hint="give them with .schema(...), or set schemaInference=true to take them from the existing files; a "
-            "stream of PBIO can also keep them at a schemaLocation",
+            "stream of PBIO can also keep them at a pbio.schemaLocation",
         )

@@ -27,7 +27,7 @@ from ecode.suggest import suggest_names
 from ecode.text import TextError
 from pbio_spark.errors import PbioError
 from pbio_spark.kafka.address import is_kafka, parse_address
-from pbio_spark.options.options import DECODES, KAFKA_PREFIX, READS, WRITES, Options, Scope, option_name
+from pbio_spark.options.options import DECODES, KAFKA_PREFIX, OLDER_NAMES, READS, WRITES, Options, Scope, option_name
 from pbio_spark.options.session import STRICT_SETTING, setting_to_strict, settings_to_defaults
 from pbio_spark.options.values import NotAValue, instant
 from pbio_spark.storage.settings import STORAGE, StorageSettings, is_storage
@@ -113,6 +113,7 @@ def parse_options(given: Mapping[str, str], *scopes: Scope) -> Options:
     Raises PBIO_UNKNOWN_OPTION and PBIO_BAD_OPTION.
     """
     parsed = parse_table(Options, given, *scopes)
+    _check_older_names(given)
     _check_nulls(parsed)
     _check_store(parsed)
     if set(scopes) <= {*READS, *WRITES}:
@@ -135,6 +136,15 @@ def with_session(options: T, stated: Collection[str], given: Mapping[str, str]) 
     """Options in which the session's settings stand for those that were not stated."""
     defaults = settings_to_defaults(type(options), json.loads(given.get(HADOOP, "{}")))
     return replace(options, **{name: value for name, value in defaults.items() if name not in stated})  # type: ignore[type-var]
+
+
+def _check_older_names(given: Mapping[str, str]) -> None:
+    """Refuse an option that has different values under its two names."""
+    for attribute, older in OLDER_NAMES.items():
+        name = option_name(attribute)
+        if len({value for key, value in given.items() if key.lower() in (name.lower(), older.lower())}) > 1:
+            reason = f"options {name!r} and {older!r} are one option, but have different values"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint=f"give only {name}")
 
 
 def _check_parents(parsed: Mapping[str, Any], scopes: tuple[Scope, ...]) -> None:
@@ -222,6 +232,7 @@ def _entry(table: type[Any], key: str, scopes: tuple[Scope, ...], given: Collect
     if name in TOLERATED or name.startswith(TABLE_PROPERTY_PREFIX):
         return None
     entries = {option_name(f.name).lower(): f for f in fields(table)}
+    entries |= {OLDER_NAMES[f.name].lower(): f for f in fields(table) if f.name in OLDER_NAMES}
     is_setting = name.startswith(KAFKA_PREFIX) and name != KAFKA_PREFIX
     entry = entries.get(name.partition(".")[0] if is_setting or is_storage(name) else name)
     if entry is not None and set(scopes) & set(entry.metadata["scopes"]):
@@ -333,6 +344,7 @@ def _unknown(table_of: type[Any], key: str, scopes: tuple[Scope, ...]) -> PbioEr
     places = {name: " and ".join(its) for name, its in table.items()}
     elsewhere = OF_KAFKA if table_of is Options else OF_PBIO
     spelling = {name.lower(): name for name in (*elsewhere, *table)}
+    spelling |= {OLDER_NAMES[f.name].lower(): option_name(f.name) for f in fields(table_of) if f.name in OLDER_NAMES}
     name, place = spelling.get(key.lower(), key), " or ".join(scopes)
     if name in table:
         reason, hint = f"option {name!r} does not apply to {place}", f"it is an option of {places[name]}"

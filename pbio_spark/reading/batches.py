@@ -33,8 +33,8 @@ log = logging.getLogger("pbio_spark.columns")
 
 MODE_HINT = "the option mode decides what becomes of bad records"
 WIDEN_HINT = (
-    'to widen a column of integers, change its "type" in the last file at schemaLocation, as to "long" or "double", '
-    f"and in the target table; then run the job again. Otherwise {MODE_HINT}"
+    'to widen a column of integers, change its "type" in the last file at pbio.schemaLocation, as to "long" '
+    f'or "double", and in the target table; then run the job again. Otherwise {MODE_HINT}'
 )
 CORRUPT_BYTES = 1 << 20
 """The most bytes of a bad record that its row keeps, unless the record is sound and only of the wrong type."""

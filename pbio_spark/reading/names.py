@@ -59,7 +59,9 @@ def warn_of_dropped(paths: Sequence[Path]) -> None:
     """Warn of the columns that a stream had before its restart, and now lacks."""
     if paths:
         names = ", ".join(repr(".".join(path)) for path in paths)
-        log.warning("the stream no longer has these columns: %s. The option schemaLocation keeps all columns", names)
+        log.warning(
+            "the stream no longer has these columns: %s. The option pbio.schemaLocation keeps all columns", names
+        )
 
 
 def warn_of_new_columns(

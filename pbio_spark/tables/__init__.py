@@ -6,7 +6,8 @@ query          options -> the request for the read planner, and the columns
 files          files of records as a table
 file_stream    a growing folder, from one offset of a stream to the next
 channels       channels as a table
-stored_schema  the columns that a stream keeps at `schemaLocation`
+column_notes   a table without version tags, for Delta and Iceberg
+stored_schema  the columns that a stream keeps at `pbio.schemaLocation`
 write          batches -> files
 frames         `scan` and `write`, for pandas, Polars and DuckDB
 threads        the tasks of a scan on all cores

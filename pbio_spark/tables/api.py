@@ -29,6 +29,7 @@ from pbio_spark.options.parse import locations_of
 from pbio_spark.pushdown.pruning import Pushdown, chosen
 from pbio_spark.storage.settings import with_options
 from pbio_spark.tables.base import IN_THREADS, Scan, Table
+from pbio_spark.tables.column_notes import UntaggedTable
 from pbio_spark.tables.files.indexing import paths_to_formats
 from pbio_spark.tables.files.table import FileTable
 from pbio_spark.tables.python_rows import batches_to_rows
@@ -99,11 +100,16 @@ def read_batches(
 
 def open_table(paths: Sequence[str], options: Options) -> Table:
     """The channels that options name, or else the files at the paths. Nothing is read yet."""
-    if not options.reads_channels:
-        return FileTable(paths, options)
-    from pbio_spark.tables.channels.table import ChannelTable
+    table: Table
+    if options.reads_channels:
+        from pbio_spark.tables.channels.table import ChannelTable
 
-    return ChannelTable(paths, options)
+        table = ChannelTable(paths, options)
+    else:
+        table = FileTable(paths, options)
+    if options.column_notes == "all":
+        return table
+    return UntaggedTable(table, has_units_in_comments=options.column_notes == "comment")
 
 
 def python_to_table(paths: Path | Sequence[Path], options: Mapping[str, Any]) -> Table:

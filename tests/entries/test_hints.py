@@ -18,7 +18,7 @@ from tests.conftest import ROOT
 SCOPES = {option_name(field.name): set(field.metadata["scopes"]) for field in fields(Options)}
 OF_BP5 = {option_name(field.name) for field in fields(Bp5Options)}
 EXCLUDED_BY_STORED_SCHEMAS = {"readerFormat", "transform", "fieldAliases"}
-OF_OTHER_CALLS = re.compile(r"(in Python or Spark|in Spark|without schemaLocation|without --all)\b.*|`pbio [^`]*`")
+OF_OTHER_CALLS = re.compile(r"(in Python or Spark|in Spark|without pbio.schemaLocation|without --all)\b.*|`pbio [^`]*`")
 """The words with which a hint says that it speaks of another call."""
 
 
@@ -45,7 +45,7 @@ ENTRIES = {
     "tables/files": list_options(Scope.READ, Scope.STREAM),
     "tables/query": list_options(*DECODES),
     "tables/stored_schema": list_options(Scope.STREAM) - EXCLUDED_BY_STORED_SCHEMAS,
-    "tables/write": list_options(*ENCODES) | {"readerFormat", "schemaLocation"},  # of the read that gave the rows
+    "tables/write": list_options(*ENCODES) | {"readerFormat", "pbio.schemaLocation"},  # of the read that gave the rows
 }
 """By a part of the package, the options of the entries that run it."""
 
@@ -53,7 +53,7 @@ ENTRIES = {
 def find_options(hint):
     """The options that a hint tells its reader to give."""
     hint = re.sub(r"'[^' ]*'|\"[^\" ]*\"", "", OF_OTHER_CALLS.sub("", hint))
-    words = re.findall(r"(?<![\w.-])[a-z]+[A-Z]\w*|(?<=option )[a-z]+\b", hint)
+    words = re.findall(r"(?<![\w.-])(?:pbio\.)?[a-z]+[A-Z]\w*|(?<=option )[a-z]+\b", hint)
     return {*words} & {*SCOPES, *OF_BP5}
 
 

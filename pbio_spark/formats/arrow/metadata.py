@@ -11,6 +11,7 @@ A logical type is the type of its column, and the symbols of an enumeration are 
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any, Final
@@ -30,6 +31,12 @@ NOTE_KEYS: Final = {
 
 SPARK_KEY: Final = b"SPARK::metadata::json"
 """Where Spark keeps all metadata of a field in Arrow's."""
+
+_DOC_KEY: Final = b"doc"
+"""Where pyiceberg keeps the comment of a field."""
+
+_COMMENT_WITH_UNIT = re.compile(r"(?:(?P<comment>.*) )?\[pbio\.units: (?P<units>.+)\]", re.DOTALL)
+"""The adapter's `ColumnUnits` knows this form too."""
 
 
 def notes_to_metadata(notes: Notes) -> dict[str, str] | None:
@@ -59,7 +66,37 @@ def metadata_to_notes(field: pa.Field) -> Notes:
         hint = "`units`, `accuracy` and `comment` are text; `pbio.default` and `pbio.weight` are JSON"
         reason = f"the metadata of the column is not understood: {error}"
         raise PbioError("PBIO_BAD_TYPE", reason, field=path_to_text((field.name,)), hint=hint) from None
+    comment = said.get("comment", metadata.get(_DOC_KEY, b"").decode(errors="replace"))
+    if parts := _COMMENT_WITH_UNIT.fullmatch(comment):
+        said["comment"] = parts["comment"]
+        said.setdefault("units", parts["units"])
     return Notes(**said)
+
+
+def with_units_in_comments(schema: pa.Schema) -> pa.Schema:
+    """Columns whose comments, also nested ones, end with their units. `metadata_to_notes` removes that ending.
+
+    >>> pressure = pa.field("p", pa.float64(), metadata={"units": "kPa", "comment": "of the boiler"})
+    >>> with_units_in_comments(pa.schema([pressure])).field("p").metadata[b"comment"]
+    b'of the boiler [pbio.units: kPa]'
+    """
+    return pa.schema(map(_with_unit_in_comment, schema), schema.metadata)
+
+
+def _with_unit_in_comment(field: pa.Field) -> pa.Field:
+    type_ = field.type
+    if pa.types.is_struct(type_):
+        field = field.with_type(pa.struct(map(_with_unit_in_comment, type_)))
+    elif pa.types.is_map(type_):
+        field = field.with_type(pa.map_(*map(_with_unit_in_comment, (type_.key_field, type_.item_field))))
+    elif pa.types.is_list(type_):
+        field = field.with_type(pa.list_(_with_unit_in_comment(type_.value_field)))
+    notes = metadata_to_notes(field)
+    if not notes.units:
+        return field
+    ending = f"[pbio.units: {notes.units}]"
+    comment = ending if notes.comment is None else f"{notes.comment} {ending}"
+    return field.with_metadata({**field.metadata, b"comment": comment, _DOC_KEY: comment})
 
 
 def nested_fields(fields: Iterable[pa.Field], above: Path = ()) -> Iterator[tuple[Path, pa.Field]]:

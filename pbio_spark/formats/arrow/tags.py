@@ -25,7 +25,7 @@ import pyarrow as pa
 from ecode.types import Record
 from morph.units import Path
 from pbio_spark.errors import PbioError
-from pbio_spark.formats.arrow.metadata import SPARK_KEY, metadata_to_notes, notes_to_metadata
+from pbio_spark.formats.arrow.metadata import NOTE_KEYS, SPARK_KEY, metadata_to_notes, notes_to_metadata
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import plain_schema
 from pbio_spark.formats.format import Format
@@ -51,6 +51,7 @@ _TRUST_KEY: Final = b"pbio.trust"
 MOST_CARRIED = 48 << 10
 """The most bytes of histories in one schema, since schemas go into catalogs and Parquet files."""
 _MOST_UNPACKED = 64 << 20
+_OF_NOTES = frozenset(key.encode() for key in NOTE_KEYS.values())
 
 
 class Trust(StrEnum):
@@ -118,6 +119,24 @@ def without_plain_tags(schema: pa.Schema) -> pa.Schema:
 
     columns = (strip(column) if _read_metadata(column, PLAIN_KEY) else column for column in schema)
     return pa.schema(columns, schema.metadata)
+
+
+def without_tags(schema: pa.Schema) -> pa.Schema:
+    """Inferred columns with their notes alone."""
+    columns = []
+    for column in schema:
+        notes = {key: value for key, value in (column.metadata or {}).items() if key in _OF_NOTES}
+        columns.append(column.with_metadata(notes) if notes else column.remove_metadata())
+    return pa.schema(columns, schema.metadata)
+
+
+def with_tags_of(schema: pa.Schema, inferred: pa.Schema) -> pa.Schema:
+    """Columns with the tags that `without_tags` took from the inferred columns of their names."""
+    tags = {
+        column.name: {key: value for key, value in (column.metadata or {}).items() if key not in _OF_NOTES}
+        for column in inferred
+    }
+    return pa.schema((_with_metadata(column, tags.get(column.name, {})) for column in schema), schema.metadata)
 
 
 def mark_as_stored(schema: pa.Schema) -> pa.Schema:

@@ -53,5 +53,5 @@ def find_wrong_tags(schema: pa.Schema, progress: Progress, known: Sequence[Forma
             f"the column {column!r} keeps the meaning of {labels[0]} in this stream, but its metadata names "
             f"another version, {labels[1]}, which a write may believe"
         )
-        hint = f"give readerFormat={kept[path].id.hex()}, or use schemaLocation"
+        hint = f"give readerFormat={kept[path].id.hex()}, or use pbio.schemaLocation"
         yield Doubt("PBIO_MEANING_CHANGED", reason, hint, column, labels)

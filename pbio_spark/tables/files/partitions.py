@@ -34,7 +34,7 @@ _TIME_UNIT = re.compile("year|month|week|day|hour|minute|second", re.IGNORECASE)
 
 _IN_GIVEN_SCHEMA = "give a schema in which the column is a string"
 _IN_QUERY = "set the option partitionTypeInference to false, or make the column a string in .schema(...)"
-_IN_STORED_SCHEMA = 'change its "type" to "string" in the last file at schemaLocation, and start a new target'
+_IN_STORED_SCHEMA = 'change its "type" to "string" in the last file at pbio.schemaLocation, and start a new target'
 
 _Folders: TypeAlias = tuple[tuple[str, str | None], ...]
 
@@ -72,7 +72,7 @@ class FolderSpellings:
 
     Args:
         is_inferred: whether the folders gave the types. A user who states a number expects to lose its spelling.
-        is_stored: whether the types are kept at `schemaLocation`.
+        is_stored: whether the types are kept at `pbio.schemaLocation`.
     """
 
     def __init__(self, schema: pa.Schema, *, is_inferred: bool, is_stored: bool = False) -> None:
@@ -173,7 +173,7 @@ def partition_value(text: str | None, field: pa.Field, path: str) -> pa.Scalar:
             "PBIO_BAD_PARTITIONS",
             f"the folder {field.name}={text} does not have a value of type {field.type}",
             file=path,
-            hint=f"give the column {field.name} its type with .schema(), or in the last file at schemaLocation",
+            hint=f"give the column {field.name} its type with .schema(), or in the last file at pbio.schemaLocation",
         ) from None
 
 

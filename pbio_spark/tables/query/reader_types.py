@@ -57,7 +57,7 @@ class ReaderTypes:
                     "change its columns",
                     format=f"{form.name} ({form.id.hex()})",
                     hint=f"keep the version with readerFormat={form.id.hex()} or by giving its columns with "
-                    ".schema(...); or keep its meanings and add the new fields, with schemaLocation in place of "
+                    ".schema(...); or keep its meanings and add the new fields, with pbio.schemaLocation in place of "
                     f"readerFormat. readerFormat={self.inferred[name].id.hex()} changes to the new version, in which "
                     "a column may have another unit than in the rows so far",
                 )

@@ -1,4 +1,4 @@
-"""The schema that a stream keeps at `schemaLocation`, and that only grows.
+"""The schema that a stream keeps at `pbio.schemaLocation`, and that only grows.
 
 schema    the columns with their versions and types, and their JSON
 growth    new fields -> new columns

@@ -1,4 +1,4 @@
-"""The folder at `schemaLocation`: `_schema-0.json`, `_schema-1.json` and so on, of which the last one counts.
+"""The folder at `pbio.schemaLocation`: `_schema-0.json`, `_schema-1.json` and so on, of which the last one counts.
 
 Each is created whole, and only if it is new. So neither a kill nor another query can lose a column.
 """

@@ -26,7 +26,9 @@ from pbio_spark.tables.stored_schema.location import update_schema
 from pbio_spark.tables.stored_schema.schema import StoredSchema
 
 NO_FOLDERS = pa.schema([])
-_WITH_LOCATION = EntryOptions({}, ("readerFormat", "transform", "fieldAliases", GIVEN_SCHEMA), "without schemaLocation")
+_WITH_LOCATION = EntryOptions(
+    {}, ("readerFormat", "transform", "fieldAliases", GIVEN_SCHEMA), "without pbio.schemaLocation"
+)
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -147,7 +149,7 @@ class SchemaTracker:
             f"the column has {before} in this checkpoint, but the stored schema has it {now}",
             file=self._location,
             field=".".join(column),
-            hint="give this query a new schemaLocation, which takes over the meanings of its checkpoint",
+            hint="give this query a new pbio.schemaLocation, which takes over the meanings of its checkpoint",
         )
 
 
@@ -156,7 +158,7 @@ def _describe(columns: pa.Schema) -> set[tuple[str, bytes]]:
 
 
 def stream_hints(options: Options) -> AbstractContextManager[None]:
-    """A block whose hints name no option that `schemaLocation` excludes, if the stream has that."""
+    """A block whose hints name no option that `pbio.schemaLocation` excludes, if the stream has that."""
     return nullcontext() if options.schema_location is None else fitting_hints(lambda: _WITH_LOCATION)
 
 
@@ -164,4 +166,4 @@ def refuse_given_columns(options: Options, *, is_projection: bool) -> None:
     """Raise PBIO_BAD_OPTION for a stream with both `.schema()` and a stored schema."""
     if is_projection and options.schema_location is not None:
         hint = "leave one of them out; select and cast columns after load()"
-        raise PbioError("PBIO_BAD_OPTION", "schemaLocation and .schema(...) both give the columns", hint=hint)
+        raise PbioError("PBIO_BAD_OPTION", "pbio.schemaLocation and .schema(...) both give the columns", hint=hint)

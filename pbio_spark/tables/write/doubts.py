@@ -99,7 +99,7 @@ def check_stored(columns: Candidates, target: WriteTarget) -> None:
     if not (target.remaining and are_stored(columns.schema)):
         return
     if doubt := ambiguity_to_doubt(columns.find_ambiguity(columns.versions), columns):
-        hint = f"{doubt.hint}; or give a stream with schemaLocation a folder of its own"
+        hint = f"{doubt.hint}; or give a stream with pbio.schemaLocation a folder of its own"
         raise PbioError("PBIO_CANNOT_MERGE", doubt.reason, file=target.path, hint=hint)
 
 

@@ -38,7 +38,7 @@ def measure(version, number):
 
 def ingest(spark, top, sink):
     """Returns what the run has left out."""
-    source = spark.readStream.format("pbio").option("schemaLocation", f"{top}/schema")
+    source = spark.readStream.format("pbio").option("pbio.schemaLocation", f"{top}/schema")
     rows = source.options(formatName="sensor", ignoreCorruptFiles=True, mode="DROPMALFORMED").load(f"{top}/landing")
     writer = rows.writeStream.format(sink).options(**{"mergeSchema": True} if sink == "delta" else {})
     query = writer.option("checkpointLocation", f"{top}/state").trigger(availableNow=True).start(f"{top}/table")

@@ -269,9 +269,15 @@ def test_a_block_that_is_skipped_is_not_read(tmp_path, pbio):
     assert outcome(path, filter="{ return input.n < 1; }", skipBlocks=False) == {"n": [0, -1]}
 
 
-@sees("schemaLocation")
+@sees("columnNotes")
+def test_the_notes_of_columns(tmp_path):
+    path = save(tmp_path / "a", (form(n={"type": "long", "units": "m"}), {"n": 5}))
+    assert pb.read_arrow(path, columnNotes="units").field("n").metadata == {b"units": b"m"}
+
+
+@sees("pbio.schemaLocation")
 def test_a_stored_schema(spark, tmp_path):
-    reader = spark.readStream.format("pbio").option("schemaLocation", str(tmp_path / "schema"))
+    reader = spark.readStream.format("pbio").option("pbio.schemaLocation", str(tmp_path / "schema"))
     path = save(tmp_path / "a", (WIDE, {"n": 5, "m": 5}))
     assert reader.load(str(path)).columns == reader.load(str(save(tmp_path / "b", 1))).columns == ["n", "m"]
 

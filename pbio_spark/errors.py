@@ -65,6 +65,7 @@ CODES: dict[str, str] = {
     "PBIO_BAD_STRING": "A string in a record has no end, or is not text in the requested encoding.",
     "PBIO_BAD_VALUE": "A value does not fit the format, or exceeds a limit of the channel.",
     "PBIO_CANNOT_APPEND": "An append and its file differ in having an index, or in their compression.",
+    "PBIO_DELETED_ROWS": "A Parquet file to convert has rows that its Delta table has deleted or replaced.",
     "PBIO_NOT_FFS": "The file is not an FFS file, or the folder holds files of another format.",
     "PBIO_RECORD_EXPANDS": "A record decodes to more than 16 MB and 64 times its size, by shared pointers or counts.",
     "PBIO_RECORD_TOO_LARGE": "A record has more bytes than can be read or written at once.",

@@ -49,6 +49,7 @@ REMEDIES = {
     "PBIO_CHANNEL_SPACE": "Give the option `channel`, and write plain files elsewhere.",
     "PBIO_CHECKSUM": "This fails in every `mode`; `ignoreCorruptFiles` skips the task's part. After an append or a "
     "rewrite, but not a copy, run `pbio index --checksums`. Streams do not check.",
+    "PBIO_DELETED_ROWS": "Read the table with `deltalake` or Spark. To convert the file as it is, copy it elsewhere.",
     "PBIO_EVENTS_GONE": '`failOnDataLoss=false` continues. `keep="subscribed"` with `subscriber` prevents removal.',
     "PBIO_NOT_EMPTY": "An overwrite is also refused if old records would remain. Choose another folder.",
     "PBIO_NO_PATH": "For a table, call `register(spark)`, or [give the path](../spark.md#without-the-adapter).",

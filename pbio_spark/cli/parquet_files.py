@@ -7,17 +7,20 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 import pyarrow as pa
+import pyarrow.compute as pc
 import pyarrow.dataset as ds
 
 from pbio_spark.cli.spark_parquet import find_spark_footer
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats.arrow.metadata import nested_fields
 from pbio_spark.tables.files.partitions import loses_spelling
-from pbio_spark.values.leaves import has_decimals
+from pbio_spark.values.leaves import has_decimals, list_leaves
 from pbio_spark.values.losses import warn_of_folders, warn_of_partition
 
 _IN_MICROSECONDS: Final = ds.ParquetFileFormat(coerce_int96_timestamp_unit="us")
-"""Spark's instants have no nanoseconds, in which only the years 1678 to 2261 would fit."""
+"""By default pyarrow reads INT96 as nanoseconds, which overflow outside the years 1678 to 2261."""
+_OF_NEGATIVE_TIME: Final = 2**64 % 1000
+"""The nanoseconds that seem to be cut off a time before 1970, if its writer gave it a negative time of day."""
 
 
 def list_partition_columns(dataset: ds.FileSystemDataset) -> pa.Schema:
@@ -42,6 +45,35 @@ def check_folders(paths: Iterable[str], columns: pa.Schema) -> None:
             warn_of_folders(name)
 
 
+def _has_same_times(fine: ds.ParquetFileFragment, coarse: ds.ParquetFileFragment) -> bool:
+    """Whether the INT96 times of a file are the same in nanoseconds and in microseconds, apart from an overflow.
+
+    They differ if a time of day is negative, which pyarrow reads correctly only in nanoseconds.
+    Raises PBIO_BAD_VALUE for a time with a part of a microsecond.
+    """
+    are_same = True
+    for fine_column, column in zip(fine.physical_schema, coarse.physical_schema, strict=True):
+        if fine_column.type == column.type:
+            continue
+        for nanos, micros in zip(_read_times(fine, fine_column), _read_times(coarse, column), strict=True):
+            if nanos.type == micros.type:
+                continue
+            # The product overflows just as the nanoseconds did, so the difference is exact in any year.
+            difference = pc.subtract(nanos.view(pa.int64()), pc.multiply(micros.view(pa.int64()), 1000))
+            cut_off = set(pc.unique(difference).to_pylist()) - {0, None}
+            if cut_off - {_OF_NEGATIVE_TIME}:
+                field = path_to_text((column.name,))
+                hint = "PBIO has microseconds: round the times"
+                raise PbioError("PBIO_BAD_VALUE", "a time has nanoseconds", file=fine.path, field=field, hint=hint)
+            are_same &= not cut_off
+    return are_same
+
+
+def _read_times(file: ds.ParquetFileFragment, column: pa.Field) -> Iterator[pa.Array]:
+    for batch in file.to_batches(pa.schema([column])):
+        yield from (leaf for leaf in list_leaves(batch.column(0)) if pa.types.is_timestamp(leaf.type))
+
+
 class ParquetInput:
     """One file of a dataset.
 
@@ -52,8 +84,10 @@ class ParquetInput:
     def __init__(self, file: ds.ParquetFileFragment) -> None:
         self.path: str = file.path
         self._footer = find_spark_footer(file.metadata.metadata)
-        if self._footer is not None:
-            file = _IN_MICROSECONDS.make_fragment(file.path, file.filesystem, file.partition_expression)
+        if any(column.physical_type == "INT96" for column in file.metadata.schema):
+            coarse = _IN_MICROSECONDS.make_fragment(file.path, file.filesystem, file.partition_expression)
+            if self._footer is not None or _has_same_times(file, coarse):  # Spark has no nanoseconds
+                file = coarse
         self._file = file
         stored = file.physical_schema
         self.schema: pa.Schema = stored if self._footer is None else self._footer.restore(stored, self.path)

@@ -66,8 +66,8 @@ def _stop_at_table(name: str, error: PbioError) -> None:
 
 
 def _suggest_entry(name: str, error: PbioError) -> None:
-    """Show the form of the entry of `--transforms` that merges a field of two versions."""
-    if error.code == "PBIO_CANNOT_MERGE" and error.field:
+    """Show the form of the entry of `--transforms` that merges a field of two versions, unless the hint has one."""
+    if error.code == "PBIO_CANNOT_MERGE" and error.field and "transforms=" not in (error.hint or ""):
         changes = {error.field.removeprefix("$."): "EXPRESSION"}
         entry = json.dumps([{"from": f"{name}@2", "to": f"{name}@1", "changes": changes}])
         error.hint = f"link the versions that `pbio lineage` shows with --transforms, such as {entry}"

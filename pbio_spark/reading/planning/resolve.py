@@ -55,6 +55,7 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.catalogue import Catalogue
 from pbio_spark.reading.names import new_columns
 from pbio_spark.reading.planning.reader_programs import ReaderPrograms, compile_reader_programs
+from pbio_spark.reading.planning.time_hint import suggest_time_transforms
 from pbio_spark.reading.request import BoundRequest
 
 
@@ -251,6 +252,7 @@ def merge_formats(
             paths = ((field.name,) for record in records for field in record.fields)
             path = next((path for path in paths if f"{error.field}.".replace("[]", "").startswith(f"$.{path[0]}.")), ())
             if not path or is_needed is None or is_needed(path[0]):
+                error.hint = suggest_time_transforms(formats) or error.hint
                 raise
             records = [without_fields(record, [path]) for record in records]
 

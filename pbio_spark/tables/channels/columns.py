@@ -7,22 +7,34 @@ has evolved too, the two types agree, and the read gives percentages.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
+from typing import NamedTuple
 
 import pyarrow as pa
 
-from morph.units import Path, record_to_leaves
+from morph.units import NO_UNITS, Path, record_to_leaves, units_differ
 from pbio_spark.channels import ChannelInfo, channel_format, describe_event
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.arrow.tags import list_tags, with_tags
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.reading.doubts.query import is_among, list_columns
 from pbio_spark.reading.names import is_mentioned
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.versioning.history import KnownVersions
+
+
+class ColumnConflict(NamedTuple):
+    """A field that has another meaning in a channel's type than in the version to which its column is bound."""
+
+    path: Path
+    bound: Format
+    channel_type: Format
 
 
 class ChannelColumns:
@@ -61,13 +73,16 @@ class ChannelColumns:
 
     def list_disputed(self, bound: Mapping[str, Format]) -> list[Path]:
         """The fields that mean something else in a channel's type than in the version of their column."""
-        disputed: list[Path] = []
+        return list(dict.fromkeys(conflict.path for conflict in self.find_conflicts(bound)))
+
+    def find_conflicts(self, bound: Mapping[str, Format]) -> Iterator[ColumnConflict]:
+        """Each such field, once for each type that gives it another meaning."""
         for version in dict.fromkeys(bound.values()) if self.described or self._kept else ():
             paths = [path for path in record_to_leaves(version.record) if bound.get(path[0]) == version]
             family = self.known.history.find_family([self.known.locate(version)])
             for form in (form for form in self.types if self.known.locate(form) in family):
-                disputed += self.known.list_redefined(version, form, paths)
-        return list(dict.fromkeys(disputed))
+                for path in self.known.list_redefined(version, form, paths):
+                    yield ColumnConflict(path, version, form)
 
     def tag(self, schema: pa.Schema) -> pa.Schema:
         """Inferred columns, each with the tag of its version."""
@@ -85,18 +100,48 @@ class ChannelColumns:
     def bind_request(self, request: ReadRequest, bound: Mapping[str, Format]) -> ReadRequest:
         """A request in which each column has one meaning for all channels; the same one if their types agree.
 
-        Raises PBIO_CANNOT_MERGE if the reader's code would see two meanings.
+        With code, each channel is read in its own type, so the query must not use a field in conflict: `check_code`.
         """
         schema = request.selection.schema
-        code = f"{request.filter or ''} {request.transform or ''}".strip()
-        needed = [path for path in self.list_disputed(bound) if path[0] in schema.names or is_mentioned(code, path[-1])]
-        if not needed:
+        if not any(path[0] in schema.names for path in self.list_disputed(bound)):
             return request
-        if code:
-            raise self._refuse_code(needed[0], bound[needed[0][0]])
-        stated = {path[0] for path, _ in list_tags(schema)} if request.is_projection else set()
-        tagged = with_tags(schema, {name: form for name, form in bound.items() if name not in stated})
-        return replace(request, selection=replace(request.selection, schema=tagged), is_projection=True)
+        if not _join_code(request):
+            stated = {path[0] for path, _ in list_tags(schema)} if request.is_projection else set()
+            schema = with_tags(schema, {name: form for name, form in bound.items() if name not in stated})
+        elif request.is_stream or request.transform:
+            return request
+        else:
+            schema = _find_needed(request)  # the unit of an unused column would reject the events of other types
+        return replace(request, selection=replace(request.selection, schema=schema), is_projection=True)
+
+    def check_code(self, request: ReadRequest, conflicts: Iterable[ColumnConflict]) -> None:
+        """Raise PBIO_CANNOT_MERGE if a query with code uses a field in conflict, in the code or as a column."""
+        if code := _join_code(request):
+            columns = set(list_columns(_find_needed(request)))
+            for path, version, _ in conflicts:
+                is_column = path[0] in request.selection.schema.names
+                may_be_read = request.transform is not None or is_among(path, columns)
+                if is_mentioned(code, path[-1]) or (is_column and may_be_read):
+                    raise self._refuse_code(path, version)
+
+    def find_doubt(self, request: ReadRequest, conflicts: Iterable[ColumnConflict]) -> Doubt | None:
+        """The doubt about the first needed column in conflict whose meaning the reader's schema does not state."""
+        schema = _find_needed(request)
+        columns = set(list_columns(schema))
+        for conflict in conflicts:
+            if is_among(conflict.path, columns) and not (request.is_projection and _is_settled(conflict, schema)):
+                column = ".".join(conflict.path)
+                labels = self.known.label(conflict.bound), self.known.label(conflict.channel_type)
+                reason = (
+                    f"the column {column!r} has one meaning in the channels of {labels[0]} and another in those of "
+                    f"{labels[1]}, and the read names neither. The earlier one counts, even if its channels are idle"
+                )
+                hint = (
+                    f"for {labels[0]}, give readerFormat={conflict.bound.id.hex()}; for {labels[1]}, give "
+                    f"readerFormat={conflict.channel_type.id.hex()}"
+                )
+                return Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels, is_new=True)
+        return None
 
     def _refuse_code(self, path: Path, version: Format) -> PbioError:
         reason = (
@@ -104,3 +149,24 @@ class ChannelColumns:
         )
         hint = f"name it with readerFormat={self.known.name(version)}, or select the rows with a predicate"
         return PbioError("PBIO_CANNOT_MERGE", reason, field=path_to_text(path), hint=hint)
+
+
+def _join_code(request: ReadRequest) -> str:
+    return f"{request.filter or ''} {request.transform or ''}".strip()
+
+
+def _find_needed(request: ReadRequest) -> pa.Schema:
+    """The columns that a query selects or tests."""
+    schema = request.selection.schema
+    return schema if request.pushdown is None else request.pushdown.needed(schema)
+
+
+def _is_settled(conflict: ColumnConflict, schema: pa.Schema) -> bool:
+    """Whether a schema has a tag for the column, or a unit that tells the two meanings apart."""
+    if any(path[0] == conflict.path[0] for path, _ in list_tags(schema)):
+        return True
+    first, second = (
+        dict(NO_UNITS.stated_by(format_.record).wanted).get(conflict.path)
+        for format_ in (conflict.bound, conflict.channel_type)
+    )
+    return units_differ(first, second) and conflict.path in dict(schema_to_units(schema).wanted)

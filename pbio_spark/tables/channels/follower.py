@@ -45,6 +45,7 @@ from pbio_spark.tables.channels.kept_types import (
 )
 from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
+from pbio_spark.tables.channels.unbound_offsets import with_binding
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.restart import paths_to_json
 from pbio_spark.tables.stored_schema.tracker import SchemaTracker
@@ -100,12 +101,13 @@ class ChannelFollower(Follower):
                 )
             log, name = ChannelLog(self._root, self._options, self._versions, reader), self._options.subscriber
             try:
+                stored = with_binding(log, stored or {}, self._request)
                 self._keep_types(log, stored)
                 if self._tracker is not None:
-                    self._tracker.start(find_meanings(log, stored or {}), (), find_units(stored or {}))
+                    self._tracker.start(find_meanings(log, stored), (), find_units(stored))
                 elif not (self._request.is_projection or self._types.types):
-                    report_dropped(log, stored or {})
-                planner = self._start_planning(log, stored or {})
+                    report_dropped(log, stored)
+                planner = self._start_planning(log, stored)
             except BaseException:
                 if log.eager is not None and log.eager.is_new:
                     log.eager.leave()
@@ -163,7 +165,7 @@ class ChannelFollower(Follower):
             log, *_ = self._open()
             now, columns = self._to_json(json_to_offset(stored, log.space.id)), self._request.selection.data_schema
             known = (*self._options.format_bodies, *(() if self._tracker is None else self._tracker.schema.formats))
-            for doubt in find_restart_doubts(log, stored, now, columns, known):
+            for doubt in find_restart_doubts(log, with_binding(log, stored, self._request), now, columns, known):
                 report_doubt(doubt, self._options.strict, place=self._root)
             self._has_compared = True
 
@@ -231,8 +233,11 @@ class ChannelFollower(Follower):
     def tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None = None, parallelism: int = 0) -> list[Task]:
         log, planner, subscriber = self._open(start)
         has_other_names = any(self._fixed.get(name, key) != key for name, key in _stored_types(end).items())
-        if self._keep_types(log, end) or has_other_names:
-            planner = self._start_planning(log, end)  # the first batch is run again, after a version has come
+        bound_end = with_binding(log, end, self._request) if planner.bound else end
+        if self._keep_types(log, end) or has_other_names or bound_end is not end:
+            planner = self._start_planning(
+                log, bound_end
+            )  # a batch is run again, after a version or a release has come
             self._opened = log, planner, subscriber
         first, last = (json_to_offset(stored, log.space.id) for stored in (start, end))
         if end != self._made:

@@ -24,6 +24,7 @@ from pbio_spark.channels import (
     stored_format,
 )
 from pbio_spark.columns import BlockFilter
+from pbio_spark.doubts import report_doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.options.options import Options
@@ -33,7 +34,7 @@ from pbio_spark.reading.counters import COUNTERS
 from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest
-from pbio_spark.tables.channels.columns import ChannelColumns
+from pbio_spark.tables.channels.columns import ChannelColumns, ColumnConflict
 from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.files.planning import OPEN_COST
 from pbio_spark.tables.files.splits import gather
@@ -89,6 +90,8 @@ class ChannelTasks:
         self._log, self._options, self._request = log, options, request
         self.bound = dict(kept or {})
         self._bound_types: set[str] = set()
+        self._columns = ChannelColumns((), log.space.formats)
+        self._conflicts: list[ColumnConflict] = []
         self._planner = ReadPlanner(request, Catalogue(options.format_bodies, log.space.formats))
         self._footers = Footers(log.space.folder, logging.INFO)
         self._described: set[tuple[int, str]] = set()
@@ -147,7 +150,9 @@ class ChannelTasks:
             self._announced.add(format_id)
 
     def _plan(self, ranges: Sequence[EventRange]) -> None:
+        bound_before = set(self.bound)
         self._bind_columns()
+        self._check_code(ranges)
         store, infos = self._log.space.formats, self._log.infos.values()
         sizes = {info.format: Counter[str]() for info in infos}
         for piece in ranges:
@@ -167,6 +172,16 @@ class ChannelTasks:
             for type_id, by_format in sizes.items()
         ]
         self.plans = dict(zip(sizes, self._planner.plan_together(summaries), strict=True))
+        new_conflicts = [conflict for conflict in self._conflicts if conflict.path[0] not in bound_before]
+        if new_conflicts and (doubt := self._columns.find_doubt(self._request, new_conflicts)):
+            report_doubt(doubt, self._options.strict, place=self._log.space.root)
+
+    def _check_code(self, ranges: Sequence[EventRange]) -> None:
+        """Refuse code that meets two meanings. A stream goes on until an event of another meaning comes."""
+        if self._conflicts:
+            active = set(map(self._type_of, ranges))
+            met = (one for one in self._conflicts if not self._request.is_stream or one.channel_type.id.hex() in active)
+            self._columns.check_code(self._request, met)
 
     def _bind_columns(self) -> None:
         """Give each column one meaning for all channels, also for those that join a running stream."""
@@ -176,8 +191,9 @@ class ChannelTasks:
         if not is_union or request.reader_types or request.pins or types <= self._bound_types:
             return
         self._bound_types |= types
-        columns = ChannelColumns(infos, store, set(self.bound.values()))
+        columns = self._columns = ChannelColumns(infos, store, set(self.bound.values()))
         self.bound = columns.bind() | self.bound
+        self._conflicts = list(columns.find_conflicts(self.bound))
         bound_request = columns.bind_request(request, self.bound)
         if bound_request is not request:
             self._planner = ReadPlanner(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import logging
 from collections.abc import Callable, Mapping, Sequence
+from typing import NamedTuple
 
 import numpy as np
 
@@ -15,6 +16,7 @@ from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import State
 from pbio_spark.errors import PbioError
+from pbio_spark.wire.resync import numbered
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -66,6 +68,7 @@ def next_transaction(
     history: CommitHistory,
     batch: Transaction,
     recount: Callable[[Groups], Contents],
+    count_new: Callable[[], int],
     *,
     fail_on_loss: bool,
     is_gapless: bool,
@@ -75,6 +78,7 @@ def next_transaction(
 
     Args:
         recount: gives the contents of the batch with the format IDs of published groups.
+        count_new: gives how many of its events are not known by their sequence numbers.
         fail_on_loss, is_gapless, after: as for `Publisher.publish`.
     """
     application, number, contents = batch.application, batch.number, batch.contents or Contents()
@@ -88,9 +92,19 @@ def next_transaction(
     if number > last:
         return Transaction(application, number, version, contents)
     # Old checkpoints of the log do not record where the last batch is.
-    published, data = (
-        _find_transaction(history, application, number, version) if version else (Transaction(application, last), None)
+    published, data, is_unused = (
+        _find_transaction(history, application, number, version) if version else _Found(Transaction(application, last))
     )
+    # A batch without new events makes no commit, so its repeat also has an unused number.
+    if is_unused and not is_gapless and (lost := count_new()):
+        log.warning(
+            "batch %d of %r was never published, but is dropped with %s, since its number is below the last one, %d; "
+            "publish it with a higher number, or under another application's name",
+            number,
+            application[:80],
+            numbered(lost, "event"),
+            last,
+        )
     is_known = not is_gapless if published is None else published.contents in (None, contents)
     if not is_known and published is not None and data is not None:
         is_known = published.contents == recount(history.all_groups(data))
@@ -112,29 +126,35 @@ def application_for_channel(history: CommitHistory, application: str, number: in
     with history.lock:
         transactions = history.catch_up().transactions
         _, version = transactions.get(application, (-1, 0))
-        _, data = _find_transaction(history, application, number, version)
+        data = _find_transaction(history, application, number, version).data
         if data is None:
             return further if further in transactions else application
         return application if any(history.groups(data, {channel})) else further
 
 
-def _find_transaction(
-    history: CommitHistory, application: str, number: int, version: int
-) -> tuple[Transaction | None, Data | None]:
+class _Found(NamedTuple):
+    """What the log says of a batch number. It `is_unused` only if the log still shows that no commit had it."""
+
+    transaction: Transaction | None = None
+    data: Data | None = None
+    is_unused: bool = False
+
+
+def _find_transaction(history: CommitHistory, application: str, number: int, version: int) -> _Found:
     """The published batch of a number and its commit, searched from an application's last commit, as far as known."""
     while version:
         entry = history.entry(version)
         if entry is None and version < history.cut:
-            break
+            return _Found()
         data = entry.change if entry is not None and isinstance(entry.change, Data) else None
         if data is None or data.transaction is None or data.transaction.application != application:
             bad(f"commit {version} does not publish a batch of {application[:80]!r}")
         if data.transaction.number <= number:
-            return (data.transaction, data) if data.transaction.number == number else (None, None)
+            return _Found(data.transaction, data) if data.transaction.number == number else _Found(is_unused=True)
         if data.transaction.contents is None:
-            return Transaction(application, number), None  # what was published before is unknown
+            return _Found(Transaction(application, number))  # what was published before is unknown
         version = data.transaction.before
-    return None, None
+    return _Found(is_unused=True)
 
 
 def _other_batch(

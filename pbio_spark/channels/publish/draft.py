@@ -126,6 +126,15 @@ class Draft:
             self._timer.set(self._ordered.due)
         return version
 
+    def count_new(self) -> int:
+        """How many events are not known by their sequence numbers; all, if they could not be published."""
+        state = self._history.state
+        try:
+            known = known_of([part.groups for part in self._parts], state, state.sequences)
+        except PbioError:
+            return self.events
+        return self.events - sum(sum(counts.values()) for counts in known)
+
     def recount(self, published: Groups) -> Contents:
         """The contents of all submitted events, with the format IDs of published groups. Raises as `read_back` does."""
         submitted = (events for part in self._parts for events in self._load(part))

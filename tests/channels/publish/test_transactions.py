@@ -153,3 +153,32 @@ def test_groups_of_many_events_count_each_one(space: ChannelSpace) -> None:
     assert sum(parts, Contents()) == whole
     for name, value in (("who", "c"), ("at", 7), ("number", 100), ("name", "other")):
         assert of([*rows[:-1], {**rows[-1], name: value}]) != whole
+
+
+@pytest.mark.parametrize("number", [3, 16])
+def test_a_lower_number_that_was_never_used_is_dropped_with_a_warning(counts, caplog, number) -> None:
+    for used in (15, 17):
+        publish(counts, used, used)
+    assert publish(again(counts), number, 1, 2) == 0
+    assert caplog.text.count(f"batch {number} of 'query' was never published, but is dropped with 2 events") == 1
+    assert published(counts) == [15, 17]
+
+
+def test_a_repeat_is_quiet_even_if_its_batch_made_no_commit(counts, caplog) -> None:
+    for _ in range(2):
+        publish(counts, 0, 7, producer="p", sequence=0)
+        publish(counts, 1, 7, producer="p", sequence=0)
+        publish(counts, 2)
+        publish(counts, 3, 8)
+    assert (published(counts), caplog.text) == ([7, 8], "")
+
+
+def test_a_number_whose_commit_was_cut_from_the_log_is_quiet(counts, caplog) -> None:
+    counts.evolve_channel("counts", keep="subscribed")
+    reader = counts.channel("counts").subscribe(lambda _: None, name="reader")
+    for number in range(210):
+        publish(counts, 2 * number, number)
+    reader.run()
+    counts.vacuum(cut=True, grace=0, linger=0)
+    assert [publish(again(counts), number, 1) for number in (2, 3)] == [0, 0]
+    assert not caplog.text

@@ -46,6 +46,8 @@ class Doubt:
         versions: those that the column may mean, each as `name@N`.
         is_advice: whether the values are certain, and only a habit is risky. It stays a warning in a strict job.
         is_new: whether release 1.4.0 raised nothing for the same call. It stays a warning under `strict=true`.
+        outcome: a sentence on what happens all the same. Only the warning has it.
+        level: that of the log's record.
     """
 
     code: str
@@ -55,6 +57,8 @@ class Doubt:
     versions: tuple[str, ...] = ()
     is_advice: bool = False
     is_new: bool = False
+    outcome: str = ""
+    level: int = logging.WARNING
 
     def is_error(self, strict: Strict | None) -> bool:
         """Whether the doubt stops a job that has this value for `strict`."""
@@ -108,7 +112,8 @@ def report_doubt(
             return
         reported.add(doubt)
     where = f"{place}: " if place else ""
-    log.warning("[%s] %s", doubt.code, printable(f"{where}{doubt.reason}; {doubt.hint}"))
+    outcome = f". {doubt.outcome}" if doubt.outcome else ""
+    log.log(doubt.level, "[%s] %s", doubt.code, printable(f"{where}{doubt.reason}{outcome}; {doubt.hint}"))
 
 
 @contextmanager

@@ -17,6 +17,7 @@ from pbio_spark.channels.display import show_channel
 from pbio_spark.channels.log.root import look
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.named import AnyChannel
+from pbio_spark.channels.numbers import doubt_number
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.retired import forget_retired, reinstate
 from pbio_spark.channels.presence.returning import find_last_position
@@ -30,10 +31,12 @@ from pbio_spark.channels.publish.sender import Sender, SenderOptions, sole_sende
 from pbio_spark.channels.publish.submission import SEQUENCES, Columns, Submission, check_submission, read_rows
 from pbio_spark.channels.reader_versions import (
     as_seen,
+    check_numbers,
     find_modulator_input,
     find_output,
     warn_if_moved,
     warn_if_superseded,
+    warn_if_unnamed,
 )
 from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription
@@ -146,7 +149,9 @@ class Channel:
             return None
         if is_label(type_):
             carried = list_carried(schema) if isinstance(schema, pa.Schema) else []
-            return find_labelled(type_, [self._info], self.space.formats, carried)
+            labelled = find_labelled(type_, [self._info], self.space.formats, carried)
+            self.space.preparer.report(doubt_number(type_, labelled, self._info.lineage, self.space.formats), self.name)
+            return labelled
         if not is_event_type(type_):
             check_format(type_)
         return event_format(type_)
@@ -341,6 +346,7 @@ class Channel:
         elif queue != (None, None, None):
             hint = "leave them out: the events of a durable channel wait in the log"
             raise PbioError("PBIO_BAD_OPTION", "max_wait, capacity and on_gap are for live channels", hint=hint)
+        check_numbers(self, handlers)
         last = None
         if name is not None:
             subscribers.check_given(name)
@@ -350,6 +356,7 @@ class Channel:
         expiry = options.expire_after if name else PRESENCE
         if modulator is not None:
             seen = find_modulator_input(self, modulator, handlers, options.filter)
+            warn_if_unnamed(self, seen, handlers, name, modulator)
             info, presence, is_new = space._control.attach(space.folder, seen, modulator, name, expiry, start=last)
             stored = None if is_new else subscribers.read(space.folder, info.id, presence)
             version = find_output(self, info, stored, options.filter)
@@ -361,6 +368,7 @@ class Channel:
         now = as_seen(self, name, options.filter)
         warn_if_superseded(self, now, handlers)
         warn_if_moved(self, now, handlers, name)
+        warn_if_unnamed(self, now, handlers, name)
         options = replace(options, version=now.format, left_at=last)
         if live is not None:
             return subscribe(space, now, handlers, options, demodulator, live)

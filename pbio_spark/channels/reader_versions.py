@@ -15,7 +15,7 @@ Say that `temp` is in degF in `oven@1` and in degC in `oven@2`, the current vers
 
     handle                                     subscription             gets      rule
     space.channel("c")                         subscribe(name="desk")   oven@1    4
-    space.channel("c")                         subscribe()              oven@2    5
+    space.channel("c")                         subscribe()              oven@2    5, with a doubt
     create_channel("c", v1, exist_ok=True)     subscribe()              oven@1    3
     create_channel("c", v2, exist_ok=True)     subscribe(name="desk")   oven@2    2
     evolve_channel("c", v2)                    subscribe(name="desk")   oven@2    2, with a doubt
@@ -49,8 +49,10 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
+from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.catalogue import resolve_label
+from pbio_spark.reading.names import is_mentioned
 from pbio_spark.reading.planning.reader_programs import check_filter
 
 if TYPE_CHECKING:
@@ -173,6 +175,51 @@ def _compiles(filter_: str, info: ChannelInfo, store: FormatStore) -> bool:
 
 
 # Doubts
+
+
+def check_numbers(channel: Channel, handlers: Handlers | None) -> None:
+    """Report the types of handlers that are given as numbers which may mean another version."""
+    for type_ in handlers if isinstance(handlers, Mapping) else ():
+        if is_label(type_):
+            channel.space._resolve(type_, channel.name)
+
+
+def warn_if_unnamed(
+    channel: Channel,
+    seen: ChannelInfo,
+    handlers: Handlers | None,
+    subscriber: str | None,
+    modulator: Modulator | None = None,
+) -> None:
+    """Report a subscription that names no version, and got another meaning before the channel evolved.
+
+    A named subscriber keeps the version at which it begins, so only an older handle can contradict it.
+    """
+    store = channel.space.formats
+    code = None
+    if isinstance(modulator, Modulator) and modulator.transform is not None:
+        code = f"{modulator.filter or ''} {modulator.transform}"  # the handlers get only what this makes
+    if (_has_types(handlers) and code is None) or find_named(channel) is not None:
+        return
+    for earlier in reversed(seen.earlier):
+        if subscriber is not None and earlier != channel.binding.version:
+            continue
+        redefined = find_redefined(seen, earlier, store)
+        if fields := [field for field in redefined if code is None or is_mentioned(code, field.rpartition(".")[2])]:
+            before, now = versions = name_versions(seen, store, earlier, seen.format)
+            reason = (
+                f"{', '.join(fields)} has one meaning in {before} and another in {now}, and the subscription to "
+                f"{seen.name!r} names neither"
+            )
+            hint = (
+                f"subscribe on {spell_handle(seen, earlier)} for {before}, "
+                f"or on {spell_handle(seen, seen.format)} for {now}"
+            )
+            if code is None:
+                hint += "; or give the handler its type"
+            doubt = Doubt("PBIO_TWO_MEANINGS", reason, hint, fields[0], versions, is_new=True, outcome=f"It gets {now}")
+            report_doubt(doubt, channel.space.strict, log=log)
+            return
 
 
 def warn_if_superseded(channel: Channel, seen: ChannelInfo, handlers: Handlers | None) -> None:

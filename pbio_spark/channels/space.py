@@ -19,7 +19,7 @@ from pbio_spark.channels.concentrator.publisher import ConcentratorPublisher, Us
 from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
 from pbio_spark.channels.derive.control import Control, current, input_of, making
 from pbio_spark.channels.derive.deriver import Deriver
-from pbio_spark.channels.derive.doubts import doubt_new_code
+from pbio_spark.channels.derive.doubts import doubt_new_code, doubt_old_handle
 from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions, to_modulator
 from pbio_spark.channels.derive.reports import DerivationReport, state_to_reports
 from pbio_spark.channels.derive.source import Source
@@ -33,6 +33,7 @@ from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.root import look, make_root, no_space_to_error, read_id
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.named import AnyChannel
+from pbio_spark.channels.numbers import doubt_number
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT, seconds_to_wait, wait_for_subscribers
@@ -41,7 +42,7 @@ from pbio_spark.channels.publish.packed import pack_all
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.publish.submission import Submission, in_pieces
-from pbio_spark.channels.reader_versions import doubt_plain_type, find_input, find_output
+from pbio_spark.channels.reader_versions import doubt_plain_type, find_input, find_output, pin_version
 from pbio_spark.channels.types import AnyType, event_format, is_format_of
 from pbio_spark.channels.upkeep.compaction import compact
 from pbio_spark.channels.upkeep.evolution import Evolution
@@ -56,6 +57,7 @@ from pbio_spark.formats.store import FolderStore
 from pbio_spark.keywords import suggesting
 from pbio_spark.quantities import Duration, Size
 from pbio_spark.reading.catalogue import resolve_label
+from pbio_spark.versioning.forks import doubt_new_format
 
 if TYPE_CHECKING:  # ZeroMQ is imported with the first live channel
     from pbio_spark.channels.live.recording import Recording
@@ -209,7 +211,15 @@ class ChannelSpace:
                 for an invalid name; PBIO_BAD_TYPE.
         """
         check_name(name, "channel")  # checked before the type, as the two may be swapped
-        return self._create(name, resolve_label(type, self.formats), None, keep, exist_ok, live)
+        return self._create(name, self._resolve(type, name), None, keep, exist_ok, live)
+
+    def _resolve(self, type_: AnyType, channel: str) -> AnyType:
+        """The format that a number or ID means for a channel, or any other type as it is. Reports a doubtful number."""
+        resolved = resolve_label(type_, self.formats)
+        if isinstance(type_, str) and isinstance(resolved, Format):
+            info = self.history.channel_named(channel)
+            self.preparer.report(doubt_number(type_, resolved, info.lineage if info else (), self.formats), channel)
+        return resolved
 
     def derive_channel(
         self,
@@ -242,7 +252,10 @@ class ChannelSpace:
         seen = find_input(handle) if known is None else source.info.as_of(known.input)
         info, form, checked = self._control.bind(seen, modulator, is_new=known is None)
         if known is None:
-            self._control.report(doubt_new_code(name, info, source.binding.meant, checked.derivation, self.formats))
+            doubt = doubt_new_code(name, info, source.binding.meant, checked.derivation, self.formats)
+            self._control.report(
+                doubt or doubt_old_handle(name, info, handle.binding.version, checked.derivation, self.formats)
+            )
         elif handle.binding.is_named and making(known.derivation) == making(checked.derivation):
             self._control.check_kept_code(name, known, handle.binding.version)
         type_ = form if modulator.type is None else modulator.type
@@ -300,7 +313,8 @@ class ChannelSpace:
         if new_format is None and keep is None:
             raise PbioError("PBIO_BAD_OPTION", "nothing is to change", hint="give a new format, keep=, or both")
         channel = self.channel(name)
-        before, type_ = channel.info, resolve_label(new_format, self.formats)
+        before = channel.info
+        type_ = None if new_format is None else self._resolve(new_format, channel.name)
         if type_ is not None and not is_label(new_format):
             self._control.report(doubt_plain_type(before, type_, self.formats))
         version = self._evolve(before, type_, None if keep is None else keep_to_value(keep))
@@ -314,7 +328,7 @@ class ChannelSpace:
 
     def _evolve(self, info: ChannelInfo, type_: AnyType | None, keep: Keep | None = None) -> str | None:
         """Give a type its place among the versions of a channel; returns its ID there. Raises PBIO_CANNOT_EVOLVE."""
-        evolution = Evolution(self.folder, self.history, self.formats, info, type_)
+        evolution = Evolution(self.folder, self.history, self.formats, info, type_, self.preparer.report)
         if evolution.commit(keep) is not None:
             self._announce()
         return evolution.version
@@ -356,6 +370,7 @@ class ChannelSpace:
                 if exist_ok and is_alike:
                     return None
                 raise self._exists(known, exist_ok)
+            self.preparer.report(doubt_new_format(form, self.formats), name)
             self.formats.put(form)
             return Create(
                 name,
@@ -471,7 +486,8 @@ class ChannelSpace:
         """
         from pbio_spark.channels.live.recording import record
 
-        return record(self.channel(live), durable, capacity)
+        pinned, _ = pin_version(self.channel(live))
+        return record(pinned, durable, capacity)
 
     def set_parameters(self, name: AnyChannel, values: Mapping[str, Any], *, lazy: Duration | None = None) -> int:
         """Set parameters of a derived channel, or of a block that channels share.

@@ -26,6 +26,7 @@ from ecode.types import Record
 from morph import Rejection
 from morph.units import NO_UNITS
 from pbio_spark.columns import RowWriter, SingleConverter, format_to_item_check, with_row
+from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import prior_ids, with_history
@@ -38,6 +39,7 @@ from pbio_spark.quantities import Duration
 from pbio_spark.reading.batches import MODE_HINT
 from pbio_spark.reading.binary import ValueReader
 from pbio_spark.reading.catalogue import Catalogue, resolve_label
+from pbio_spark.reading.doubts.names import check_number
 from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest
@@ -82,7 +84,7 @@ class PbioSerializer:
     ) -> None:
         _check_type(type)
         formats = to_store(store, settings)
-        self.format = type_to_format(resolve_label(type, formats))
+        self.format = type_to_format(_resolve(type, formats))
         for form in (*beside, self.format):
             formats.put(form)
         self._writer = None if _shown(self.format) is None else RowWriter(self.format)
@@ -131,7 +133,7 @@ class PbioDeserializer:
         if type is not None:
             _check_type(type)
         self._formats = to_store(store, settings, wait)
-        wanted = None if type is None else resolve_label(type, self._formats)
+        wanted = None if type is None else _resolve(type, self._formats)
         self._type = None if wanted is None else type_to_reader_type(wanted)
         self._own_formats = [wanted] if isinstance(wanted, Format) else []
         self._known: FIFOCache[bytes, tuple[Format, Shown | None]] = FIFOCache(MOST_FORMATS)
@@ -244,3 +246,15 @@ def _check_type(type_: object) -> None:
             hint="give a Format, a dataclass, an Arrow schema, name@version, or JSON such as {'Load': {'load': "
             "'float64'}}; the arguments are PbioSerializer(type, store) and PbioDeserializer(store, type)",
         )
+
+
+def _resolve(type_: RecordType, store: FormatStore) -> RecordType:
+    """The format that a number or ID means, or any other type as it is. Reports a doubtful number."""
+    resolved = resolve_label(type_, store)
+    if (
+        isinstance(type_, str)
+        and isinstance(resolved, Format)
+        and (doubt := check_number(type_, resolved, Catalogue(store=store)))
+    ):
+        report_doubt(doubt, None)
+    return resolved

@@ -149,7 +149,7 @@ def _check_older_names(given: Mapping[str, str]) -> None:
 
 def _check_parents(parsed: Mapping[str, Any], scopes: tuple[Scope, ...]) -> None:
     if set(scopes) <= set(WRITES) and not all(text.target for text in parsed.get("transforms", ())):
-        hint = 'a write names the version that it evolves from, as in "to": "latest"'
+        hint = 'a write names the version that it evolves from, by its type or ID in "to"'
         raise PbioError("PBIO_BAD_OPTION", "option 'transforms': 'to' is missing", hint=hint)
 
 

@@ -320,7 +320,7 @@ class ReadPlanner:
         inputs = tuple(summary.formats), plan.formats
         if request.strict == "silent" or compiled.checked == inputs:
             return
-        # `find_name_doubts` gives the advice about a number, since it depends on the single files.
+        # `find_name_doubts` gives the advice about a number, since a channel may settle it.
         report_doubts(plan, (doubt for doubt in self.catalogue.warnings.values() if not doubt.is_advice))
         if not request.is_stream or summary.channel is not None:  # a stream of files checks them when it fixes them
             ends = (end for text in request.transforms for end in (text.source, text.target))

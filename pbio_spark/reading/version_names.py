@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Sequence
+import logging
+import re
+from collections.abc import Collection, Mapping, Sequence
 from itertools import combinations
 
 from ecode.errors import valid_text
@@ -126,19 +128,46 @@ def find_numbered(label: str, history: History, formats: Collection[Format] = ()
         earlier = history.labels[before]
         reason = f"for these files, releases up to 1.1.0 meant by {label} the version that is now {earlier}"
         hint = f"to read as they did, name the ID {before}; to mean today's {label}, name the ID {key}"
-        return key, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label, earlier), is_advice=True)
+        labels = label, earlier
+        return key, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels, is_advice=True, level=logging.INFO)
     if unfixed := before or (version and version.key):
         reason = f"no history fixes the number of {label}, so other files may change what it means"
-        hint = f"to keep its meaning, name the ID {unfixed}"
+        hint = suggest_ids(unfixed, history)
         return unfixed, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label,))
-    near = did_you_mean(label, [*(version.name for version in history.versions), *labelled, LATEST, OLDEST])
-    raise PbioError(
-        "PBIO_UNKNOWN_FORMAT",
-        f"no file and no store describes a format {label!r}",
-        hint=near
-        or f"name a version, {LATEST} or {OLDEST}; describe the record type as JSON, "
-        '{"name": {"field": "type"}}; or name a formatStore',
+    reason = f"no file and no store describes a format {label!r}"
+    raise PbioError("PBIO_UNKNOWN_FORMAT", reason, hint=_suggest_name(label, labelled))
+
+
+def _suggest_name(label: str, labelled: Mapping[str, Version]) -> str:
+    """Only the spelling of a name is corrected, since another number may have other units."""
+    names = [version.name for version in labelled.values()]
+    name, _, number = label.rpartition("@")
+    if name in names and number.isdigit():
+        return "give that version as the result of evolve, or name a formatStore that has it"
+    digits = re.search(r"\d+\s*$", label)
+    same_number = [other for other in labelled if digits and other.endswith(f"@{digits[0].strip()}")]
+    return did_you_mean(label, same_number if name else [*same_number, *names, LATEST, OLDEST]) or (
+        f"name a version, {LATEST} or {OLDEST}; describe the record type as JSON, "
+        '{"name": {"field": "type"}}; or name a formatStore'
     )
+
+
+def suggest_ids(key: Key, history: History) -> str:
+    """The hint for a number that may already have moved, so that no single ID is sure to keep its meaning.
+
+    It lists one ID and then those of the other versions of its name, each with the units that differ.
+    """
+    named = history.version_of(key)
+    others = [other for other in find_called(named.name, history) if other is not named and other.base is None]
+    units = {version: set(NO_UNITS.stated_by(version.shape).wanted) for version in (named, *others)}
+    shared = set.intersection(*units.values())
+
+    def show(version: Version, version_key: Key) -> str:
+        distinct = [f"{'.'.join(path)} in {unit}" for path, unit in sorted(units[version] - shared)[:2]]
+        return f"{version_key} ({', '.join([history.label(version), *distinct])})"
+
+    choices = [show(named, key), *(show(other, other.key) for other in others[:SHOWN])]
+    return f"name the type that you mean, or its ID: {', '.join(choices)}"
 
 
 def _is_beyond_1_1(form: Format) -> bool:

@@ -14,6 +14,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from itertools import product
 
 import pyarrow as pa
 from cachetools import LRUCache
@@ -39,6 +40,7 @@ from pbio_spark.channels import (
     stored_format,
     wait_for_subscribers,
 )
+from pbio_spark.channels.numbers import doubt_number
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
@@ -48,6 +50,7 @@ from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
+from pbio_spark.reading.version_names import LATEST
 from pbio_spark.spark.adapter.metrics import report_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
@@ -55,6 +58,7 @@ from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.storage.locations import arguments_of
 from pbio_spark.tables.query.request import options_to_catalogue
+from pbio_spark.tables.write.numbers import doubt_latest
 from pbio_spark.tables.write.steps import find_parent
 from pbio_spark.versioning.history import KnownVersions
 
@@ -102,7 +106,7 @@ class _Writer:
                 hint='mode("append"); `keep` and vacuum remove old events',
             )
         self.root = root
-        self.schema = mark_as_untouched(schema, may_be_stream=True)
+        self.schema = mark_as_untouched(schema, is_from_spark=True)
         self._fail_on_loss = options.fail_on_data_loss
         self._has_number = True
         self._seconds = seconds_to_wait(options.delivery, options.sync_timeout)
@@ -269,15 +273,23 @@ def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos
         )
         transforms = _find_parents(space, options, schema, columns, infos) if options.transforms else []
         nulls = None if options.nulls is None else nulls_of(options)
+        version = _find_version(space, options, schema, infos)
         preparer = Preparer(
             space.formats,
             machine=machine_of(options),
             transforms=transforms,
             nulls=nulls,
             null_value=options.null_value,
-            version=_find_version(space, options, schema, infos),
+            version=version,
             strict=options.strict,
         )
+        named = [(str(options.write_format), version)] if version else [(text.target, to) for to, text in transforms]
+        for (name, chosen), info in product(named, infos):
+            is_latest = name.lower() == LATEST
+            doubt = (
+                doubt_latest(chosen, schema) if is_latest else doubt_number(name, chosen, info.lineage, space.formats)
+            )
+            preparer.report(doubt, info.name)
         deriver = Deriver(space.formats, Source(services=options.services))
         publisher = replace(space.publisher, deriver=deriver, has_timer=False)  # workers outlive their queries
         submission = Submission(options.channel, schema.empty_table(), producer=options.producer, columns=columns)

@@ -32,7 +32,7 @@ class _Writer:
         if overwrite:
             raise refusal("OutputMode").at(file=path)
         self._path, self._schema, self._fail_on_loss = path, schema, options.fail_on_data_loss
-        self._job = plan_batch(path, options, mark_as_untouched(schema, may_be_stream=True))
+        self._job = plan_batch(path, options, mark_as_untouched(schema, is_from_spark=True))
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> BatchMessage:
         context = TaskContext.get()

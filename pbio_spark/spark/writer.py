@@ -42,7 +42,7 @@ class PbioWriter(DataSourceArrowWriter):
         *,
         reads: Sequence[ReadListing] = (),
     ) -> None:
-        columns = mark_as_untouched(schema, may_be_stream=True)
+        columns = mark_as_untouched(schema, is_from_spark=True)
         self.job = WriteJob(path, options, columns, overwrite, replaced, origin=RowOrigin(reads=reads))
         self._schema = schema
 

@@ -15,6 +15,7 @@ between them say whether a name has changed its meaning. Here percentages meet a
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
 from functools import cached_property
 from typing import NamedTuple
 
@@ -69,6 +70,19 @@ class TagConflict(NamedTuple):
     def to_doubt(self, hint: str) -> Doubt:
         return Doubt("PBIO_TAG_CONFLICT", self.reason, hint, self.column, (self.read_as, self.stored_as))
 
+    def doubt_conversion(self, if_untouched: str, target_option: str) -> Doubt:
+        """The doubt about converting the column by its tag, although the job may have converted it already.
+
+        Args:
+            if_untouched: the remedy for values that are as they were read.
+            target_option: the option that names the target's version.
+        """
+        hint = (
+            f"if the values are as they were read, {if_untouched}; or, if the job has converted them, drop the "
+            f"metadata of such columns, in Spark by withMetadata({self.path[0]!r}, {{}}), and give {target_option}"
+        )
+        return replace(self.to_doubt(hint), is_new=True, outcome="Its values are converted")
+
 
 class ColumnTags:
     """The versions that the columns of a schema were read as.
@@ -105,6 +119,10 @@ class ColumnTags:
     @property
     def are_untouched(self) -> bool:
         return all(find_trust(self._schema.field(name)) is Trust.UNTOUCHED for (name,) in self.formats)
+
+    @property
+    def are_believed(self) -> bool:
+        return all(find_trust(self._schema.field(name)).is_believed for (name,) in self.formats)
 
     def is_related(self, form: Format, described: Iterable[Format]) -> bool:
         """Whether steps lead from each tag to one of some formats."""

@@ -88,7 +88,7 @@ def test_other_state_starts_anew_without_a_doubt(space, caplog):
     channel = space.evolve_channel("c", NEW)
     space.replace_channel("peaks", **peaks(state="top_c"))
     channel.submit({"temp": 90.0, "n": 2}, producer="p")
-    assert (read(space.channel("peaks")), caplog.messages) == ([40, 90], [])
+    assert (caplog.messages, read(space.channel("peaks"))) == ([], [40, 90])
 
 
 def test_a_running_total_goes_on_after_another_field_has_changed_its_unit(space, caplog):

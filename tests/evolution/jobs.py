@@ -521,7 +521,7 @@ class Pipeline:
         self.log.append(f"{job}, strict" if strict else job)
         source, target, report = self.places[job.source], self.places[job.target], Report()
         index = self._find_index(job)
-        strictness = {"strict": True} if strict else {}
+        strictness = {"strict": "all"} if strict else {}
         reading = strictness | ({"channel": CHANNEL} if source.is_channel else {})
         writing = strictness | self._list_write_options(job)
         try:

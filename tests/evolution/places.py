@@ -38,13 +38,9 @@ def collect_warnings():
         logger.removeHandler(handler)
 
 
-OLD_NUMBER = "releases up to 1.1.0 meant"
-"""This notice is no doubt. It comes where those releases could have written the files, and numbered them otherwise."""
-
-
 def list_doubts(warnings):
     """Keep the warnings that report a doubt about a meaning, which begin with a code."""
-    return [warning for warning in warnings if re.match(r"\[PBIO_\w+\] ", warning) and OLD_NUMBER not in warning]
+    return [warning for warning in warnings if re.match(r"\[PBIO_\w+\] ", warning)]
 
 
 def drop_unset(options):

@@ -9,8 +9,9 @@ from dataclasses import replace
 
 import pytest
 
+from tests.evolution.branches import LASTING_NAMES, Fleet
 from tests.evolution.jobs import LANDING, NEW, TABLE, Column, Job, Pipeline
-from tests.evolution.places import OLD_NUMBER, list_doubts
+from tests.evolution.places import list_doubts
 from tests.selection import LONG
 
 THOROUGH_SEEDS = range(3)
@@ -66,9 +67,7 @@ class Referee:
         self.expect(len(list_doubts(report.write_warnings)) <= 1 or job.engine == "scan", "a write has one doubt")
         if is_right_way:
             self.expect(report.error is None or may_be_refused, "a job that names its version is not refused")
-            notices = [warning for warning in report.warnings if OLD_NUMBER in warning]
-            self.outcomes["notices about 1.1.0 for jobs that name a version"] += bool(notices)
-            self.expect(report.warnings == notices, "a job that names its version gets no other warning")
+            self.expect(not report.warnings, "a job that names its version gets no warning")
 
         if report.error:
             self.expect(pipeline.describe_stored(job.target) == stored, "a refused job leaves its target unchanged")
@@ -127,3 +126,12 @@ def test_a_job_that_computes_every_column_of_the_later_versions_is_right_or_repo
     pipeline.send(1)
     pipeline.send(2)
     referee.judge(replace(copy, reader=None, engine="arrow", action="double"), is_strict_first=False)
+
+
+@pytest.mark.parametrize("seed", range(300 if LONG else 8))
+@pytest.mark.essential
+def test_jobs_that_name_types_or_ids_stay_right_across_forks_backfills_and_added_columns(tmp_path, seed):
+    steps = list(Fleet(tmp_path, seed, "all", LASTING_NAMES).play(10))
+    finished = [step for step in steps if "error" not in step]
+    assert finished, steps
+    assert [step for step in finished if not step["is_right"]] == [], steps

@@ -240,7 +240,7 @@ def test_a_step_keeps_the_units_of_what_it_copies(counted, warnings, changes, re
         append(counted, cleaned, transforms=step(parent, changes))
         assert (labels(counted), list_units(counted)) == (["s@1", "s@2"], units)
         assert read(counted).schema.field("n").type == pa.int32()
-    assert not warnings()
+    assert ['"latest" now means s@1' in warning for warning in warnings()] == [True] * bool(changes and "t" in cleaned)
 
 
 @pytest.mark.parametrize("to", ["s@1", "latest"])
@@ -281,7 +281,8 @@ def test_a_step_does_not_repeat_silently_after_a_gap(counted, warnings, to, coun
     for day, counts in ((3, [7, None]), (4, [count])):
         append(counted, pd.DataFrame({"id": day, "n": counts, "t": 2000.0}), transforms=step(to, {"t": "t / 1000"}))
     assert column(counted, "t") == [20, 30, 2, 2, 0.002 if repeats else 2]
-    assert ['let "to" be s@1 to apply them once' in warning for warning in warnings()] == [True] * repeats
+    expected = [False, repeats] if to == "latest" else []  # `latest` is a doubt in any case
+    assert ['let "to" be s@1 to apply them once' in warning for warning in warnings()] == expected
 
 
 def test_a_step_does_not_cast_cents_to_the_decimals_of_another_job(tmp_path):
@@ -368,7 +369,8 @@ def test_a_daily_copy_follows_the_sender(tmp_path, warnings, name):
     for file in ("1.ffs", "2.ffs", "1.ffs", "2.ffs"):
         append(tmp_path / "table", read(landing / file), formatName=name)
     assert column(tmp_path / "table", "price", None) == [1.5, 1.5, 2.5, 2.5]
-    assert (labels(tmp_path / "table"), warnings()) == ([f"{name or 'record'}@{n}" for n in (1, 2)], [])
+    assert labels(tmp_path / "table") == [f"{name or 'record'}@{n}" for n in (1, 2)]
+    assert ["Its values are converted" in warning for warning in warnings()] == [True, True]
 
 
 def test_the_history_comes_from_a_channel(tmp_path):

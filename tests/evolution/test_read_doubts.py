@@ -151,7 +151,7 @@ def test_reads_of_the_product_itself_meet_no_doubt(tmp_path, monkeypatch, caplog
 def test_a_number_over_a_cut_history_is_in_doubt_and_its_id_outlasts_the_old_files(tmp_path, caplog, name, value):
     cut = pbio.evolve(typed(x=unit("m")), typed(x=unit("mm")), changes={})
     fill(tmp_path, *LENGTHS, (cut, {"x": 4e6}))
-    (stable,) = versions_in(refusal("PBIO_UNSTABLE_NUMBER", tmp_path, caplog, readerFormat=name).hint)
+    stable = re.search("[0-9a-f]{24}", refusal("PBIO_UNSTABLE_NUMBER", tmp_path, caplog, readerFormat=name).hint)[0]
     with pytest.raises(pbio.PbioError, match="PBIO_UNSTABLE_NUMBER"):
         Query(tmp_path, readerFormat=name, strict="true").batch()
     (tmp_path / "0.ffs").unlink()

@@ -45,11 +45,12 @@ LENGTHS = (METRES, {"x": 1.0, "a": 0}), (CENTIMETRES, {"x": 200.0, "b": 0})
     "other", [typed(x="*float64", a="int32"), typed(x={"type": "float64", "comment": "long"}, a="int32")]
 )
 def test_no_twin_moves_a_number(tmp_path, caplog, other):
+    caplog.set_level("INFO", "pbio_spark")
     fill(tmp_path, LENGTHS[0], (other, {"x": 3.0, "a": 0}), LENGTHS[1])
     assert column(tmp_path, "x", readerFormat="m@2", predicate="x > 0") == [100, 300, 200]
     assert caplog.text.count(f"name the ID {pbio.Format.of(other).id.hex()}") == 1
     assert column(tmp_path, "x", readerFormat="m@3") == [100, 300, 200]
-    assert f"name the ID {CENTIMETRES.id.hex()}" in caplog.text
+    assert f"its ID: {CENTIMETRES.id.hex()}" in caplog.text
 
 
 def test_no_unlinked_type_moves_a_number(tmp_path):

@@ -207,7 +207,7 @@ def test_columns_of_several_versions_are_not_stored_with_another_meaning(tmp_pat
         with pytest.raises(pbio.PbioError, match=r"PBIO_CANNOT_MERGE.*meaning in sale@1"):
             save(tmp_path, rows)
         save(tmp_path, row(3, price=1, tax=1), transforms=step("latest", {}))
-        assert not caplog.text
+        assert [message.split()[0] for message in caplog.messages] == ["[PBIO_UNSTABLE_NUMBER]"]
         save(tmp_path, row(4, price=1, tax=1))
         assert "'price' is written as sale@2" in caplog.text
     save(tmp_path, rows, overwrite=True, formatName="sale")

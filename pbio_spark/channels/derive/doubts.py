@@ -10,6 +10,8 @@ Each function returns the doubt or None. Its caller reports it before anything i
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from morph.namesakes import find_original
 from morph.units import record_to_leaves
 from pbio_spark.channels.commits.derivation import Derivation
@@ -53,6 +55,12 @@ def doubt_new_code(
         f"{before}, or {spell_handle(seen, seen.format)} for {now}"
     )
     return Doubt("PBIO_TWO_MEANINGS", reason, hint, fields[0], versions)
+
+
+def doubt_old_handle(name: str, seen: ChannelInfo, held: str, code: Derivation, store: FormatStore) -> Doubt | None:
+    """New code sees a later version than that of its handle, as after its own program has evolved the channel."""
+    doubt = doubt_new_code(name, seen, held, code, store)
+    return None if doubt is None else replace(doubt, is_new=True)
 
 
 def doubt_kept_code(name: str, seen: ChannelInfo, named: str, code: Derivation, store: FormatStore) -> Doubt | None:

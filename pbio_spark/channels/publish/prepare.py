@@ -22,8 +22,8 @@ from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.grouping import Find, column_of, group, in_runs, named_channels, names_of, one_group
 from pbio_spark.channels.publish.row_versions import HandleVersion, RowVersions
 from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
-from pbio_spark.channels.publish.tagged import TagVerdict, heed_tags, judge_named, list_missing
-from pbio_spark.channels.types import channel_format
+from pbio_spark.channels.publish.tagged import TagVerdict, doubt_conversion, heed_tags, judge_named, list_missing
+from pbio_spark.channels.types import channel_format, stored_format
 from pbio_spark.channels.versions import ChannelVersions, load_versions
 from pbio_spark.columns import (
     Encoders,
@@ -47,6 +47,7 @@ from pbio_spark.formats.history import with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.versioning.forks import doubt_new_format
 from pbio_spark.versioning.history import KnownVersions
 
 log = logging.getLogger("pbio_spark.channels")
@@ -141,8 +142,11 @@ class Preparer:
         return self._writers.get(form) or self._writers.setdefault(form, RowWriter(form))
 
     def as_version(self, info: ChannelInfo, form: Format) -> Format:
-        """A given format; in place of a version's bare type, the version."""
-        if not info.earlier or carries_transforms(form):
+        """A given format; in place of a version's bare type, the version. Reports one that forks a history."""
+        if carries_transforms(form):
+            self.report(doubt_new_format(form, self._formats), info.name)
+            return form
+        if not info.earlier:
             return form
         version = load_versions(info.types, self._formats).find(form)
         return version if version is not None and version.machine == form.machine else form
@@ -258,9 +262,10 @@ class Preparer:
     def _format_of(self, info: ChannelInfo, schema: pa.Schema, submission: Submission) -> tuple[Format, list[str]]:
         """The format that columns are written in for a channel, and those of them that are its fields."""
         own, columns = channel_format(info, self._formats), submission.columns
-        key = own, submission.format, schema_key(schema), columns, info.lineage
+        key = own, submission.format, schema_key(schema), columns, info.lineage, _binding_of(submission, info)
         if key not in self._written:
             form = self._choose_format(info, schema, submission)
+            self.report(doubt_new_format(form, self._formats), info.name)
             self._written[key] = form, _fields(schema, form, columns).names
         return self._written[key]
 
@@ -269,18 +274,22 @@ class Preparer:
         own, versions = channel_format(info, self._formats), load_versions(info.lineage, self._formats)
         if submission.format is not None:
             form = self.as_version(info, submission.format)
-            self._report(judge_named(schema, form, versions), info)
+            self._heed(judge_named(schema, form, versions), info)
             return form
         if self._version is not None:
             fields = _fields(schema, self._version, submission.columns)
-            self._report(judge_named(fields, self._version, versions), info)
+            self._heed(judge_named(fields, self._version, versions), info)
             for name in list_missing(self._version, fields)[:1]:
                 reason = "the version of writeFormat has this field, and the rows have no column for it"
                 raise PbioError("PBIO_UNKNOWN_COLUMN", reason, field=path_to_text((name,)), hint="add the column")
             return self._write_as(self._version, fields, versions)
         fields = _fields(schema, own, submission.columns)
         verdict = TagVerdict() if self._transforms else heed_tags(fields, own, versions)
-        self._report(verdict, info)
+        self._heed(verdict, info)
+        if verdict.doubt is None and not self._transforms:
+            binding = _binding_of(submission, info)
+            expected = stored_format(binding.version, self._formats) if binding else versions.formats[-1]
+            self.report(doubt_conversion(fields, expected, versions), info.name)
         if verdict.version is not None:
             return self._write_as(verdict.version, _fields(schema, verdict.version, submission.columns), versions)
         return self._link(self._made_format(fields, own), own, info)
@@ -292,10 +301,15 @@ class Preparer:
         has_history = len(info.lineage) > 1 or carries_transforms(channel_format(info, self._formats))
         return has_history and bool(list_tags(schema))
 
-    def _report(self, verdict: TagVerdict, info: ChannelInfo) -> None:
+    def report(self, doubt: Doubt | None, channel: str) -> None:
+        """Warn of a doubt once, if there is one; in a strict job, raise it."""
+        if doubt is not None:
+            report_doubt(doubt, self._strict, place=f"channel {channel}", reported=self._reported, log=log)
+
+    def _heed(self, verdict: TagVerdict, info: ChannelInfo) -> None:
         if verdict.conflict is None or verdict.doubt is None:
             return
-        report_doubt(verdict.doubt, self._strict, place=f"channel {info.name}", reported=self._reported, log=log)
+        self.report(verdict.doubt, info.name)
         if verdict.conflict.trust is Trust.MAY_BE_OUTDATED and verdict.conflict.is_certain:
             self.unless_restarted = verdict.doubt
 

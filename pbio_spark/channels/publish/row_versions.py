@@ -196,7 +196,7 @@ class RowVersions:
             untagged = [path for path in self._paths if path[:1] not in current]
             if agreeing:
                 return self._decide(agreeing, untagged)
-            if tags.are_untouched:  # they will be converted from their own version
+            if tags.are_believed:  # they will be converted from their own version
                 return self._decide(fitting, untagged)
         raise self._refuse(ambiguity)
 

@@ -3,6 +3,7 @@
 Say that `load` was read as `node@2`, a percentage, and the channel counts fractions, as `node@1` does:
 
 * If the values cannot have been touched, the events are published as `node@2`, and each reader converts them.
+* So are the columns of Spark, but with a doubt, since a function can return other values in the schema of its input.
 * An Arrow schema can outlive its values, so the program may have divided them by 100 already. They are stored as they
   are, and that is a doubt.
 * If the writer names a version, that counts.
@@ -44,10 +45,10 @@ def heed_tags(columns: pa.Schema, chosen: Format, versions: ChannelVersions) -> 
     conflict = tags.find_conflict(chosen, versions.known.formats)
     if conflict is None:
         # A step may have renamed a field, which the columns then lack.
-        is_renamed = tags.are_untouched and bool(list_missing(chosen, columns))
+        is_renamed = tags.are_believed and bool(list_missing(chosen, columns))
         return TagVerdict(_find_source(tags, columns, chosen, versions) if is_renamed else None)
     hint = _suggest(tags, conflict, chosen, versions)
-    if conflict.trust is not Trust.UNTOUCHED or not conflict.is_certain:
+    if not conflict.trust.is_believed or not conflict.is_certain:
         return TagVerdict(None, conflict, conflict.to_doubt(hint))
     source = _find_source(tags, columns, chosen, versions)
     if source is None or not _is_converted(source, chosen, conflict, versions):
@@ -57,10 +58,20 @@ def heed_tags(columns: pa.Schema, chosen: Format, versions: ChannelVersions) -> 
     return TagVerdict(source)
 
 
+def doubt_conversion(columns: pa.Schema, expected: Format, versions: ChannelVersions) -> Doubt | None:
+    """For columns that are published as their tags say, by a writer whose handle or channel has `expected`."""
+    tags = ColumnTags(columns)
+    conflict = None if tags.are_untouched else tags.find_conflict(expected, versions.known.formats)
+    if conflict is None or not conflict.is_certain:
+        return None
+    option = "format=" if conflict.trust is Trust.MAY_BE_CHANGED else "writeFormat="
+    return conflict.doubt_conversion(f"give {option}{conflict.tag.id.hex()}", f"{option}{expected.id.hex()}")
+
+
 def judge_named(columns: pa.Schema, named: Format, versions: ChannelVersions) -> TagVerdict:
     """For columns whose version the writer has named. That is a doubt only if their values cannot have changed."""
     tags = ColumnTags(columns)
-    conflict = tags.find_conflict(named, versions.known.formats) if tags.formats and tags.are_untouched else None
+    conflict = tags.find_conflict(named, versions.known.formats) if tags.formats and tags.are_believed else None
     if conflict is None or not conflict.is_certain:
         return TagVerdict()
     return TagVerdict(None, conflict, conflict.to_doubt("name the same version in the read and in the write"))

@@ -6,7 +6,7 @@ those that come later are checked by their publishers (`Draft`).
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from functools import cache, cached_property
 
@@ -17,6 +17,7 @@ from pbio_spark.channels.derive.check import check_derivation
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, State
+from pbio_spark.channels.numbers import doubt_evolution
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.publish.admission import plan_as, some
 from pbio_spark.channels.subscribe.data_files import DataFiles
@@ -26,6 +27,7 @@ from pbio_spark.channels.subscribe.reading import EventRange, FileRange
 from pbio_spark.channels.types import WHOLE, AnyType, channel_format, stored_format, successor_format
 from pbio_spark.channels.versions import ChannelVersions, find_version, load_versions
 from pbio_spark.columns import RecordRoute
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
@@ -49,9 +51,16 @@ class Evolution:
     """
 
     def __init__(
-        self, folder: Folder, history: CommitHistory, formats: FormatStore, info: ChannelInfo, type_: AnyType | None
+        self,
+        folder: Folder,
+        history: CommitHistory,
+        formats: FormatStore,
+        info: ChannelInfo,
+        type_: AnyType | None,
+        report: Callable[[Doubt | None, str], None],
     ) -> None:
-        """`type_` is None if only `keep` changes."""
+        """`type_` is None if only `keep` changes. `report` gets a doubt and the name of the channel."""
+        self._report = report
         self._type, form = type_, None if type_ is None else successor_format(type_, info.types, formats)
         self._folder, self._history, self._formats, self._info, self._form = folder, history, formats, info, form
         self.version: str | None = None
@@ -113,6 +122,7 @@ class Evolution:
         if not info.is_live:
             self._check_events(versions, Position(max(info.first, self._checked[1])), Position(state.version + 1))
         self._checked = evolved.types, state.version + 1
+        self._report(doubt_evolution(load_versions(info.types, self._formats), versions, self._formats), info.name)
 
     def _resolve(
         self, source: Format, target: Format, known: Iterable[Format], policy: Policy = PAPER

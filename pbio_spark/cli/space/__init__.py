@@ -331,9 +331,10 @@ def tail(
     Example:
       pbio space tail space readings -n 2 --filter '{ return input.n > 1; }'
     """
+    from pbio_spark.channels import pin_version
     from pbio_spark.values.python_rows import time_to_text
 
-    channel = open_space(root).channel(name)
+    channel, _ = pin_version(open_space(root).channel(name))
     if channel.is_live:
         start, follow = "latest" if start == "earliest" else start, True
     subscription = channel.subscribe(start=relay.start_of(start), filter=filter_, fail_on_loss=not channel.is_live)

@@ -59,10 +59,17 @@ class Trust(StrEnum):
 
     UNTOUCHED = auto()
     """The values are those that were read."""
+    PRESUMED_UNTOUCHED = auto()
+    """Spark drops the tag of a computed column, but `createDataFrame` and `mapInPandas` keep that of a given schema."""
     MAY_BE_CHANGED = auto()
     """An Arrow schema can outlive its values."""
     MAY_BE_OUTDATED = auto()
     """Spark infers the columns of a stream without its checkpoint, which may keep another version."""
+
+    @property
+    def is_believed(self) -> bool:
+        """Whether the tag outranks the version that the target would choose."""
+        return self in (Trust.UNTOUCHED, Trust.PRESUMED_UNTOUCHED)
 
 
 def with_tags(
@@ -91,12 +98,12 @@ def _with_metadata(column: pa.Field, metadata: Mapping[bytes, str]) -> pa.Field:
     return column.with_metadata({**(column.metadata or {}), **metadata}) if metadata else column
 
 
-def mark_as_untouched(schema: pa.Schema, *, may_be_stream: bool = False) -> pa.Schema:
+def mark_as_untouched(schema: pa.Schema, *, is_from_spark: bool = False) -> pa.Schema:
     """For a write whose tagged columns cannot have been changed since their read."""
 
     def mark(column: pa.Field) -> pa.Field:
-        is_unsure = may_be_stream and _read_metadata(column, MOVING_KEY)
-        return _with_metadata(column, {_TRUST_KEY: Trust.MAY_BE_OUTDATED if is_unsure else Trust.UNTOUCHED})
+        in_spark = Trust.MAY_BE_OUTDATED if _read_metadata(column, MOVING_KEY) else Trust.PRESUMED_UNTOUCHED
+        return _with_metadata(column, {_TRUST_KEY: in_spark if is_from_spark else Trust.UNTOUCHED})
 
     return pa.schema((mark(column) if _read_tag(column) else column for column in schema), schema.metadata)
 

@@ -135,7 +135,7 @@ def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path]) -> Doubt:
         reason = f"the column {column!r} is in {unit} in {labels[0]} and in {later_unit} in {labels[1]}"
     else:
         reason = f"the column {column!r} has one meaning in {labels[0]} and another in {labels[1]}"
-    reason += f", and the read names neither. It is read as {query.label(change.bound.key)}"
+    reason += ", and the read names neither"
     if more:
         names = ", ".join(repr(".".join(path)) for path in more[:SHOWN])
         reason += f" (also changed: {names}{' and more' * (len(more) > SHOWN)})"
@@ -146,4 +146,5 @@ def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path]) -> Doubt:
     )
     if units_differ(unit, later_unit) and query.plan.wording.is_projection and not query.request.reader.types:
         hint += f"; or put {json.dumps({'units': unit})} in the column's metadata"
-    return Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels)
+    outcome = f"It is read as {query.label(change.bound.key)}"
+    return Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels, outcome=outcome)

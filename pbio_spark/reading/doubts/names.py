@@ -1,10 +1,13 @@
-"""The doubts about a name in `readerFormat` or `transforms`: a number or `oldest` that may mean another version."""
+"""The doubts about a number or `oldest` that may mean another version.
+
+Reads call `find_name_doubts`. Writes, subscriptions and code at the sources reach it through `check_number`.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 
 from morph.errors import MorphError
@@ -18,7 +21,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.version_names import OLDEST
+from pbio_spark.reading.version_names import OLDEST, suggest_ids
 from pbio_spark.versioning.implied import carries_implied_step
 from pbio_spark.wire.hints.sidecar import FileIndex
 
@@ -58,10 +61,7 @@ def find_name_doubts(
     """
     if not counts_from_root(name):
         return []
-    formats = catalogue.formats
-    if channel is not None:  # its names were looked up with its type first, and without implied steps
-        formats = (channel, *(form for form in formats if not carries_implied_step(form)))
-    trial = Catalogue(formats, catalogue.store)
+    trial = _as_read(catalogue, channel)
     try:
         key = trial.find(name, read).id.hex()
     except PbioError:
@@ -72,11 +72,48 @@ def find_name_doubts(
     if doubts and channel is not None and _is_fixed_by_channel(name, key, channel, trial):
         return []
     history, _ = trial.find_history()
-    if doubts and _has_placed_variant(history, files):
-        doubts = [doubt for doubt in doubts if not doubt.is_advice]
     if all(doubt.is_advice for doubt in doubts) and history.version_of(key) in history.chained:
         doubts += _doubt_cut(name, key, history, trial, files) or _doubt_copy(name, key, history, files)
     return doubts
+
+
+def check_number(
+    name: str,
+    chosen: Format,
+    catalogue: Catalogue,
+    read: Sequence[Format] = (),
+    files: FileHistories = NO_FILES,
+    channel: Format | None = None,
+) -> Doubt | None:
+    """The doubt that a read would have about a name, for another entry, which has found `chosen` by that name.
+
+    It is also a doubt if a read would find another version.
+    """
+    if not counts_from_root(name):
+        return None
+    catalogue = Catalogue((*catalogue.formats, chosen), catalogue.store)
+    trial = _as_read(catalogue, channel)
+    try:
+        found = trial.find(name, read)
+    except PbioError:
+        return None
+    history, _ = trial.find_history([chosen])
+    doubts = [doubt for doubt in find_name_doubts(name, catalogue, read, files, channel) if not doubt.is_advice]
+    if history.version_of(found.id.hex()).stem is not history.version_of(chosen.id.hex()).stem:
+        reason = f"{name} means another type here than in a read, which gets {found.id.hex()}"
+        doubts.append(Doubt("PBIO_UNSTABLE_NUMBER", reason, "", versions=(name,)))
+    if not doubts:
+        return None
+    hint = suggest_ids(chosen.id.hex(), history)
+    return replace(doubts[0], hint=hint, is_new=True)
+
+
+def _as_read(catalogue: Catalogue, channel: Format | None) -> Catalogue:
+    """A new catalogue in which names mean what they do in a read: with a channel's type first, and no implied steps."""
+    formats = catalogue.formats
+    if channel is not None:
+        formats = (channel, *(form for form in formats if not carries_implied_step(form)))
+    return Catalogue(formats, catalogue.store)
 
 
 def _is_fixed_by_channel(name: str, key: str, channel: Format, catalogue: Catalogue) -> bool:
@@ -105,16 +142,6 @@ def _doubt_implied(name: str, key: str, catalogue: Catalogue) -> list[Doubt]:
     return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(name,))]
 
 
-def _has_placed_variant(history: History, files: FileHistories) -> bool:
-    """Whether a file holds a format without steps beside those of its version. No release before 1.2.0 wrote that."""
-    for formats in files.described:
-        evolved = {history.version_of(form.id.hex()) for form in formats if prior_ids(form)}
-        plain = (form for form in formats if form in files.with_records and not prior_ids(form))
-        if any(history.version_of(form.id.hex()) in evolved for form in plain):
-            return True
-    return False
-
-
 def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, files: FileHistories) -> list[Doubt]:
     """Numbers count from the root. If a file lacks the root, they shift once the files that have it are gone."""
     named = history.version_of(key)
@@ -126,11 +153,11 @@ def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, file
             if start in family and is_counted:
                 label = history.label(named)
                 reason = (
-                    f"{name} will mean another version when older files expire, since the history of some files begins "
-                    f"at {history.label(start)}"
+                    f"{name} means another version once older files expire, or did before they came, since the history "
+                    f"of some files begins at {history.label(start)}"
                 )
                 hint = (
-                    f"to keep its meaning, give readerFormat={key}, or that ID wherever {name} stands; or give a "
+                    f"{suggest_ids(key, history)}; or, if it has always meant the first of these, give a "
                     "formatStore that has the whole history"
                 )
                 return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label, history.label(start)))]

@@ -10,6 +10,8 @@ from functools import partial
 import pyarrow as pa
 
 from pbio_spark.channels import EVENT_TYPE, OF_BATCHES, EventRange, Position
+from pbio_spark.channels.numbers import doubt_moved_root
+from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.spellings import is_label
@@ -105,6 +107,7 @@ class ChannelTable:
             end = log.end if snapshot is None else snapshot
             planner = ChannelTasks(log, options, request)
             tasks = planner.partitions(self._find_events(log, end), parallelism=parallelism)
+            self._check_numbers(log, request.type_names)
         except BaseException:
             if log.eager is not None and is_new_code:
                 log.eager.leave()
@@ -127,6 +130,13 @@ class ChannelTable:
         return options_to_request(
             options, schema, is_projection=is_projection, pushdown=pushdown, metadata_type=EVENT_TYPE
         )
+
+    def _check_numbers(self, log: ChannelLog, names: Sequence[str]) -> None:
+        """Report the one doubt about a number that the planner cannot see, since it needs a channel's lineage."""
+        lineages = dict.fromkeys(info.lineage for info in log.infos.values())
+        doubts = (doubt_moved_root(name, lineage, log.space.formats) for name in names for lineage in lineages)
+        if doubt := next(filter(None, doubts), None):
+            report_doubt(doubt, self._options.strict, place=self._root)
 
     def _find_events(self, log: ChannelLog, latest: Position) -> list[EventRange]:
         """The events between `startingOffsets` and `endingOffsets`. Raises PBIO_BAD_OPTION if they are exchanged."""

@@ -39,11 +39,11 @@ def ambiguity_to_doubt(
         f"the column {column!r} has one meaning in {first} and another in {second}, and readers may fail or take the "
         "wrong one"
     )
-    remedies = " or ".join(_suggest(columns.known.locate(form), columns) for form in formats)
+    remedies = " or ".join(suggest_version(columns.known.locate(form), columns) for form in formats)
     return Doubt(code, reason, f"say which the rows have, with {remedies}", column, (first, second))
 
 
-def _suggest(version: Version, columns: Candidates) -> str:
+def suggest_version(version: Version, columns: Candidates) -> str:
     """The option that makes the columns a version, or links them to it."""
     label = columns.known.history.label(version.stem)
     if columns.has_names(version.stem):
@@ -83,7 +83,7 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> D
         unstated, ReaderSpec(read=tuple(read.id.hex() for read in target.stored), is_inferring=True)
     ):
         version = known.find_joined(form.id.hex())
-        remedy = _suggest(version, Candidates(columns.schema, form.name, known, {}))
+        remedy = suggest_version(version, Candidates(columns.schema, form.name, known, {}))
         column, label = ".".join(path), known.history.label(version.stem)
         reason = f"the column {column!r} is written as {label}, but has another meaning in a read without readerFormat"
         hint = f"if its values come from such a read, {_READ_AS_ONE}; otherwise confirm the version with {remedy}"
@@ -120,7 +120,7 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
             label = history.label(version.stem)
             hint = (
                 "to keep that, read them as one version with readerFormat, and name the same one in the write: for "
-                f"rows of {label}, give {_suggest(version, columns)}"
+                f"rows of {label}, give {suggest_version(version, columns)}"
             )
             reason = f"the rows are written without {' and '.join(lost)} of {label}"
             return Doubt("PBIO_HISTORY_LOST", reason, hint, versions=(label,))
@@ -227,7 +227,7 @@ def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> Doubt 
         if version.name != DEFAULT_NAME or version in columns.known.history.linked:
             label = columns.known.history.label(version.stem)
             reason = f"the rows are not {label} but a type of their own, which later versions may leave behind"
-            hint = f"to link them, give {_suggest(version, columns)}"
+            hint = f"to link them, give {suggest_version(version, columns)}"
             return Doubt("PBIO_HISTORY_LOST", reason, hint, versions=(label,))
     return None
 
@@ -240,15 +240,25 @@ def find_lost_end(form: Format, target: WriteTarget) -> Doubt | None:
     before, after = KnownVersions(target.remaining).history, KnownVersions((*target.remaining, form)).history
     for word in (LATEST, OLDEST):
         with suppress(PbioError):  # it fails already
-            label = before.label(find_end(word, before, before, keys).stem)
+            end = find_end(word, before, before, keys)
+            label = before.label(end.stem)
             try:
                 find_end(word, after, after, [*keys, form.id.hex()])
             except PbioError:
                 reason = (
                     f"readerFormat={word} no longer resolves, since nothing orders the type of these rows and {label}"
                 )
-                hint = (
-                    'write all columns of the latest version, or give transforms=[{"to": "latest", "changes": {...}}]'
-                )
+                hint = _suggest_continuing(end, form, target)
                 return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,))
     return None
+
+
+def _suggest_continuing(end: Version, form: Format, target: WriteTarget) -> str:
+    """A step from the stored version copies columns by name, so it is offered only if they mean the same there."""
+    known = KnownVersions((*target.remaining, form))
+    if path := known.find_redefined(known.locate(form), known.history.version_of(end.key), record_to_leaves(end.shape)):
+        return (
+            f"{'.'.join(path)!r} has another meaning in the stored rows, so go on reading and writing the version that "
+            "they came from; or write to a new folder"
+        )
+    return f'write all columns of that version, or give transforms=[{{"to": "{end.key}", "changes": {{...}}}}]'

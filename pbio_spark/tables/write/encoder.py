@@ -32,8 +32,9 @@ class PlacedEncoder:
         except PbioError as error:
             if error.code == "PBIO_UNKNOWN_COLUMN" and placement.exact is not None and not error.hint:
                 error.hint = (
-                    f"drop the column; or in place of writeFormat, give formatName={placement.name} and "
-                    'transforms=[{"to": FORMAT, "changes": {}}], where FORMAT is the result of evolve, or its ID'
+                    f"drop the column; or in place of writeFormat, give formatName={placement.name}_table and "
+                    'transforms=[{"to": FORMAT, "changes": {}}], where FORMAT is the result of evolve, or its ID, and '
+                    "write to a folder of its own"
                 )
             raise
 

@@ -109,6 +109,11 @@ class _Write:
     def place_exactly(self) -> Placement:
         """In the format of a file, an ID or a type; with `nulls=mask`, in its variant that holds nulls."""
         options, target = self._options, self._target
+        carried = KnownVersions(list_carried(self._schema))
+        named = [
+            carried.with_stored_ancestors(form) for form in carried.formats if form.id.hex() == options.write_format
+        ]
+        options = replace(options, format_bodies=(*options.format_bodies, *named))
         form = find_exact_format(options, target.path, target.described if target.mode is WriteMode.APPEND else ())
         schema = close_gaps(self._schema, self._gaps, [form.record])
         if options.nulls == "mask" and (nullable := with_masks(form.record)) != form.record:
@@ -213,6 +218,10 @@ class _Write:
     def _place_by_brought_steps(self, name: str) -> Placement:
         """The target lacks the parent, which the rows bring. Its history must not disturb the stored rows."""
         known = self._meet(name, self._given.formats).known
+        parents = [text.target for text in self._options.transforms if is_label(text.target)]
+        if not all(Catalogue(known.formats).has(parent, ()) for parent in parents):
+            # A table with a record name of its own names its parent as the sender does.
+            known = KnownVersions((*self._given.formats, *self._brought.formats))
         columns = Candidates(self._schema, name, known, {})
         placement = place_steps(self._options, columns, self._target.described, self._gaps)
         if change := find_disturbance(self._to_format(placement), self._target):

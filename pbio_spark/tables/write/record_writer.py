@@ -16,6 +16,7 @@ import pyarrow as pa
 
 from morph import units
 from pbio_spark.columns import Encoded, RowWriter, check_rows, with_row
+from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import check_written_units
@@ -37,6 +38,7 @@ from pbio_spark.tables.write.target import WriteMode, WriteTarget, files_there, 
 from pbio_spark.values.frames import as_batches
 from pbio_spark.values.losses import warn_of_zones
 from pbio_spark.values.objects import as_mapping, of_ctypes
+from pbio_spark.versioning.forks import doubt_new_format
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.hints.sidecar import drop_sidecar
 from pbio_spark.wire.writer import ItemWriter, open_items, to_item_writer
@@ -53,7 +55,10 @@ _FIXED = frozenset({bool, int, float, str, bytes, type(None)})
 
 
 _DECIDED_BY_A_FORMAT = ("machine", "byte_order", "pointer_size", "nulls", "format_name", "transforms", "write_format")
-_OF_ONE_FILE = (*_DECIDED_BY_A_FORMAT, "null_value", "compression", "format_store", "format_bodies", "kafka", "storage")
+_OF_ONE_FILE = (
+    *_DECIDED_BY_A_FORMAT,
+    *("null_value", "compression", "format_store", "format_bodies", "strict", "kafka", "storage"),
+)
 
 
 def open_writer(
@@ -79,7 +84,7 @@ def open_writer(
         beside: more formats for the file to describe, apart from the `history` of the records' format.
         options: writing options of the data source that apply to a single file: `machine`, `nullValue`, `formatStore`,
             `compression` (by default that of the suffix: .zst, .lz4, .gz, .bz2); for an Arrow schema also
-            `nulls`, `formatName`, `transforms`, `writeFormat`.
+            `nulls`, `formatName`, `transforms`, `writeFormat`, `strict`.
 
     Raises:
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_TYPE, PBIO_BAD_NAME,
@@ -95,6 +100,8 @@ def open_writer(
     is_columns = isinstance(type, pa.Schema)
     form = _columns_to_format(type, parsed, path, append=append) if is_columns else _format_of(type, parsed, given)
     if (store := store_of(parsed)) is not None:
+        if not is_columns and (doubt := doubt_new_format(form, store)):
+            report_doubt(doubt, parsed.strict, place=path)
         store.put(form)
     formats = list(beside) if isinstance(beside, Iterable) else [beside]
     for one in formats:

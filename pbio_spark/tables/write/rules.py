@@ -7,6 +7,8 @@ module then holds it against all version tags, including those of a channel that
 2. If the folder has a history, and the placement means something else than a tag, rows whose values cannot have been
    touched are stored as the version of their tags. For other rows that is a doubt.
 3. A placement without a history notes its origin, for later writes.
+4. If tags alone have given the rows another meaning than the stored ones, and a job may have converted their values
+   already, that is a doubt.
 
 For example, a `scan` of a channel in percentages, `node@2`, is appended to a folder that has `node@1` and `node@2`. By
 their names the columns fit both, so `precedence` finds an ambiguity. The tags settle it, and the rows are `node@2`.
@@ -27,13 +29,15 @@ from pbio_spark.formats.arrow.tags import Trust, were_corrected, without_plain_t
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.options.options import Options, machine_of, nulls_of
 from pbio_spark.reading.version_names import is_end
+from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.copies import (
     find_unknown_origin,
     join_origin,
     suggest_origin,
     tags_to_origin,
 )
-from pbio_spark.tables.write.doubts import check_stored_variants
+from pbio_spark.tables.write.doubts import check_stored_variants, suggest_version
+from pbio_spark.tables.write.numbers import find_number_doubt
 from pbio_spark.tables.write.placement import Placement
 from pbio_spark.tables.write.precedence import apply_rules
 from pbio_spark.tables.write.target import WriteTarget
@@ -56,9 +60,11 @@ def place_rows(
     is_named = options.write_format is not None or bool(options.transforms)
     placement = write.place_as_named() if is_named else write.place_by_columns()
     placement = replace(placement, doubt=placement.doubt or write.find_lost_correction(placement))
+    placement = replace(placement, origin=write.find_origin(placement))
+    placement = replace(placement, doubt=placement.doubt or write.find_new_doubt(placement, is_named=is_named))
     if placement.doubt is not None and placement.doubt.is_error(options.strict):
         raise placement.doubt.to_error(target.path)
-    return replace(placement, origin=write.find_origin(placement))
+    return placement
 
 
 class _TaggedWrite:
@@ -85,7 +91,7 @@ class _TaggedWrite:
             if error.code != "PBIO_UNKNOWN_FORMAT" or not self._has_plain_tags:
                 raise
             return self._apply_rules(self._schema)
-        if self._options.transforms or placement.doubt or not self._tags.are_untouched:
+        if self._options.transforms or placement.doubt or not self._tags.are_believed:
             return placement
         conflict = self._find_conflict(placement)
         if conflict is None or not conflict.is_certain:
@@ -145,7 +151,7 @@ class _TaggedWrite:
             f"give writeFormat={self._tags.known.name(conflict.tag)} if the values are as they were read, or read them "
             f"with readerFormat={conflict.stored_as}"
         )
-        if conflict.trust is not Trust.UNTOUCHED or not conflict.is_certain:
+        if not conflict.trust.is_believed or not conflict.is_certain:
             doubted = _with_conflict(placement, conflict, hint)
             return replace(doubted, doubt=doubt) if doubt and not self._has_plain_tags else doubted
         # The records keep their own name, so that their history continues the folder's.
@@ -168,6 +174,35 @@ class _TaggedWrite:
         known = KnownVersions((*self._target.remaining, form))
         joined = known.formats_of(known.find_joined(form.id.hex()))[0]
         return (*known.find_carriers(joined), joined)[0], known.formats  # only its steps tie a format to its version
+
+    def find_new_doubt(self, placement: Placement, *, is_named: bool) -> Doubt | None:
+        """A doubt that has no say in the placement or its origin."""
+        format_ = self._to_format(placement)
+        conversion = None if is_named else self._doubt_conversion(format_)
+        return conversion or find_number_doubt(self._options, self._schema, placement, format_, self._target)
+
+    def _doubt_conversion(self, format_: Format) -> Doubt | None:
+        """Readers of the stored rows will convert the new ones, only because of their tags."""
+        tags, target = self._tags, self._target
+        if not (tags.formats and target.remaining) or tags.are_untouched:
+            return None
+        known = KnownVersions((*target.described, format_))
+        family = known.history.find_family([known.locate(format_)])
+        stored = [other for other in target.stored if known.find_joined(other.id.hex()) in family]
+        origin = target.origin
+        if stored and origin is not None:
+            conflict = tags.find_conflict_with(origin.columns, origin.history)
+            if conflict is not None and conflict.is_certain:
+                root = min(stored, key=lambda other: len(known.locate(other).ancestors))
+                return conflict.doubt_conversion(suggest_origin(conflict, origin), f"writeFormat={root.id.hex()}")
+        conflicts = {other: tags.find_conflict(other, known.formats) for other in stored}
+        if not (self._has_plain_tags or all(conflicts.values())):
+            return None  # the job has read a version of which the folder holds rows
+        for other, conflict in conflicts.items():
+            if conflict is not None and conflict.path[:1] in tags.formats:
+                as_read = suggest_version(known.locate(format_), Candidates(self._schema, format_.name, known, {}))
+                return conflict.doubt_conversion(f"give {as_read}", f"writeFormat={other.id.hex()}")
+        return None
 
     def find_lost_correction(self, placement: Placement) -> Doubt | None:
         """The reader has replaced a program, and the rows would bring the replaced one to a target that lacks it."""

@@ -175,19 +175,13 @@ def find_parent(
         catalogue = Catalogue(known.formats)
         parent = catalogue.find(text.target, read)
         for doubt in catalogue.warnings.values():
-            if not (doubt.is_advice and _has_plain_variant(known)):
-                report_doubt(doubt, strict)
+            report_doubt(doubt, strict)
     if text.ecode is None and not text.is_spelled_out and text.target.lower() != parent.id.hex():
         # Neither a program nor a type says how the parent stores nulls.
         parent = _choose_twin(known.history.version_of(parent.id.hex()), known)
     if text.target.lower() == LATEST and not known.find_carriers(parent):
         parent = _link_latest(parent, known)
     return known.with_ancestors(parent) if prior_ids(parent) else known.inherit(parent, parent)
-
-
-def _has_plain_variant(known: KnownVersions) -> bool:
-    """Whether an evolved version has a format without steps, as our writers leave for nulls. It takes no number."""
-    return any(known.locate(form).parents and not prior_ids(form) for form in known.formats)
 
 
 def _choose_twin(version: Version, known: KnownVersions) -> Format:

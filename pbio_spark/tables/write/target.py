@@ -14,6 +14,7 @@ from pbio_spark.formats.arrow.schema import shown
 from pbio_spark.formats.arrow.tags import are_columns_of, had_steps, list_tags
 from pbio_spark.formats.history import are_one_history, base_id
 from pbio_spark.options.options import Options, name_of
+from pbio_spark.reading.doubts.names import NO_FILES, FileHistories
 from pbio_spark.tables.files.indexing import (
     index_heads,
     indexes_to_formats,
@@ -48,6 +49,8 @@ class WriteTarget:
         may_stay: whether Spark's session may yet limit an overwrite of all files to some partitions.
         continues_stream: whether the rows are a batch of a stream, and a stream has written there before.
         origin: of its plain records, if its files note one and the write needs it.
+        files: what each file describes.
+        sampled: all files, if only a sample of them has been read.
     """
 
     mode: WriteMode
@@ -59,6 +62,8 @@ class WriteTarget:
     may_stay: bool = False
     continues_stream: bool = False
     origin: CopyOrigin | None = None
+    files: FileHistories = NO_FILES
+    sampled: Sequence[ListedFile] = ()
 
     @property
     def remaining(self) -> tuple[Format, ...]:
@@ -124,7 +129,10 @@ def read_target(
         is_enough = len(file_indexes) == len(files) or options.write_format is not None or mode is WriteMode.REPLACE_ALL
         if not (is_enough or any(has_type)):
             file_indexes = index_heads(files, options)
-    return WriteTarget(mode, path, indexes_to_formats(file_indexes), tuple(formats_with_records(file_indexes)))
+    described = indexes_to_formats(file_indexes)
+    stored = tuple(formats_with_records(file_indexes))
+    sampled = files if len(file_indexes) < len(files) else ()
+    return WriteTarget(mode, path, described, stored, files=FileHistories(file_indexes), sampled=sampled)
 
 
 def names_version(options: Options, schema: pa.Schema) -> bool:

@@ -1,6 +1,6 @@
 # `make demo` and `make test` need nothing but Python 3.11 to 3.14 and make; the rest they set up by themselves.
 .DEFAULT_GOAL := help
-.PHONY: help demo check test test-more durations test-oldest test-sparks test-cluster test-arm lock fixtures kills soak lint bench profile docs notebooks clean
+.PHONY: help demo check test test-more durations test-oldest test-against test-sparks test-cluster test-arm lock fixtures kills soak lint bench profile docs notebooks clean
 MAKEFLAGS += --no-print-directory
 
 VENV := .venv
@@ -55,6 +55,9 @@ test-oldest: $(READY)
 	@$(SPARK) $(PYTEST) -W ignore::DeprecationWarning -W ignore::ResourceWarning \
 		-W "ignore:coroutine 'ClientCreatorContext.__aexit__' was never awaited" $(ONLY)
 endif
+
+test-against: $(READY)  ## Check that jobs which were right on the commit RELEASE (1.4.0) give the same values; SEEDS=100
+	@$(BIN)/python -m tests.releases.compare $(or $(RELEASE),2b632596) $(or $(SEEDS),100)
 
 test-sparks: $(READY)  ## Run the main Spark tests on each minor version of Spark; ONLY=4.1.4 picks some
 	@$(SPARK) $(BIN)/python -m tests.platforms.sparks $(ONLY)

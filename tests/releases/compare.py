@@ -1,0 +1,74 @@
+"""`make test-against RELEASE=commit`: jobs that were right on a release give the same values now.
+
+Both play the same seeds of `tests.evolution.branches`, with and without `strict=true`. A run is compared up to its
+first step that was wrong on the release, or that the release refused and this code does not.
+"""
+
+import json
+import logging
+import os
+import subprocess
+import sys
+import tempfile
+from itertools import product
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+STEPS = 10
+
+
+def print_runs(seeds):
+    """Print a line for each run, with whichever code the interpreter finds first."""
+    import pbio_spark
+    from tests.evolution.branches import Fleet
+
+    logging.disable(logging.WARNING)
+    print(Path(pbio_spark.__file__).parents[1], flush=True)
+    for seed, strict in product(range(seeds), (False, True)):
+        with tempfile.TemporaryDirectory() as folder:
+            steps = list(Fleet(Path(folder), seed, strict).play(STEPS))
+        print(json.dumps([f"seed {seed}, strict={strict}", steps]), flush=True)
+
+
+def start_runs(code, seeds):
+    program = f"from tests.releases.compare import print_runs; print_runs({seeds})"
+    environment = os.environ | {"PYTHONPATH": os.pathsep.join((str(code), str(ROOT)))}
+    process = subprocess.Popen(
+        [sys.executable, "-P", "-c", program], env=environment, stdout=subprocess.PIPE, text=True
+    )
+    assert Path(process.stdout.readline().strip()).samefile(code), "the child has imported other code"
+    return process
+
+
+def compare_run(released, current):
+    """Return the number of right steps that agree, and the first pair that does not, or None."""
+    agreeing = 0
+    for before, now in zip(released, current, strict=True):
+        if "error" in before and "error" in now:
+            continue
+        if not before["is_right"]:
+            break
+        if before != now:
+            return agreeing, (before, now)
+        agreeing += 1
+    return agreeing, None
+
+
+def main(commit, seeds):
+    with tempfile.TemporaryDirectory() as release:
+        archive = subprocess.check_output(["git", "archive", commit, "ecode", "morph", "pbio_spark"], cwd=ROOT)
+        subprocess.run(["tar", "-x", "-C", release], input=archive, check=True)
+        steps = differences = 0
+        with start_runs(release, seeds) as released, start_runs(ROOT, seeds) as current:
+            for lines in zip(released.stdout, current.stdout, strict=True):
+                (run, before), (_, now) = map(json.loads, lines)
+                agreeing, difference = compare_run(before, now)
+                print(f"{run}: {difference or 'the same'}", flush=True)
+                steps += agreeing
+                differences += difference is not None
+    print(f"{steps} steps that were right on {commit} give the same values; {differences} runs differ")
+    return bool(differences or released.returncode or current.returncode or not steps)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1], int(sys.argv[2])))

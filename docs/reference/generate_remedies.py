@@ -36,7 +36,7 @@ spark.createDataFrame([(0,)], "n INT")  # runs nothing
 spark.range(3).write.format("pbio").mode("append").save("/data/readings")
 ```"""
 
-DOUBT = "This is a warning, or with `strict` an error. "
+DOUBT = "This is a warning, or with `strict=all` an error. "
 
 REMEDIES = {
     "PBIO_BAD_ITEM": "Lenient modes and `--skip-bad` resume at the next indexed place and log the loss, of which "
@@ -65,10 +65,9 @@ REMEDIES = {
     "PBIO_TAG_CONFLICT": DOUBT + "Read the rows as the target's version, or say which they are with `writeFormat`.",
     "PBIO_HISTORY_LOST": DOUBT + "Name the version with `writeFormat`, or declare the step in `transforms`.",
     "PBIO_HISTORY_CHANGED": DOUBT + "Name the version with `writeFormat`, or declare the step in `transforms`.",
-    "PBIO_UNSTABLE_NUMBER": DOUBT + "Name the ID in the hint, or give a `formatStore` with the whole history. The "
-    "notice of what 1.1.0 meant by a number is never an error.",
+    "PBIO_UNSTABLE_NUMBER": DOUBT + "[Name the type or its ID](../versions.md#naming-a-version).",
     "PBIO_DOUBTFUL_SCALE": DOUBT + "Use the corrected expression, or cast the field to mean its stored numbers.",
-    "PBIO_TWO_MEANINGS": DOUBT + "Give `readerFormat=name@N`, or state the unit. A stream's checkpoint and "
+    "PBIO_TWO_MEANINGS": DOUBT + "Name the version, or state the unit. A stream's checkpoint and "
     "`pbio.schemaLocation` settle it too. Types that no step links need an entry in `transforms`.",
     "PBIO_UNIT_CONFLICT": "This is a warning, or with `strict=all` an error. "
     "[Read with the table's schema](../lakehouse.md#appending-and-merging).",

@@ -40,7 +40,7 @@ from pbio_spark.channels.reader_versions import (
 )
 from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription
-from pbio_spark.channels.subscribe.options import OnError, Start, Subscribing, SubscriptionOptions
+from pbio_spark.channels.subscribe.options import DEFAULT_START, OnError, Start, Subscribing, SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Subscription
 from pbio_spark.channels.types import AnyType, channel_format, event_format, is_event_type
 from pbio_spark.channels.versions import as_read, find_labelled
@@ -271,7 +271,7 @@ class Channel:
         self,
         handlers: Handlers | None = None,
         *,
-        start: Start = "latest",
+        start: Start = DEFAULT_START,
         name: str | None = None,
         filter: str | None = None,  # noqa: A002
         mode: Literal["FAILFAST", "DROPMALFORMED"] = "FAILFAST",
@@ -358,6 +358,7 @@ class Channel:
             seen = find_modulator_input(self, modulator, handlers, options.filter)
             warn_if_unnamed(self, seen, handlers, name, modulator)
             info, presence, is_new = space._control.attach(space.folder, seen, modulator, name, expiry, start=last)
+            options = replace(options, left_at=last if is_new else None)
             stored = None if is_new else subscribers.read(space.folder, info.id, presence)
             version = find_output(self, info, stored, options.filter)
             info, options = as_read(info, version), replace(options, is_new=is_new and last is None, version=version)

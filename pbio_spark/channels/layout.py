@@ -18,6 +18,8 @@
             <channel>-<digest>.json      the position of a named subscriber
             <channel>-<digest>.missing   when it was first missed; see `expiry`
             <subscribed>-<channel>-<digest>.expired   its file after it has expired; see `retired`
+        _running/
+            <channel>-<digest>.lock      empty, and locked while that subscriber is open; see `running`
         _live/
             <process>.source, .sink      where a process that uses live channels listens, while it runs
         data/
@@ -43,6 +45,8 @@ SUBSCRIBERS = "_subscribers"
 DATA = "data"
 LIVE = "_live"
 """Made by the first process that needs it."""
+RUNNING = "_running"
+"""Made by the first named subscription, on a local disk."""
 FOLDERS = (FORMATS, LOG, SUBSCRIBERS, DATA)
 NEWEST = f"{LOG}/_newest"
 LAST_GUARD = f"{LOG}/{'9' * 20}-{'9' * 20}.fold"
@@ -59,6 +63,7 @@ _BESIDE = re.compile(r"[0-9a-f]{32}\.(groups|numbers|states)")
 _SUBSCRIBER = re.compile(r"(\d+)-[0-9a-f]{32}\.json")
 _MISSING = re.compile(r"\d+-[0-9a-f]{32}\.missing")
 _RETIRED = re.compile(r"(\d+)-(\d+)-[0-9a-f]{32}\.expired")
+_LOCK = re.compile(r"\d+-[0-9a-f]{32}\.lock")
 _LIVE = re.compile(r"(\d{1,20}-[0-9a-f]{12})\.(source|sink)")
 _DATA = re.compile(r"[0-9a-f]{32}\.pbio")
 _OWN = {
@@ -66,6 +71,7 @@ _OWN = {
     LOG: (_COMMIT, _CHECKPOINT, _FOLD, _BASE, _REMNANT, _BESIDE, re.compile(NEWEST.removeprefix(f"{LOG}/"))),
     SUBSCRIBERS: (_SUBSCRIBER, _MISSING, _RETIRED),
     DATA: (_DATA,),
+    RUNNING: (_LOCK,),
 }
 
 
@@ -123,6 +129,11 @@ def subscriber_path(channel: int, name: str) -> str:
 def missing_path(channel: int, name: str) -> str:
     """The path of the note that a subscriber is missing."""
     return f"{SUBSCRIBERS}/{channel}-{_name_digest(name)}.missing"
+
+
+def running_path(channel: int, name: str) -> str:
+    """The path of the file that the open subscriptions of a name lock."""
+    return f"{RUNNING}/{channel}-{_name_digest(name)}.lock"
 
 
 def retired_path(subscribed: int, channel: int, name: str) -> str:

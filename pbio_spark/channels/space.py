@@ -569,7 +569,7 @@ class ChannelSpace:
         Args:
             submissions: those of an iterator are written as they come, so their columns need not fit into memory.
             transaction: an application's name and the number of its batch, an integer from 0. A batch whose number is
-                not above the last published one is known, and is not published again.
+                not above the last published one is dropped; with a warning, if that number was never used.
             delivery: `async` returns when the events are durable; `sync` when every named subscriber of the affected
                 channels, derived ones included, has acknowledged them.
             sync_timeout: how long `sync` waits; a number means seconds.

@@ -50,7 +50,9 @@ def signature_facts(thing):
                 yield f"{one.name} at {place}"
             if one.default is one.empty:
                 yield REQUIRED + one.name
-            elif type(one.default) in (bool, int, float, str) and " " not in str(one.default):
+            elif (type(one.default) in (bool, int, float) or isinstance(one.default, str)) and " " not in str(
+                one.default
+            ):
                 yield f"{one.name}={one.default}"
 
 

@@ -5,5 +5,7 @@ expiry       which named subscribers are still present
 health       how far they lag, and what they have lost
 retired      expired subscribers, which may return
 returning    where a name goes on with other code
+running      whether a process runs a named subscriber
+replaced     code that a name has given up
 watch        channels that end, or pause, with their last subscriber
 """

@@ -29,11 +29,15 @@ def find_last_position(
     Args:
         expired: what was kept of the name's code that has expired.
     """
-    children = history.children(channel)
-    family = {channel, *(child.id for child in children if child.is_temporary)}
-    known = {one.channel: one for one in subscribers.of_name(folder, name) if one.channel in family}
+    known = {one.channel: one for one in read_positions(folder, history, channel, name)}
     begun = [one for one in (*known.values(), *expired) if one.after not in known]
     return max((_in_parent(history, channel, one) for one in begun), default=None)
+
+
+def read_positions(folder: Folder, history: CommitHistory, channel: int, name: str) -> list[Subscriber]:
+    """The positions of a name on a channel, and on the channels of the code that it has given to its sources."""
+    family = {channel, *(child.id for child in history.children(channel) if child.is_temporary)}
+    return [one for one in subscribers.of_name(folder, name) if one.channel in family]
 
 
 def _in_parent(history: CommitHistory, parent: int, subscriber: Subscriber) -> Position:
@@ -59,3 +63,16 @@ def warn_of_missed(history: CommitHistory, parent: ChannelInfo, name: str, start
         return
     message = "the subscriber %r misses %s of %r from %s on, which came before its present code: %s"
     log.warning(message, name, missed, parent.name, start, why)
+
+
+def warn_of_backlog(history: CommitHistory, channel: int, name: str, position: Position) -> None:
+    """Warn a subscriber that asks for `latest` if events wait after the position that its name had with other code."""
+    _, count = subscribers.backlog(history, Subscriber(channel, name, position, seen=0, expires_after=1))
+    if count:
+        log.warning(
+            "the subscriber %r gives start='latest', but resumes at %s, where its name left off with earlier code, and "
+            "has a backlog of %s; call seek('latest') on the subscription to skip it, or leave start out to accept it",
+            name,
+            position,
+            numbered(count, "event"),
+        )

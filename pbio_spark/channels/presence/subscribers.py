@@ -7,6 +7,7 @@ import time
 import uuid
 from collections import Counter
 from collections.abc import Container
+from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from datetime import timedelta
 from typing import Annotated
@@ -25,7 +26,14 @@ from pbio_spark.channels.commits.checked import (
     parse,
     typed,
 )
-from pbio_spark.channels.layout import SUBSCRIBERS, is_subscriber_named, missing_path, name_to_channel, subscriber_path
+from pbio_spark.channels.layout import (
+    SUBSCRIBERS,
+    is_subscriber_named,
+    missing_path,
+    name_to_channel,
+    running_path,
+    subscriber_path,
+)
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo
@@ -144,6 +152,9 @@ def forget(folder: Folder, channel: int, name: str) -> None:
     """Remove a subscriber, if it exists."""
     folder.remove(_path(channel, name))
     folder.remove(missing_path(channel, name))
+    if folder.is_local:
+        with suppress(PbioError):  # its folder may belong to another user
+            folder.remove(running_path(channel, name))
 
 
 def read_all(folder: Folder) -> list[Subscriber]:

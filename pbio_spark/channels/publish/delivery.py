@@ -12,6 +12,7 @@ from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.expiry import expired
+from pbio_spark.channels.presence.replaced import find_successor
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.errors import PbioError
 from pbio_spark.quantities import Duration, to_seconds
@@ -54,7 +55,8 @@ def wait_for_subscribers(
 ) -> None:
     """Wait until every named subscriber that has not expired has acknowledged a publication.
 
-    It does not wait for subscribers that join, or are forgotten, meanwhile.
+    It does not wait for subscribers that join, or are forgotten, meanwhile. In place of code that a name has given up,
+    it waits for the present code of that name.
 
     Args:
         channels: the IDs of the channels to which events were published directly. If all events for a channel were
@@ -68,13 +70,15 @@ def wait_for_subscribers(
     ends = _ends(history, channels, version)
     paths: Iterable[str] = subscribers.files(folder, ends)
     for _ in Backoff(_PAUSE, _LONGEST_PAUSE[folder.is_local]).attempts(seconds):
-        paths = late = _late(folder, paths, ends)
+        paths = late = _late(folder, history, paths, ends)
         if not late:
             return
     raise _not_delivered(history, version, seconds, late)
 
 
-def _late(folder: Folder, paths: Iterable[str], ends: Mapping[int, Position]) -> dict[str, Subscriber | PbioError]:
+def _late(
+    folder: Folder, history: CommitHistory, paths: Iterable[str], ends: Mapping[int, Position]
+) -> dict[str, Subscriber | PbioError]:
     """The subscribers that have not come that far, and those whose files cannot be read, by file."""
     late: dict[str, Subscriber | PbioError] = {}
     for path in paths:
@@ -85,9 +89,29 @@ def _late(folder: Folder, paths: Iterable[str], ends: Mapping[int, Position]) ->
             continue
         if found is None or found.is_anonymous or found.position >= ends[found.channel]:
             continue
-        if not expired(folder, [found], time.time_ns() // 1000):
-            late[path] = found
+        if expired(folder, [found], time.time_ns() // 1000):
+            continue
+        if (awaited := _find_awaited(folder, history, found, ends)) is not None:
+            late[path] = awaited
     return late
+
+
+def _find_awaited(
+    folder: Folder, history: CommitHistory, late: Subscriber, ends: Mapping[int, Position]
+) -> Subscriber | PbioError | None:
+    """A late subscriber itself. If its code has been given up, its successor, unless that has nothing left to do."""
+    try:
+        successor = find_successor(folder, history, late)
+    except PbioError as error:
+        return error
+    if successor is None:
+        return late
+    end = ends.get(successor.channel)
+    version = ends[late.channel].version
+    if successor.channel > version and (info := history.channel(successor.channel)) and info.derivation:
+        # Code that is newer than the events reads them from the parent.
+        end = ends.get(info.derivation.parent, Position(version + 1))
+    return successor if end is not None and successor.position < end else None
 
 
 def _ends(history: CommitHistory, channels: Iterable[int], version: int | None) -> dict[int, Position]:
@@ -128,6 +152,7 @@ def _not_delivered(
             shown.append(
                 f"{one.name!r} of {'a dropped channel' if info is None else repr(info.name)}, at {one.position}"
             )
+    shown = list(dict.fromkeys(shown))  # a successor also stands in for the code that it has replaced
     more = f", and {len(shown) - _MOST_NAMES} more" if len(shown) > _MOST_NAMES else ""
     error = NotDeliveredError(
         "PBIO_NOT_DELIVERED",

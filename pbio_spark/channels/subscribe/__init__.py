@@ -14,6 +14,7 @@ calls         refuses `async` handlers, and a second thread
 consumer      what every subscriber has: its channel, types, handlers and presence
 catch_up      `CatchUp`: runs new code at the subscriber, on the events that came before sources had it
 awaited       `AwaitedEvents`: events for `async for`
+held          `HeldEvents`: how far tasks that share events can acknowledge
 log_feed      `LogFeed`: follows one channel in the log, hands out its events, acknowledges them
 subscription  `Subscription`: a consumer with a feed, from the log or from a socket
 eager         `EagerSubscription`: adds the control of code at the sources

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Self, TypeAlias
+from typing import Any, Self, TypeAlias
 
 from pbio_spark.channels.subscribe.delivered import Event
+from pbio_spark.channels.subscribe.held import HeldEvents, Task
 
 Ready: TypeAlias = Iterator[Event]
 """Decoded events. Taking one never blocks, and counts as its delivery."""
@@ -24,8 +25,12 @@ _SLICE = 0.1
 class AwaitedEvents:
     """Tasks may share one. It survives a cancelled `anext`, as in `asyncio.wait_for`, which would end a generator."""
 
-    def __init__(self, open_polls: Callable[[], Iterator[Ready | bool]]) -> None:
-        """`open_polls` reads from the present position on. It may block, and yields False after a look in vain."""
+    def __init__(self, open_polls: Callable[[], Iterator[Ready | bool]], held: HeldEvents | None) -> None:
+        """`open_polls` reads from the present position on. It may block, and yields False after a look in vain.
+
+        `held` is None for a subscriber without a name, which acknowledges nothing.
+        """
+        self._held = held
         self._open_polls, self._polls = open_polls, open_polls()
         self._thread = ThreadPoolExecutor(1, "pbio poll")
         self._ready: Ready | None = iter(())
@@ -40,9 +45,14 @@ class AwaitedEvents:
     def __aiter__(self) -> Self:
         return self
 
-    async def __anext__(self) -> Event:
+    def __anext__(self) -> Coroutine[Any, Any, Event]:
+        """The event is for the task that calls this, even if another one runs the result, as `wait_for` may arrange."""
+        return self._take(None if self._held is None else self._held.ask())
+
+    async def _take(self, task: Task | None) -> Event:
         while self._ready is not None:
-            if (event := next(self._ready, None)) is not None:
+            event = next(self._ready, None) if self._held is None else self._held.take(self._ready, task)
+            if event is not None:
                 return event
             if (fetch := self._fetch) is None or not fetch.done():
                 fetch = self._fetch = fetch or self._start_fetch()
@@ -61,6 +71,8 @@ class AwaitedEvents:
         """The next events, which may be none; None at the end."""
         deadline = time.monotonic() + _SLICE
         try:
+            if self._held is not None:
+                self._held.catch_up()
             for ready in self._polls:
                 if not isinstance(ready, bool):
                     return ready

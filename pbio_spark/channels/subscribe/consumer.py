@@ -15,6 +15,7 @@ from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
+from pbio_spark.channels.presence.running import RunningLock
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.presence.watch import PRESENCE, release
 from pbio_spark.channels.subscribe.calls import NeverRunError, ReadTurns, refuse_async
@@ -77,6 +78,7 @@ class Consumer:
         self.closes, self.has_left, self.turns = 0, False, ReadTurns()
         self.refusals = CodeRefusals(info.name.partition(subscribers.ANONYMOUS)[0])
         self._presence_lock = fork_safe(threading.Lock())
+        self._running: RunningLock | None = None
         by_type = handlers if isinstance(handlers, Mapping) else {} if handlers is None else {None: handlers}
         check_handlers(by_type)
         by_type = {type_: None if own is None else refuse_async(own, "a handler") for type_, own in by_type.items()}
@@ -109,6 +111,7 @@ class Consumer:
         """Go on to the next channel, and leave the present one unless a later stage returns to it."""
         left = self.stages.pop(0).channel
         self.planner.channel = self.channel
+        self.mark_running()
         if all(stage.channel.id != left.id for stage in self.stages):
             self._leave_channel(left)
 
@@ -152,6 +155,17 @@ class Consumer:
             return subscribers.acknowledge(
                 self.folder, self.channel.id, name, position, self.options.expire_after, version=self.planner.version
             )
+
+    def mark_running(self) -> None:
+        """Show publishers that a process reads `channel` under the subscriber's name."""
+        self.mark_stopped()
+        if self.name is not None and not self.closes:
+            self._running = RunningLock(self.folder, self.channel.id, self.name)
+
+    def mark_stopped(self) -> None:
+        """Undo `mark_running`. It waits for nothing, so a signal handler may call it."""
+        if self._running is not None:
+            self._running.release()
 
     def renew_presence(self) -> None:
         """Keep `vacuum` from taking a subscriber without a name for dead, and removing its code."""

@@ -14,14 +14,14 @@ from pbio_spark.channels.commits.commit import Create
 from pbio_spark.channels.log.history import has_events
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
-from pbio_spark.channels.presence.returning import GONE, warn_of_missed
+from pbio_spark.channels.presence.returning import GONE, warn_of_backlog, warn_of_missed
 from pbio_spark.channels.subscribe.coalesce import MOST_BYTES, MOST_PIECES, read_together
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.delivered import Delivery, Event
 from pbio_spark.channels.subscribe.follower import LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
-from pbio_spark.channels.subscribe.options import Start, checked_start, seconds_of
+from pbio_spark.channels.subscribe.options import DEFAULT_START, Start, checked_start, seconds_of
 from pbio_spark.channels.subscribe.plan import split_place
 from pbio_spark.channels.subscribe.reading import EventRange, FileRange, error_to_position
 from pbio_spark.channels.subscribe.skipping import Footers
@@ -71,6 +71,10 @@ class LogFeed:
         self._handled: Position | None = None
         """How far the handlers have come, if that is not stored yet."""
         self.acknowledge(self.position)
+        consumer.mark_running()
+        asks_for_latest = options.start == "latest" and options.start is not DEFAULT_START
+        if name is not None and options.left_at is not None and asks_for_latest:
+            warn_of_backlog(self._history, channel.id, name, self.position)
 
     @property
     def _first(self) -> Position:

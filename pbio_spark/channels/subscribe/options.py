@@ -27,6 +27,15 @@ Start: TypeAlias = "str | Position | datetime"
 """`earliest`, `latest`, a position as such or as text like `12.0.7`, or a time of publication."""
 
 
+class _DefaultStart(str):
+    """Equal to the word, but told apart from it by identity."""
+
+    __slots__ = ()
+
+
+DEFAULT_START = _DefaultStart("latest")
+
+
 @dataclass(frozen=True, slots=True)
 class SubscriptionOptions:
     """The options of a subscriber: the keywords of `Channel.subscribe` after `handlers` and `name`.
@@ -36,7 +45,8 @@ class SubscriptionOptions:
         is_new: whether the name is new, so that there is nothing to resume.
         version: the ID of the version in which it reads what filters at the sources pass on; None for theirs.
         strict: that of its space.
-        left_at: where the name left off with a modulator, if it is new without one; it starts no later.
+        left_at: where the name left off with other code, if it is new with this code or with none;
+            it starts no later.
     """
 
     start: Start

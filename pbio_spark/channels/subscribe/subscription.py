@@ -23,6 +23,7 @@ from pbio_spark.quantities import Duration
 
 if TYPE_CHECKING:
     from pbio_spark.channels.subscribe.awaited import AwaitedEvents, Ready
+    from pbio_spark.channels.subscribe.held import HeldEvents
 
 T = TypeVar("T")
 
@@ -63,6 +64,7 @@ class Subscription:
     _leaving: threading.Thread | None = None
     _awaited: AwaitedEvents | None = None
     """What each `async for` reads, so that none repeats the work or the events of another."""
+    _held: HeldEvents | None = None
 
     def __init__(
         self,
@@ -96,6 +98,7 @@ class Subscription:
     def position(self, position: Position) -> None:
         self._rewind_awaited()
         self._feed.position = position
+        self._forget_abandoned()
 
     @property
     def refusals(self) -> dict[str, str]:
@@ -133,11 +136,14 @@ class Subscription:
         `acknowledge` yourself. Several tasks share the events.
         """
         from pbio_spark.channels.subscribe.awaited import AwaitedEvents  # asyncio takes long to import
+        from pbio_spark.channels.subscribe.held import HeldEvents
 
         self._check_open(None)
         if self._awaited is None:
             feed, turns = self._feed, self._consumer.turns
-            self._awaited = AwaitedEvents(feed.polls if self.channel.is_live else lambda: turns.iterate(feed.polls()))
+            open_polls = feed.polls if self.channel.is_live else lambda: turns.iterate(feed.polls())
+            self._held = None if self.name is None else HeldEvents(feed, self.name)
+            self._awaited = AwaitedEvents(open_polls, self._held)
         return self._awaited
 
     def run(self, timeout: Duration | None = 0) -> int:
@@ -150,6 +156,7 @@ class Subscription:
         """
         self._check_open(timeout)
         self._rewind_awaited()
+        self._forget_abandoned()
         with nullcontext() if self.channel.is_live else self._consumer.turns.take():
             count = self._feed.run(timeout)
         self._await_leaving()
@@ -158,10 +165,18 @@ class Subscription:
     def acknowledge(self, position: Position | None = None) -> None:
         """Store `position` durably under the subscriber's name: it resumes there. Without a name, do nothing.
 
+        With `async for`, it stops before the oldest event that another task holds, was cancelled on or has failed on.
+
         Args:
-            position: an earlier position, if some delivered events have not been processed yet.
+            position: an earlier position, if some delivered events have not been processed yet. It is stored as given.
         """
-        self._feed.acknowledge(self.position if position is None else position)
+        if self._held is None:
+            self._feed.acknowledge(self.position if position is None else position)
+        elif position is None:
+            self._held.acknowledge()
+        else:
+            self._feed.acknowledge(position)
+            self._held.release(position)
 
     def seek(self, start: Start) -> None:
         """Continue from another position. Acknowledged events stay acknowledged.
@@ -170,6 +185,7 @@ class Subscription:
         """
         self._rewind_awaited()
         self._feed.seek(start)
+        self._forget_abandoned()
 
     def close(self) -> None:
         """End the subscription, from any thread or a signal handler: a read returns after the current event.
@@ -178,6 +194,7 @@ class Subscription:
         expires. Without a name, nothing is kept: with the last subscriber, the code is removed.
         """
         self._consumer.closes += 1
+        self._consumer.mark_stopped()
         if self._consumer.presence is not None and self.name is None:
             self._leave()
 
@@ -198,6 +215,10 @@ class Subscription:
         """What is read ahead on a live channel stays in its queue, which all reads share."""
         if self._awaited is not None and not self.channel.is_live:
             self._awaited.rewind()
+
+    def _forget_abandoned(self) -> None:
+        if self._held is not None:
+            self._held.forget_abandoned()
 
     def __enter__(self) -> Self:
         return self

@@ -112,7 +112,7 @@ def test_damage_anywhere_is_survived(sound: Path, tmp_path: Path) -> None:
         chance = random.Random(trial)
         root = tmp_path / f"trial-{trial}"
         shutil.copytree(sound, root)
-        files = sorted(path for path in root.rglob("*") if path.is_file())
+        files = sorted(path for path in root.rglob("*") if path.is_file() and path.stat().st_size)
         path = chance.choice(files)
         path.write_bytes(chance.choice(DAMAGES)(path.read_bytes(), chance, files))
         try:

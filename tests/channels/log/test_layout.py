@@ -66,7 +66,7 @@ def test_a_space_holds_only_names_of_the_layout(tmp_path: Path) -> None:
     channel.subscribe(start="earliest", name="reader").acknowledge()
     space.history.checkpoint()
     files = [path.relative_to(space.root) for path in Path(space.root).rglob("*") if path.is_file()]
-    assert {path.parts[0] for path in files} == {layout.SPACE, *layout.FOLDERS}
+    assert {path.parts[0] for path in files} == {layout.SPACE, layout.RUNNING, *layout.FOLDERS}
     assert all(layout.is_own(*path.parts) for path in files if len(path.parts) == 2)
     assert space.folder.strangers() == []
 

@@ -239,3 +239,25 @@ def test_a_stream_with_new_code_is_told_what_it_misses(loads, caplog):
     loads.submit(rows(1, 11))
     EagerStream(loads.space, loads.info, HIGH, "pager")
     assert "'pager' misses 2 events" in caplog.text
+
+
+@pytest.mark.parametrize(("before", "after"), [(None, HIGH), (above(50.0), HIGH), (HIGH, None)])
+@pytest.mark.parametrize("skips", [False, True])
+def test_new_code_that_asks_for_latest_hears_of_its_backlog_and_can_skip_it(loads, caplog, before, after, skips):
+    page(loads, before)
+    loads.submit(rows(11, 12))
+    with loads.subscribe(name="pager", modulator=after, start="latest") as pager:
+        if skips:
+            pager.seek("latest")
+        loads.submit(rows(13))
+        assert [event.values["load"] for event in pager.events()] == ([13] if skips else [11, 12, 13])
+    page(loads, after, start="latest")
+    assert caplog.text.count("start='latest'") == caplog.text.count("backlog of 2 events") == 1
+
+
+def test_new_code_without_a_backlog_or_a_start_hears_nothing_of_latest(loads, caplog):
+    page(loads)
+    page(loads, HIGH, start="latest")
+    loads.submit(rows(11))
+    assert page(loads, above(5.0)) == [11]
+    assert "start='latest'" not in caplog.text

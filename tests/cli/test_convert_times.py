@@ -1,6 +1,7 @@
 """`pbio convert` of INT96 times, and reading what different releases made of Spark's times."""
 
 import re
+import shlex
 from datetime import UTC, datetime, timedelta
 
 import pyarrow as pa
@@ -66,9 +67,13 @@ def test_the_hint_reads_the_times_of_both_releases(pbio, tmp_path, caplog, days)
         assert not convert(pbio, make_day(day, traits, is_old="old" in traits), tmp_path / f"{day}.ffs").code
     with pytest.raises(pb.PbioError, match="PBIO_CANNOT_MERGE") as raised:
         pb.read_arrow(tmp_path)
-    options = re.search("transforms=(?P<transforms>.*) and readerFormat=(?P<readerFormat>.*)", str(raised.value))
+    options = re.search("transforms='(?P<transforms>.*)' and readerFormat='?(?P<readerFormat>[^']*)", str(raised.value))
     expected = [make_day(day, traits, is_old=False) for day, traits in enumerate(days)]
     table = pb.read_arrow(tmp_path, strict="all", **options.groupdict())
     assert table.sort_by("day").to_pylist() == pa.concat_tables(expected, promote_options="default").to_pylist()
     assert all("'more' is null" in message for message in caplog.messages)
     assert options["transforms"] in pbio("convert", tmp_path, "--all", "-o", tmp_path / "_out").err
+    command = "convert", tmp_path, "-o", tmp_path / "_out.parquet"
+    transforms, _, reader_format = shlex.split(pbio(*command).err.partition(" give ")[2])
+    assert not pbio(*command, transforms, reader_format).code
+    assert pq.read_table(command[-1]).to_pylist() == table.to_pylist()

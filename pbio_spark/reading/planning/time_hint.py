@@ -8,6 +8,7 @@ with all columns, and has an entry of `transforms` from it to each other type of
 from __future__ import annotations
 
 import json
+import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import reduce
@@ -43,8 +44,8 @@ def suggest_time_transforms(formats: Sequence[Format]) -> str | None:
     entries.pop(_type_key(widest.record if widest else union), None)
     return (
         "if the times count the same microseconds in UTC, as those that `pbio convert` took from Spark's Parquet "
-        f"before and since release 1.4.0 do, give transforms={json.dumps(list(entries.values()))} and "
-        f"readerFormat={reader if widest else json.dumps(reader)}"
+        f"before and since release 1.4.0 do, give transforms={shlex.quote(json.dumps(list(entries.values())))} and "
+        f"readerFormat={reader if widest else shlex.quote(json.dumps(reader))}"
     )
 
 

@@ -3,6 +3,7 @@
 locations  from a path to its file system
 settings   the options `storage.*` and the default file system, bound to a path
 hadoop     Hadoop's settings as arguments of file systems
+site_files Hadoop's `core-site.xml` and `hdfs-site.xml`
 hdfs       the clients of HDFS
 identity   which arguments are one identity, and when the ambient one has changed
 secrets    what errors must not quote

@@ -11,12 +11,11 @@ import pwd
 import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
-from functools import lru_cache
 from typing import Any
-from xml.etree import ElementInclude, ElementTree
 
 from pbio_spark.errors import PbioError
 from pbio_spark.storage.locations import AZURE, GCS, HDFS, S3
+from pbio_spark.storage.site_files import expand_variables, read_site_files
 
 DEFAULT_FS = "fs.defaultFS"
 USER = "user.name"
@@ -84,27 +83,8 @@ def _spark_folders() -> list[str]:
 
 def _read_sites(folders: Iterable[str]) -> dict[str, str]:
     """The settings in the first `core-site.xml` and the first `hdfs-site.xml` of some folders."""
-    settings: dict[str, str] = {}
-    for name in ("core-site.xml", "hdfs-site.xml"):
-        for path in [f"{folder}/{name}" for folder in folders if folder]:
-            with suppress(OSError, SyntaxError):
-                settings |= _read_site(path, os.stat(path).st_mtime_ns)
-                break
-    return settings
-
-
-@lru_cache(8)
-def _read_site(path: str, modified_ns: int) -> dict[str, str]:
-    """The settings of a file and of those that it includes, in which `${name}` stands for another one of them."""
-    root = ElementTree.parse(path).getroot()
-    with suppress(OSError, SyntaxError):  # an included file may be optional
-        ElementInclude.include(root, base_url=os.path.abspath(path))
-    found = {one.findtext("name", "").strip(): one.findtext("value", "") for one in root.iter("property")}
-
-    def expand(value: str) -> str:
-        return re.sub(r"\$\{([^}]*)\}", lambda name: found.get(name[1], name[0]), value)
-
-    return {name: expand(value) for name, value in wanted(found).items()}
+    properties = read_site_files([folder for folder in folders if folder])
+    return {name: expand_variables(value, properties) for name, value in wanted(properties).items()}
 
 
 def hadoop_to_arguments(hadoop: Mapping[str, str], url: str) -> dict[str, Any]:

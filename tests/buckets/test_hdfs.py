@@ -193,6 +193,31 @@ def test_the_user_is_the_given_one_or_else_that_of_the_job(hdfs, protocol, optio
     assert {status.owner for status in statuses(hdfs, url)} == {owner}
 
 
+@pytest.mark.parametrize("environment", [{}, {"HADOOP_USER_NAME": "bob"}])
+def test_the_user_of_a_url_reaches_neither_children_nor_other_clients(hdfs, environment):
+    program = """
+import hdfs_native
+url, server, other = sys.argv[1:]
+pbio.write(rows, url)
+os.system("echo ${HADOOP_USER_NAME-nobody}")
+with pbio.open_writer(f"{url}/open.ffs", {"record": {"n": "int64"}}) as writer:
+    writer.write({"n": 2})
+    writer.flush()
+    os.system("echo ${HADOOP_USER_NAME-nobody}")
+    hdfs_native.Client(server).mkdirs(other, 0o755, True)
+if not os.fork():
+    pbio.write(rows, url, mode="append")
+    sys.exit()
+assert os.wait()[1] == 0
+"""
+    url, other = unused_url(hdfs), unused_url(hdfs)
+    output = run_python(program, url.replace("://", "://ann@"), f"hdfs://{hdfs.rpc}", path_of(other), **environment)
+    assert output.split() == [environment.get("HADOOP_USER_NAME", "nobody")] * 2
+    assert {status.owner for status in statuses(hdfs, url)} == {"ann"}
+    assert statuses(hdfs, other)[0].owner == environment.get("HADOOP_USER_NAME", process_user())
+    assert read(url) == [1, 1, 2]
+
+
 def test_a_process_refuses_a_second_user(hdfs):
     write(url := unused_url(hdfs), 1)
     with pytest.raises(pbio.PbioError, match=rf"PBIO_BAD_OPTION.*as '{process_user()}'.*also act as 'ann'"):

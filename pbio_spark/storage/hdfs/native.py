@@ -18,7 +18,7 @@ from pbio_spark.errors import PbioError, StillOpenError
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.download import Download
 from pbio_spark.storage.hdfs.base import RenamingFileSystem, url_to_path
-from pbio_spark.storage.hdfs.process import NameNodeConnection, act_as, connect
+from pbio_spark.storage.hdfs.process import NameNodeConnection, choose_user, connect
 from pbio_spark.storage.hdfs.settings import HdfsSettings
 from pbio_spark.storage.locations import full_path
 from pbio_spark.storage.version import FileVersion
@@ -57,7 +57,7 @@ class NativeHdfs(RenamingFileSystem):
         else:
             authority = f"{host}:{port}" if port else str(host)
         self._mounts = self._settings.mounts(authority) if self.protocol == "viewfs" else {"": f"hdfs://{authority}"}
-        act_as(user, self._settings)
+        self._user = choose_user(user, self._settings)
 
     def _resolve(self, path: str) -> tuple[NameNodeConnection, str]:
         """The cluster that has a path, and the path there. Raises FileNotFoundError outside of all mounts."""
@@ -73,7 +73,7 @@ class NativeHdfs(RenamingFileSystem):
             )
             raise PbioError("PBIO_BAD_PATH", reason, file=full_path(self, path), hint=hint)
         authority, _, folder = rest.partition("/")
-        connection = connect(authority or self._settings.default_authority("hdfs"), self._settings)
+        connection = connect(authority or self._settings.default_authority("hdfs"), self._settings, self._user)
         return connection, url_to_path(f"/{folder}{path.removeprefix(point)}")
 
     def _mounted_in(self, folder: str) -> set[str]:
@@ -124,6 +124,7 @@ class NativeHdfs(RenamingFileSystem):
 
     def _create(self, path: str) -> _NativeWriter:
         connection, there = self._resolve(path)
+        connection = connection.for_new_file()
         options = WriteOptions(
             block_size=self._settings.block_size,
             replication=self._replication,
@@ -223,6 +224,7 @@ class _NativeWriter(io.RawIOBase):
             self._connection.close(self._writer, self._path, self._size)
         finally:
             self._synced, self._writer = self._size, None  # which ends its lease
+            del self._connection  # which may be the file's own
             super().close()
 
     def _send(self) -> None:

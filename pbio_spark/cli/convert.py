@@ -128,12 +128,7 @@ def convert(
     if guard_formulas and kind is not FileKind.CSV:
         raise typer.BadParameter("--guard-formulas is for CSV")
     matches = [match for path in files for match in expand_glob(path)]
-    paths = matches if query else list(expand(matches))
-    if parquet_files := list(filter(_is_parquet, paths)):
-        from pbio_spark.cli.lakehouse import check_table_files
-
-        check_table_files(parquet_files)  # first, since a table's folder may have files of other kinds
-    source = _find_source(paths, kind, output)
+    source = _find_source(paths := matches if query else list(expand(matches)), kind, output)
     _check_flags(source, query, type_, like, nulls, null_value)
     options = {"formatName": name and [name], "recursiveFieldMaxDepth": depth, "maxBatchBytes": 2 << 20}
     if all_names:
@@ -222,7 +217,10 @@ def _is_parquet(path: str) -> bool:
 
 
 def _find_source(paths: Sequence[str], kind: FileKind, output: str) -> FileKind:
-    """The kind of the input, by its names. Raises PBIO_BAD_OPTION unless it is one, and one side is records."""
+    """The kind of the input, by its names. Raises PBIO_BAD_OPTION unless it is one, and one side is records.
+
+    Raises PBIO_DELETED_ROWS for Parquet files that a Delta table has changed.
+    """
     from pbio_spark.cli.from_json import is_lines
 
     def kind_of(path: str) -> FileKind:
@@ -230,6 +228,10 @@ def _find_source(paths: Sequence[str], kind: FileKind, output: str) -> FileKind:
             return FileKind.JSONL
         return FileKind.PARQUET if _is_parquet(path) else FileKind.PBIO
 
+    if parquet_files := list(filter(_is_parquet, paths)):
+        from pbio_spark.cli.lakehouse import check_table_files
+
+        check_table_files(parquet_files)  # first, since a table's folder may have files of other kinds
     source, *others = set(map(kind_of, paths)) or [FileKind.PBIO]
     if others or FileKind.PBIO not in (source, kind):
         raise PbioError(

@@ -43,6 +43,7 @@ from pbio_spark.reading.doubts.names import check_number
 from pbio_spark.reading.plan import ReadPlan
 from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest
+from pbio_spark.reading.unsigned_check import with_row_check
 from pbio_spark.values.python_rows import sound_rows
 from pbio_spark.values.record_to_row import Shown
 from pbio_spark.values.units import record_to_mapper
@@ -212,7 +213,8 @@ class _TypedReader:
     def __init__(self, plan: ReadPlan, form: Format) -> None:
         self._plan, self._format, self._lock = plan, form, threading.Lock()
         self._is_whole, converter = format_to_item_check(form), plan.converters[form.id]
-        self._single = None if isinstance(converter, Rejection) else SingleConverter(converter)
+        single = None if isinstance(converter, Rejection) else SingleConverter(converter)
+        self._convert = None if single is None else with_row_check(plan, form.id, single.convert)
 
     def __reduce__(self) -> tuple[object, ...]:
         return _TypedReader, (self._plan, self._format)
@@ -224,7 +226,7 @@ class _TypedReader:
     def read(self, record: bytes) -> dict[str, Any]:
         item = (DATA_ITEM + len(record)).to_bytes(ITEM_HEAD) + record
         with self._lock:
-            if self._single and self._is_whole(item) and isinstance(row := self._single.convert(item), dict):
+            if self._convert and self._is_whole(item) and isinstance(row := self._convert(item), dict):
                 return row
             structs = self._columns.read(pa.array([record], pa.binary()))
             return next(sound_rows(pa.RecordBatch.from_struct_array(structs)))

@@ -22,6 +22,7 @@ from pbio_spark.reading.counters import COUNTERS
 from pbio_spark.reading.decoders import Decoders
 from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.reading.plan import FilePart, Misfit, ReadPlan, rejection_to_error
+from pbio_spark.reading.unsigned_check import check_batch
 from pbio_spark.reading.walking.chunks import DAMAGE, JUNK, OTHER_TAG, Chunk
 from pbio_spark.reading.walking.raw_unpacking import unpack_structs
 from pbio_spark.reading.walking.sweep import MOST_LANES, Lane, Sweeper, Swept
@@ -70,9 +71,16 @@ class BatchMaker:
                 others = np.flatnonzero(chunk.formats[first:stop] != chunk.formats[first])
                 stop = first + int(others[0]) if len(others) else stop
             batch, done = self._some_to_batch(chunk, first, stop)
-            yield self.plan.result(batch)
+            yield self._to_result(batch)
             # Records are repeated only a few times when others of the chunk were too much.
             first, step = done, max(2 * (done - first), 1)
+
+    def _to_result(self, batch: pa.RecordBatch) -> pa.RecordBatch:
+        """The rows and columns that the query wants. Only their values can raise a doubt."""
+        result = self.plan.result(batch)
+        if self._decoders.unsigned:
+            check_batch(self.plan, sorted(self._decoders.unsigned), result, self.part.name)
+        return result
 
     def find_sweeper(self, numbers: npt.NDArray[np.int32]) -> Sweeper | None:
         """For `Chunker.find_sweeper`. It also serves the formats of earlier sweeps, unless they are too many."""
@@ -99,7 +107,7 @@ class BatchMaker:
         else:
             self._left_out.other_names += swept.skipped
         if len(swept.kept):
-            batch = self.plan.result(self._finish(swept.batch, chunk, swept.kept, None))
+            batch = self._to_result(self._finish(swept.batch, chunk, swept.kept, None))
             for first in range(0, batch.num_rows, most := self.plan.limits.most_records):
                 yield batch.slice(first, min(most, batch.num_rows - first))
 

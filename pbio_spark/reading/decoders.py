@@ -16,6 +16,7 @@ from pbio_spark.reading.walking.sweep import Lane
 
 if TYPE_CHECKING:
     from pbio_spark.columns import AnyConverter
+    from pbio_spark.reading.unsigned_check import UnsignedColumn
 
 
 class Decoders:
@@ -30,6 +31,8 @@ class Decoders:
         self._converters: dict[int, AnyConverter | Rejection] = {}
         self._decoders: dict[tuple[int, ...], AnyDecoder] = {}
         self._shared: SharedPlans | None = None
+        self.unsigned: set[UnsignedColumn] = set()
+        """The columns that the formats met so far may overfill."""
         self.is_ordered = plan.selection.request is not None and plan.selection.request.context.ordered
         converters = (converter for converter in plan.converters.values() if not isinstance(converter, Rejection))
         given = (converter.programs.statics for converter in converters if converter.programs)
@@ -40,6 +43,7 @@ class Decoders:
         converter = self._converters.get(number)
         if converter is None:
             converter = self._converters[number] = self._converter(form)
+            self.unsigned.update(self._plan.unsigned.get(form.id, ()))
         if isinstance(converter, Rejection):
             return converter
         stages = self._plan.prefilters.get(form.id, ()) if converter is self._plan.converters.get(form.id) else ()

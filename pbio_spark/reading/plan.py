@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from pbio_spark.columns import AnyConverter
     from pbio_spark.reading.planning.resolve import Router
     from pbio_spark.reading.prefilter import Prefilter
+    from pbio_spark.reading.unsigned_check import UnsignedColumn
     from pbio_spark.reading.walking.raw import RawLayout
 
 CORRUPT_TYPE = pa.struct(
@@ -75,6 +76,7 @@ class ReadPlan:
         pushdown: what becomes of the selection's batches; see `with_pushdown`.
         prefilters: by format ID, the stages that find the records which are worth decoding.
         stored: by format ID, what the predicate requires of stored fields.
+        unsigned: by format ID, the columns whose values may not fit the reader's unsigned fields.
         told: the warnings that its query has given.
         strict: what becomes of a doubt; see `ReadRequest`.
         wording: how the reader has asked.
@@ -99,6 +101,7 @@ class ReadPlan:
     strict: Strictness = "silent"
     wording: Wording = field(default_factory=Wording)
     reported: set[Doubt] = field(default_factory=set, compare=False)
+    unsigned: Mapping[bytes, tuple[UnsignedColumn, ...]] = field(default_factory=dict)
 
     @property
     def schema(self) -> pa.Schema:

@@ -61,6 +61,7 @@ from pbio_spark.reading.planning.compile import (
     with_pushdown,
     with_router,
     with_units,
+    with_unsigned_columns,
 )
 from pbio_spark.reading.planning.resolve import find_references, make_planner, merge_formats
 from pbio_spark.reading.planning.unfilled import Unfilled
@@ -369,7 +370,7 @@ def plan_in_task(
         plan = with_units(plan, [form])
         converter = compile_converter(plan, form, shared, fused=False)
         check_meanings(with_router(replace(plan, converters={form.id: converter})), [form], selection.schema)
-        return plan, converter, shared
+        return with_unsigned_columns(plan, [form]), converter, shared
 
 
 def _has_same_routes(earlier: ReadPlan, plan: ReadPlan) -> bool:

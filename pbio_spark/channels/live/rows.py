@@ -9,6 +9,7 @@ from morph import Rejection
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.types import stored_format
 from pbio_spark.columns import Item, SingleConverter, format_to_item_check, format_to_row_decoder
+from pbio_spark.reading.unsigned_check import with_row_check
 
 FEW_EVENTS = 64
 """The most events of a message that cost less one by one than as columns."""
@@ -31,5 +32,6 @@ def find_row_reader(consumer: Consumer, format_id: str) -> RowReader | None:
     answer = consumer.planner.plan_of(format_id)
     if answer is None or isinstance(converter := answer[0].converters[form.id], Rejection):
         return None
-    is_whole, convert = format_to_item_check(form), SingleConverter(converter).convert
+    is_whole = format_to_item_check(form)
+    convert = with_row_check(answer[0], form.id, SingleConverter(converter).convert)
     return RowReader(lambda item: convert(item) if is_whole(item) else None, answer[1])

@@ -34,6 +34,7 @@ from pbio_spark.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.reading.planning.resolve import Router
 from pbio_spark.reading.prefilter import Prefilter, split_into_stages
 from pbio_spark.reading.request import BoundRequest
+from pbio_spark.reading.unsigned_check import find_unsigned_columns, wants_unsigned
 
 if TYPE_CHECKING:
     from pbio_spark.columns import AnyConverter
@@ -62,7 +63,19 @@ def with_converters(
             converters[form.id] = found = compile_converter(plan, form, shared, fused=fused)
             if is_strict and isinstance(found, Rejection) and not isinstance(found, Misfit):
                 raise rejection_to_error(found)
-    return replace(plan, converters=converters)
+    return with_unsigned_columns(replace(plan, converters=converters), coming)
+
+
+def with_unsigned_columns(plan: ReadPlan, formats: Iterable[Format]) -> ReadPlan:
+    """A plan that knows which of the reader's unsigned fields some formats may overfill."""
+    if plan.strict == "silent" or not wants_unsigned(plan.selection):
+        return plan
+    unsigned = dict(plan.unsigned)
+    for format_ in formats:
+        route = route_in_plan(plan, format_)
+        if not isinstance(route, Rejection) and route.plan is not None:
+            unsigned[format_.id] = tuple(find_unsigned_columns(plan.selection, route.plan))
+    return replace(plan, unsigned=unsigned)
 
 
 def with_pushdown(plan: ReadPlan, pushdown: Pushdown, *, fused: bool) -> ReadPlan:

@@ -101,6 +101,7 @@ def test_a_large_scan_without_the_adapter_says_so_once(source, monkeypatch, capl
     assert warnings() == 0
     monkeypatch.setattr(notices, "LARGE_SCAN", 1000)
     assert [warnings(columns="n"), warnings(), warnings()] == [0, 1, 1]
+    assert "loaded again" in caplog.text
 
 
 def test_the_jar_of_an_earlier_release_is_served_with_a_warning(source, caplog):

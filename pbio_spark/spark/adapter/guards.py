@@ -16,6 +16,7 @@ from pyspark.sql.types import StructType
 
 from pbio_spark.errors import PbioError
 from pbio_spark.options.parse import IN_CATALOG, paths_of
+from pbio_spark.spark.adapter.foreign_units import check_units
 from pbio_spark.spark.bp5 import Bp5DataSource
 from pbio_spark.spark.compat import TESTED, VERSION
 from pbio_spark.spark.datasource import PbioDataSource
@@ -71,6 +72,10 @@ REFUSALS = {
     ),
     "ReplaceTable": (
         "the guards against losing a table that is replaced are not tested on this version of Spark",
+        f"{_OVERWRITE}; or drop the table first",
+    ),
+    "UnknownCallers": (
+        "this build of Spark lacks methods by which the adapter guards a table that is replaced; its log names them",
         f"{_OVERWRITE}; or drop the table first",
     ),
     "OutputMode": (
@@ -212,4 +217,5 @@ _ANSWERS: dict[str, Callable[[Question], object]] = {
     "save": _should_save,
     "replace": _check_replacement,
     "create": _check_creation,
+    "units": check_units,
 }

@@ -23,7 +23,8 @@ def suggest_adapter(size: int) -> None:
             "missing",
             f"pbio-spark decodes all {size >> 20:,} MB of this scan, because the JVM adapter is off. With it, Spark "
             "pushes down columns and filters, and most queries run 5 to 30 times as fast. Call "
-            "pbio_spark.register(spark), or run `pbio jar --install` once for all sessions of this environment.",
+            "pbio_spark.register(spark), or run `pbio jar --install` once for all sessions of this environment. "
+            "DataFrames from before register must be loaded again.",
         )
 
 

@@ -31,6 +31,7 @@ final class NewTables {
         TableSpec spec = (TableSpec) Plans.argument(statement, "tableSpec");
         String provider = spec.provider().isEmpty() ? "" : ((String) spec.provider().get()).toLowerCase();
         boolean isReplace = statement instanceof ReplaceTableAsSelect, exists = Catalog.active().tableExists(name);
+        if (statement instanceof ReplaceTable && exists) requireKnownCallers(name, provider);
         if (isReplace && exists) checkReplacement(name, statement, provider);
         if (!Relay.provides(provider)) return statement;
 
@@ -74,8 +75,17 @@ final class NewTables {
         checkWrite(table.identifier(), statement, provider, options, Option.apply(location), true);
     }
 
+    /** If `Caller` cannot recognise a replacement, Spark may drop the old table and then fail to write the new one. */
+    private static void requireKnownCallers(TableIdentifier name, String provider) {
+        if (Caller.isReliable()) return;
+        Option old = Catalog.describe(name).provider();
+        boolean isOfAdapter = Relay.provides(provider) || (old.isDefined() && Relay.provides((String) old.get()));
+        if (isOfAdapter) Statements.refuse("pbio", "UnknownCallers");
+    }
+
     /** Spark drops a table before it runs the query that replaces it. */
     private static void checkReplacement(TableIdentifier name, LogicalPlan statement, String provider) {
+        requireKnownCallers(name, provider);
         String source = Relay.provides(provider) ? provider : null;
         for (Object node : Plans.nodes(queryOf(statement))) {
             if (source == null && Plans.tableOf(node) != null) source = Plans.tableOf(node).name;

@@ -57,11 +57,17 @@ final class Plans {
 
     /** The table of a node, if it is one of the adapter; else null. */
     static RelayTable tableOf(Object node) {
-        if (node instanceof DataSourceV2ScanRelation) node = ((DataSourceV2ScanRelation) node).relation();
-        if (isStream(node)) node = ((StreamingDataSourceV2ScanRelation) node).relation();
+        node = relationOf(node);
         Object table = node instanceof ResolvedTable ? ((ResolvedTable) node).table() : null;
         if (node instanceof DataSourceV2RelationBase) table = argument((Product) node, "table");
         return table instanceof RelayTable ? (RelayTable) table : null;
+    }
+
+    /** The relation of a scan; any other node stays as it is. */
+    static Object relationOf(Object node) {
+        if (node instanceof DataSourceV2ScanRelation) return ((DataSourceV2ScanRelation) node).relation();
+        if (isStream(node)) return ((StreamingDataSourceV2ScanRelation) node).relation();
+        return node;
     }
 
     static boolean isStream(Object node) { return node instanceof StreamingDataSourceV2ScanRelation; }

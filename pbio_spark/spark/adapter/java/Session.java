@@ -14,12 +14,14 @@ import scala.runtime.AbstractFunction1;
 
 /** Installs the adapter in the active session, and in those that are later made of it. No other session changes. */
 final class Session {
+    /** The extensions that have the adapter's rules. With `PbioExtensions`, those of every session do. */
     private static final Set OWN = Collections.newSetFromMap(new WeakHashMap());
 
     /** The classes that see foreign queries. They are loaded now, since a copy of a session may outlive its jars. */
     private static final Class[] LOADED = {
         QueryRule.class, QueryRule.Query.class, Statements.class, NewTables.class, TableCopies.class, Catalog.class,
-        Plans.class, RelayTable.class, Filter.class, TableLoader.class, LoaderRule.class};
+        Plans.class, RelayTable.class, Filter.class, TableLoader.class, LoaderRule.class, Caller.class,
+        ForeignWrites.class, ForeignWrites.StreamCheck.class, Lineage.class, Lineage.Origin.class, Settings.class};
 
     /** The optimiser asks the extensions for their rules at each run, so a running session can get one more. */
     static void install() {
@@ -32,6 +34,16 @@ final class Session {
         TableLoader.install(session);
     }
 
+    static void addRules(SparkSessionExtensions extensions) {
+        synchronized (OWN) {
+            if (!OWN.add(extensions)) return;
+        }
+        Caller.warnIfUnreliable();
+        extensions.injectPreCBORule(new RuleBuilder());
+        extensions.injectHintResolutionRule(new LoaderBuilder());
+        extensions.injectCheckRule(new CheckBuilder());
+    }
+
     /** All clients of a Connect server share one object of extensions, so the session gets a copy. */
     private static SparkSessionExtensions extend(SparkSession session) {
         SparkSessionExtensions own = new SparkSessionExtensions();
@@ -41,8 +53,7 @@ final class Session {
                 Object builders = field.get(session.extensions());
                 if (builders instanceof Buffer) ((Buffer) field.get(own)).appendAll((Buffer) builders);
             }
-            own.injectPreCBORule(new RuleBuilder());
-            own.injectHintResolutionRule(new LoaderBuilder());
+            addRules(own);
             Field extensions = SparkSession.class.getDeclaredField("extensions");
             extensions.setAccessible(true);
             extensions.set(session, own);
@@ -54,6 +65,10 @@ final class Session {
 
     static class RuleBuilder extends AbstractFunction1 {
         public Object apply(Object session) { return new QueryRule(); }
+    }
+
+    static class CheckBuilder extends AbstractFunction1 {
+        public Object apply(Object session) { return new ForeignWrites.StreamCheck(); }
     }
 
     static class LoaderBuilder extends AbstractFunction1 {

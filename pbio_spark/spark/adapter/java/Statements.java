@@ -22,6 +22,7 @@ final class Statements {
     /** Throws Python's refusal, or returns the statement to run. */
     static LogicalPlan check(LogicalPlan statement) {
         String kind = statement.nodeName();
+        ForeignWrites.check(statement);
         if (statement instanceof V2CreateTablePlan) return NewTables.checkCreation(statement);
         if (kind.equals("SaveAsV1TableCommand")) NewTables.checkSaveAsOtherFormat(statement);
         if (kind.startsWith("CreateTableLike")) return TableCopies.withOptions(statement);

@@ -25,6 +25,7 @@ RUN_BY = {
     "docs/internals/maxmatch.md": {"pycon": "tests/pages/test_matching.py"},
     "docs/internals/spec/log.md": {"pycon": HERE},
     "docs/kafka.md": {"python sh": "tests/kafka/test_page.py"},
+    "docs/lakehouse.md": {"python": "tests/lakehouse/in_spark.py tests/lakehouse/test_without_spark.py"},
     "docs/operating.md": {
         "pycon": "tests/spark/files/test_compression.py",
         "python": "tests/spark/test_session.py tests/buckets/test_stores.py",

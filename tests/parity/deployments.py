@@ -6,8 +6,10 @@ import zipfile
 import pbio_spark as pbio
 from tests.kafka.broker import free_ports
 from tests.kafka.maven import jars
+from tests.lakehouse.page import read_settings, with_adapter
 
 CATALOG = "spark.sql.catalog.spark_catalog"
+CONNECT_PORT = "spark.connect.grpc.binding.port"
 
 
 def hive(builder, folder):
@@ -37,14 +39,27 @@ def delta(builder, folder):
     return spark
 
 
+def lakehouse(builder, folder):
+    """Delta and Iceberg as the manual sets them up, for Spark 4.1."""
+    return builder.config(map=read_settings(folder)).getOrCreate()
+
+
+def shared_cluster(builder, folder):
+    """The same, with the adapter among the extensions, and a Connect server."""
+    return _with_server(builder).config(map=with_adapter(read_settings(folder))).getOrCreate()
+
+
+def _with_server(builder):
+    (port,) = free_ports(1)
+    builder = builder.config("spark.plugins", "org.apache.spark.sql.connect.SparkConnectPlugin")
+    return builder.config("spark.connect.grpc.binding.address", "127.0.0.1").config(CONNECT_PORT, port)
+
+
 def connect(builder, folder):
     """The second client of a server. The first has used the adapter, and left."""
     from pyspark.sql.connect.session import SparkSession
 
-    (port,) = free_ports(1)
-    builder = builder.config("spark.plugins", "org.apache.spark.sql.connect.SparkConnectPlugin")
-    builder = builder.config("spark.connect.grpc.binding.address", "127.0.0.1")
-    builder.config("spark.connect.grpc.binding.port", port).getOrCreate()
+    port = _with_server(builder).getOrCreate().conf.get(CONNECT_PORT)
     first, second = (SparkSession(f"sc://127.0.0.1:{port}") for _ in range(2))
     first.conf.set("spark.pbio.adapter.enabled", True)
     assert pbio.register(first)

@@ -46,9 +46,9 @@ def ingest(spark, top, sink):
     return Counter({name: int(count) for name, count in query.lastProgress.sources[0].metrics.items()})
 
 
-def undo_commit(top):
+def undo_commit(checkpoint):
     """As if the driver was killed after the sink had taken the last batch."""
-    last = max((top / "state/commits").glob("[0-9]*"), key=lambda path: int(path.name))
+    last = max((checkpoint / "commits").glob("[0-9]*"), key=lambda path: int(path.name))
     last.unlink()
     last.with_name(f".{last.name}.crc").unlink(missing_ok=True)
 
@@ -76,7 +76,7 @@ def test_the_table_has_each_sound_record_once(spark, tmp_path, sink, has_adapter
             if day % PAUSE == 0:
                 for _ in range(RUNS_AFTER_A_CRASH if day - PAUSE in (5, 20) else 1):
                     left_out += ingest(spark, tmp_path, sink)
-                undo_commit(tmp_path) if day in (5, 20) else job.archive()
+                undo_commit(tmp_path / "state") if day in (5, 20) else job.archive()
         table = spark.read.format(sink).option("mergeSchema", True).load(f"{tmp_path}/table")
         assert [row.asDict() for row in table.orderBy("id").collect()] == truth
     if has_adapter and VERSION >= (4, 2):

@@ -1,6 +1,6 @@
 # `make demo` and `make test` need nothing but Python 3.11 to 3.14 and make; the rest they set up by themselves.
 .DEFAULT_GOAL := help
-.PHONY: help demo check test test-more durations test-oldest test-against test-sparks test-cluster test-arm lock fixtures kills soak lint bench profile docs notebooks clean
+.PHONY: help demo check test test-more durations test-oldest test-against test-sparks test-lakehouse test-cluster test-arm lock fixtures kills soak lint bench profile docs notebooks clean
 MAKEFLAGS += --no-print-directory
 
 VENV := .venv
@@ -21,7 +21,7 @@ unexport PYTHONDONTWRITEBYTECODE
 PYTEST = $(if $(LONG),PBIO_LONG=1) $(BIN)/python -m pytest -n $(JOBS) --dist loadgroup
 
 help:  ## Show this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 	@printf '\n  %s\n  %s\n' 'Missing system packages (Python, Java, the tools of tests) are named, and then installed.' \
 		'PBIO_NO_INSTALL=1 installs none, and prints the commands instead.'
 
@@ -61,6 +61,9 @@ test-against: $(READY)  ## Check that jobs which were right on the commit RELEAS
 
 test-sparks: $(READY)  ## Run the main Spark tests on each minor version of Spark; ONLY=4.1.4 picks some
 	@$(SPARK) $(BIN)/python -m tests.platforms.sparks $(ONLY)
+
+test-lakehouse: $(READY)  ## Run all tests with Delta and Iceberg, also a killed driver, running queries and Declarative Pipelines; needs Maven
+	@$(SPARK) $(BIN)/python -m tests.lakehouse.test_session -k "$(ONLY)"
 
 test-cluster:  ## Ship the wheel to YARN and run jobs on HDFS, also with Kerberos; ONLY=client picks tests by name
 	@scripts/install-for-tests.sh $(BIN)/python mvn kinit || true

@@ -81,7 +81,7 @@ def test_reading_and_writing(on, tmp_path, capsys) -> None:
         exec(code(page, "python", *BASICS).replace("build/", f"{tmp_path}/"), names := {})
     finally:
         on.catalog.dropTempView("loads")
-    assert printed_lines(capsys.readouterr().out) == printed_lines(code(page, "text"))
+    assert printed_lines(capsys.readouterr().out) == printed_lines(code(page, "text", *BASICS))
     assert (names["bad"].columns, names["bad"].count(), names["busiest"]) == (["reason"], 0, "bob")
 
 

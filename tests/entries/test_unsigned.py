@@ -6,7 +6,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.formats.store import FormatStore
+from pbio_spark.formats.store import FolderStore
 from pbio_spark.reading import batches
 from pbio_spark.reading.binary import ValueReader
 from pbio_spark.reading.catalogue import Catalogue
@@ -131,6 +131,6 @@ def test_values_that_always_fit_are_not_looked_at(tmp_path, monkeypatch):
 def test_a_format_that_only_a_task_finds_is_checked(tmp_path):
     pbio.PbioSerializer(NARROW, tmp_path)({"n": 1})
     request = ReadRequest.of_type(narrow := pbio.Format.of(NARROW), strict="all")
-    plan = ReadPlanner(request, Catalogue([narrow], FormatStore(str(tmp_path)))).plan(InputSummary([narrow]))
+    plan = ReadPlanner(request, Catalogue([narrow], FolderStore(str(tmp_path)))).plan(InputSummary([narrow]))
     with pytest.raises(pbio.PbioError, match=CODE):
         ValueReader(plan).read(pa.array([pbio.PbioSerializer(WIDE, tmp_path)({"n": 300})]))

@@ -21,7 +21,7 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.reading.planner import FUSED, InputSummary, ReadPlanner
 from pbio_spark.reading.request import ReadRequest, Selection
-from pbio_spark.tables.api import python_to_table, query_table
+from pbio_spark.tables.api import open_table, parse_read, query_table
 from pbio_spark.wire import FileWriter
 
 FRESH = """
@@ -119,7 +119,7 @@ def many_formats(count: int) -> float:
                 form = record_to_format(record("reading", fields))
                 writer.data(form, {"n": number, "x": 0.5, "s": "some", f"own{number}": 1})
         schema = pa.schema([("n", pa.int64()), ("x", pa.float64()), ("s", pa.string())])
-        sent = pickle.dumps(query_table(python_to_table(path, {}), schema).scan())
+        sent = pickle.dumps(query_table(open_table(*parse_read(path, {})), schema).scan())
         start = clock()
         rows = sum(batch.num_rows for batch in pickle.loads(sent).to_reader())  # noqa: S301 - our own
         seconds = clock() - start

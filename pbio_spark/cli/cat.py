@@ -20,7 +20,16 @@ from pbio_spark.cli.console import (
     printable_lines,
     report,
 )
-from pbio_spark.cli.query import SkipBad, TableFlags, TableName, flags_of, scan_files, with_name, with_query
+from pbio_spark.cli.query import (
+    SkipBad,
+    TableFlags,
+    TableName,
+    flags_of,
+    query_files,
+    scan_files,
+    with_name,
+    with_query,
+)
 from pbio_spark.cli.tables import batch_to_lines
 from pbio_spark.errors import PbioError
 from pbio_spark.wire import Item, ItemKind, Scanner, items_to_json, read_block, record_to_json
@@ -95,7 +104,8 @@ def cat(
 def _print_rows(files: list[str], query: TableFlags, number: int | None, everything: bool, skip_bad: bool) -> None:
     if everything:
         raise typer.BadParameter(f"--all cannot be used with {flags_of(query)}")
-    with scan_files(files, query, skip_bad=skip_bad) as scan:
+    with query_files(files, query, skip_bad=skip_bad) as table:
+        scan = table.scan(is_limited=number is not None)
         for line in islice(chain.from_iterable(map(batch_to_lines, scan.to_reader())), number):
             print(line)
 

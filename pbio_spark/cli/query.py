@@ -142,14 +142,14 @@ def query_files(files: list[str], query: TableFlags, skip_bad: bool = False, **o
     Without flags, a command reads all that it is given.
     """
     from pbio_spark.options.values import names
-    from pbio_spark.tables.api import python_to_table, query_table
+    from pbio_spark.tables.api import open_table, parse_read, query_table
 
     with open_input(files, query, skip_bad, options, reads_all=not query) as (paths, given):
         try:
             chosen = names(given.pop("columns")) if "columns" in given else None
         except ValueError:
             raise typer.BadParameter(f"--columns is {names.__doc__}") from None
-        yield query_table(python_to_table(paths, given), columns=chosen)
+        yield query_table(open_table(*parse_read(paths, given)), columns=chosen)
 
 
 @contextmanager

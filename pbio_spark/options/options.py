@@ -7,6 +7,7 @@ from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, field, fields
 from datetime import tzinfo
 from enum import StrEnum
+from functools import cache
 from typing import TYPE_CHECKING, Any, Literal
 
 from ecode.types import Default, Record
@@ -63,6 +64,7 @@ def option(parse: Callable[[str], object], default: object, *scopes: Scope, doc:
     return field(default=default, metadata=metadata)
 
 
+@cache
 def option_name(attribute: str) -> str:
     """
     >>> option_name("max_partition_bytes"), option_name("apply_unit_si")

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, TypeAlias, Unpack, overload
 
 import pyarrow as pa
@@ -28,7 +28,7 @@ from pbio_spark.options.options import Options, Scope
 from pbio_spark.options.parse import locations_of
 from pbio_spark.pushdown.pruning import Pushdown, chosen
 from pbio_spark.storage.settings import with_options
-from pbio_spark.tables.base import IN_THREADS, Scan, Table
+from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS, Scan, Table
 from pbio_spark.tables.column_notes import UntaggedTable
 from pbio_spark.tables.files.indexing import paths_to_formats
 from pbio_spark.tables.files.table import FileTable
@@ -95,7 +95,7 @@ def read_batches(
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNKNOWN_COLUMN, PBIO_PATH_NOT_FOUND, PBIO_SEVERAL_FORMATS,
             PBIO_UNFILLED and the other planning errors at once; errors of records when their batch is read.
     """
-    return query_table(python_to_table(paths, options), schema, columns).scan().to_reader()
+    return query_table(open_table(*parse_read(paths, options)), schema, columns).scan().to_reader()
 
 
 def open_table(paths: Sequence[str], options: Options) -> Table:
@@ -112,11 +112,11 @@ def open_table(paths: Sequence[str], options: Options) -> Table:
     return UntaggedTable(table, has_units_in_comments=options.column_notes == "comment")
 
 
-def python_to_table(paths: Path | Sequence[Path], options: Mapping[str, Any]) -> Table:
-    """The table for paths and options as Python values. Raises PBIO_BAD_PATH, PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION."""
+def parse_read(paths: Path | Sequence[Path], options: Mapping[str, Any]) -> tuple[Sequence[str], Options]:
+    """Python values as the arguments of `open_table`. Raises PBIO_BAD_PATH, PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION."""
     listed = listed_paths(paths)
     parsed = options_of(options, Scope.READ, ("schema", "columns"), listed[0])
-    return open_table(locations_of(listed, options_to_strings(options)), parsed)
+    return locations_of(listed, options_to_strings(options)), parsed
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,10 +128,12 @@ class TableQuery:
     columns: pa.Schema
     is_projection: bool
 
-    def scan(self, pushdown: Pushdown | None = None) -> Scan:
-        """Plan a read in this process."""
+    def scan(self, pushdown: Pushdown | None = None, *, is_limited: bool = False) -> Scan:
+        """Plan a read in this process; `is_limited` if only its first rows are wanted."""
         wanted = pushdown or Pushdown(self.columns)
-        return self.table.scan(self.schema, wanted, is_projection=self.is_projection, parallelism=IN_THREADS)
+        parallelism = FIRST_ROWS if is_limited else IN_THREADS
+        scan = self.table.scan(self.schema, wanted, is_projection=self.is_projection, parallelism=parallelism)
+        return replace(scan, is_limited=is_limited)
 
 
 def query_table(table: Table, schema: pa.Schema | None = None, columns: Iterable[str] | None = None) -> TableQuery:

@@ -19,7 +19,9 @@ if TYPE_CHECKING:
 PARTITION_BYTES = 128 << 20
 """How many bytes of input one task reads by default, as in Spark."""
 IN_THREADS = sys.maxsize
-"""The parallelism of a scan in this process: its tasks are small, since threads hold their batches."""
+"""The parallelism of a scan in this process. A thread holds the batches of its task, which bounds the task's size."""
+FIRST_ROWS = IN_THREADS - 1
+"""The parallelism of such a scan if its reader wants only the first rows. Its tasks are as small as they can be."""
 
 Offset: TypeAlias = dict[str, Any]
 """How far a stream has read, as the JSON of its checkpoint."""
@@ -85,6 +87,7 @@ class Scan:
         name: of the records in files, for messages.
         uses_threads: whether its tasks may run at once in one process, and gain by it.
         make_listing: for an overwrite by the same query, if it reads files of records.
+        is_limited: whether its reader wants only the first rows, so that no task starts before the first batch is read.
     """
 
     schema: pa.Schema
@@ -96,6 +99,7 @@ class Scan:
     name: str = ""
     uses_threads: bool = False
     make_listing: Callable[[], ReadListing] | None = None
+    is_limited: bool = False
 
     def to_reader(self, track: Callable[[Sequence[ScanTask]], Iterable[ScanTask]] = iter) -> pa.RecordBatchReader:
         """Run the tasks in this process, and keep the order of rows; `track` passes them on, for a progress bar."""
@@ -105,7 +109,7 @@ class Scan:
 
         tasks = (self.read(work) for work, _ in self.tasks)
         if self.uses_threads and pa.cpu_count() > 1:
-            tasks = start_ahead(tasks, pa.cpu_count())
+            tasks = start_ahead(tasks, pa.cpu_count(), is_limited=self.is_limited)
         batches = (batch for _, task in zip(track(self.tasks), tasks, strict=True) for batch in task)
         return pa.RecordBatchReader.from_batches(self.schema, batches)
 

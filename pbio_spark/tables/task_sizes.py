@@ -6,7 +6,11 @@ import math
 from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
+import pyarrow as pa
+
 from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.tables.base import PARTITION_BYTES
+from pbio_spark.tables.threads import AHEAD
 
 T = TypeVar("T")
 
@@ -21,6 +25,19 @@ def count_tasks(size: int, most: int, parallelism: int, plan: ReadPlan) -> int:
     share = (len(plan.selection.data_schema) + 1) / (len(plan.selection.reader_schema) + 1)
     rounds = math.ceil(size * max(share, 1 / NARROW) / (most * parallelism))
     return max(1, min(rounds * parallelism, size // LEAST_BYTES))
+
+
+def count_in_threads(size: int, records: int, plan: ReadPlan) -> int:
+    """The fewest tasks, in whole rounds of the cores, whose batches fit into what a thread reads ahead.
+
+    Each task costs some milliseconds of Python. But what it has not read ahead is left to a single core.
+    """
+    selected = set(plan.schema.names)
+    left_out = [column.type for column in plan.selection.reader_schema if column.name not in selected]
+    dropped_bytes = sum(type_.bit_width // 8 for type_ in left_out if pa.types.is_primitive(type_))
+    tasks = max((size - records * dropped_bytes) / AHEAD, size / PARTITION_BYTES, 1)
+    cores: int = pa.cpu_count()
+    return math.ceil(tasks / cores) * cores
 
 
 def gains_by_threads(size: int, parts: int) -> bool:

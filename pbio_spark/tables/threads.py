@@ -19,10 +19,11 @@ AHEAD = 32 << 20
 Batches: TypeAlias = Iterator[pa.RecordBatch]
 
 
-def start_ahead(tasks: Iterable[Batches], threads: int) -> Generator[Batches]:
+def start_ahead(tasks: Iterable[Batches], threads: int, *, is_limited: bool = False) -> Generator[Batches]:
     """The same tasks, of which the next ones are under way while one is read.
 
-    No thread ever waits, so a reader may leave at any time. One that wants only the first batch starts none.
+    No thread ever waits, so a reader may leave at any time. If it `is_limited`, no thread starts until it asks for a
+    second batch.
     """
     waiting, has_left = iter(tasks), Event()
     pool, started = Threads(threads, "pbio-scan"), deque[Future[Batches]]()
@@ -33,7 +34,7 @@ def start_ahead(tasks: Iterable[Batches], threads: int) -> Generator[Batches]:
 
     try:
         for first in islice(waiting, 1):
-            yield chain(islice(first, 1), start(threads + 1), first)
+            yield chain(islice(first, 1 if is_limited else 0), start(threads + 1), first)
         while started:
             yield chain(start(1), started.popleft().result())
     finally:

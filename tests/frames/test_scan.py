@@ -14,6 +14,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
+from pbio_spark.reading.counters import COUNTERS
 from pbio_spark.tables import threads
 from pbio_spark.tables.files import table as file_table
 from pbio_spark.tables.frames import lazy
@@ -173,3 +174,54 @@ def test_tasks_run_at_once_within_a_bound(monkeypatch):
         assert batch["n"][0].as_py() == number
         assert len(made) <= number + 1 + 4 * 2
     assert len(made) == 200
+
+
+@pytest.mark.parametrize("is_limited", [False, True])
+def test_later_tasks_start_before_the_first_batch_unless_the_read_is_limited(is_limited):
+    has_started = threading.Event()
+
+    def first():
+        yield pa.record_batch({"has_started": [has_started.wait(0.05 if is_limited else 60)]})
+
+    def second():
+        has_started.set()
+        yield from ()
+
+    tasks = threads.start_ahead([first(), second()], 2, is_limited=is_limited)
+    assert next(next(tasks))["has_started"].to_pylist() == [not is_limited]
+
+
+NARROW = pa.schema({"n": pa.int8()})
+
+
+@pytest.mark.parametrize(
+    ("options", "rows"),
+    [
+        ({}, 200),
+        ({"columns": []}, 200),
+        ({"predicate": "n >= 150"}, 50),
+        ({"filter": "{ return input.n < 7; }"}, 7),
+        ({"schema": NARROW, "mode": "DROPMALFORMED"}, 128),
+        ({"schema": NARROW, "mode": "PERMISSIVE"}, 200),
+    ],
+)
+@pytest.mark.parametrize("channel", [None, "c"])
+def test_count_is_the_number_of_rows_that_are_read(tmp_path, channel, options, rows):
+    numbers = pa.table({"n": range(200)})
+    if channel:
+        pbio.ChannelSpace.create(tmp_path).create_channel(channel, numbers.schema).submit(numbers)
+    else:
+        pbio.write(numbers, tmp_path, mode="append", maxRecordsPerFile=70)
+    table = pbio.scan(tmp_path, channel=channel, **options)
+    assert table.count() == len(table.to_arrow()) == rows
+
+
+def test_count_leaves_out_rejected_records(days):
+    pbio.write(pa.table({"other": [1.0], "day": [0]}), days, mode="append", partitionColumns="day")
+    assert pbio.scan(days, readerFormat={"record": {"n": "int64"}}, onReject="drop").count() == 40
+
+
+def test_count_reads_no_records_of_indexed_files(days):
+    before = COUNTERS["bytesRead"]
+    assert (pbio.scan(days).count(), pbio.scan(days, predicate="day = 1").count()) == (40, 10)
+    assert COUNTERS["bytesRead"] == before

@@ -75,7 +75,8 @@ def open_sample(form: Format, origin: Origin, reader: Format | None, **more: Any
 
 def read_in_turn(query: TableQuery, pushdown: Pushdown | None = None) -> Iterator[pa.RecordBatch]:
     """The batches that have rows, of which none is read ahead."""
-    return (batch for batch in replace(query.scan(pushdown), uses_threads=False).to_reader() if batch.num_rows)
+    scan = replace(query.scan(pushdown, is_limited=True), uses_threads=False)
+    return (batch for batch in scan.to_reader() if batch.num_rows)
 
 
 def limit_to_head(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:

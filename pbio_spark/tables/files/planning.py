@@ -20,7 +20,7 @@ from pbio_spark.pushdown.predicates import TRUE, rewritten
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.reading.plan import METADATA_TYPE, ReadPlan
 from pbio_spark.storage.pickling import pickled_as_call
-from pbio_spark.tables.base import IN_THREADS, PARTITION_BYTES
+from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS, PARTITION_BYTES
 from pbio_spark.tables.files.indexing import cuts, index_files, indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile, refuse_folder_of_spaces
 from pbio_spark.tables.files.partitions import infer_partition_columns, may_have_rows, with_tested_folders
@@ -28,7 +28,7 @@ from pbio_spark.tables.files.raw import check_lengths, list_with_layouts
 from pbio_spark.tables.files.skipping import Pruner, Skip, counted_rows, joined, log_skips, with_skips
 from pbio_spark.tables.query.request import options_to_pushdown
 from pbio_spark.tables.query.schema import infer_schema, tag_columns, wanted_formats, with_special_columns
-from pbio_spark.tables.task_sizes import LEAST_BYTES, count_tasks, distribute, pack_in_order
+from pbio_spark.tables.task_sizes import LEAST_BYTES, count_in_threads, count_tasks, distribute, pack_in_order
 from pbio_spark.wire.hints.sidecar import ChecksumBlock, FileIndex, SplitPoint
 
 OPEN_COST = 4 << 20
@@ -104,8 +104,10 @@ def plan_partitions(
     if plan is None or not parallelism or options.max_partition_bytes:
         return pack(_kept_splits(files, file_indexes, options, plan), options)
     size = sum(file.size for file in files)
-    if parallelism == IN_THREADS:
-        parallelism = size // LEAST_BYTES + 1  # small files stay together, and are fetched together
+    if parallelism in (IN_THREADS, FIRST_ROWS):
+        smallest = size // LEAST_BYTES + 1  # small files stay together, and are fetched together
+        records = sum(sum(file_index.counts) for file_index in file_indexes)
+        parallelism = smallest if parallelism == FIRST_ROWS else min(smallest, count_in_threads(size, records, plan))
     of_task = size // count_tasks(size, PARTITION_BYTES, parallelism, plan) + 1
     each = max(of_task // math.ceil(of_task / PARTITION_BYTES), LEAST_BYTES)  # so that tasks get equally many splits
     splits = list(_kept_splits(files, file_indexes, replace(options, max_partition_bytes=each), plan))
@@ -136,8 +138,8 @@ def _kept_splits(
             whole = Skip(0, file.size, len(blocks), records, records)
             with_skipped.append(Split(file, 0, file.size, 0, skips=(whole,), counted=0))
             continue
-        for split in _splits((file,), (file_index,), options, counting):
-            with_skipped.append(with_skips(split, file_index, blocks) if blocks and split.counted is None else split)
+        splits = _splits((file,), (file_index,), options, counting)
+        with_skipped += with_skips(splits, file_index, blocks) if blocks else splits
     log_skips(with_skipped)
     return joined(with_skipped, options.max_partition_bytes or PARTITION_BYTES)
 

@@ -127,17 +127,21 @@ def _is_trusted(file_index: FileIndex) -> bool:
     return bool(is_known) and all(point.ordinal is not None for point in file_index.points)
 
 
-def with_skips(split: Split, file_index: FileIndex, excluded: Sequence[bool]) -> Split:
-    """A split that skips its excluded blocks."""
+def with_skips(splits: Iterable[Split], file_index: FileIndex, excluded: Sequence[bool]) -> Iterator[Split]:
+    """The splits of one file, each of which skips its excluded blocks unless it is only counted."""
     places = (SplitPoint(0, 0), *file_index.points, SplitPoint(file_index.size, sum(file_index.counts)))
-    inside = np.array([split.start <= place.offset < split.end for place in places[:-1]])
-    skips = tuple(_skip(places[first], places[stop], stop - first) for first, stop in runs_of(inside & excluded))
-    if not skips:
-        return split
-    edges = {0, file_index.size, *(edge for skip in skips for edge in (skip.start, skip.end))}
+    starts = np.array([place.offset for place in places[:-1]])
+    is_excluded = np.array(excluded)
     sample_at = file_index.sample_at
-    samples = {*split.samples, *((edge, sample_at[edge]) for edge in edges)}
-    return replace(split, formats=file_index.formats, skips=skips, samples=tuple(sorted(samples)))
+    for split in splits:
+        is_skipped = is_excluded & (split.start <= starts) & (starts < split.end)
+        skips = tuple(_skip(places[first], places[stop], stop - first) for first, stop in runs_of(is_skipped))
+        if not skips or split.counted is not None:
+            yield split
+            continue
+        edges = {0, file_index.size, *(edge for skip in skips for edge in (skip.start, skip.end))}
+        samples = {*split.samples, *((edge, sample_at[edge]) for edge in edges)}
+        yield replace(split, formats=file_index.formats, skips=skips, samples=tuple(sorted(samples)))
 
 
 def _skip(start: SplitPoint, end: SplitPoint, blocks: int) -> Skip:

@@ -3,5 +3,6 @@
 lazy    `scan`: a table that is read when it is used
 pandas  a table -> a pandas frame with exact integers
 polars  the filters of Polars -> predicates
+duckdb  a scan as a source that takes DuckDB's columns and predicates
 write   `write`: a frame -> a folder or a file
 """

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from threading import Lock
 from typing import TYPE_CHECKING, Any, Unpack, overload
 
@@ -17,13 +18,14 @@ from pbio_spark.formats.arrow.tags import had_steps, list_carried, list_tags
 from pbio_spark.markup import Markup, tag, to_output, to_table
 from pbio_spark.pushdown.predicates import TRUE
 from pbio_spark.pushdown.pruning import Pushdown
-from pbio_spark.tables.api import Path, TableQuery, python_to_table, query_table
+from pbio_spark.tables.api import Path, TableQuery, open_table, parse_read, query_table
 from pbio_spark.tables.base import ScanTask
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.text import printable, table
 from pbio_spark.versioning.history import KnownVersions
 
 if TYPE_CHECKING:
+    import duckdb
     import pandas as pd
     import polars as pl
 
@@ -33,6 +35,9 @@ _QUIET = 2.0
 """The seconds of a read before it shows its progress."""
 _ROWS, _LETTERS = 5, 40
 """What a notebook shows of a table, and of a value."""
+_FRAME_BYTES = 8 << 20
+"""How much Polars gets at once, since each frame costs it a conversion and a query."""
+_TESTED_DUCKDB = "2.0."
 _planning = Lock()
 """Polars plans the two sides of a join at once."""
 
@@ -58,11 +63,13 @@ def scan(
 
     It finds the files and their columns now, and decodes no record. Call it again to see later files.
     """
-    return LazyTable(query_table(python_to_table(paths, options), schema, columns))
+    locations, parsed = parse_read(paths, options)
+    skips_damage = parsed.mode != "FAILFAST" or parsed.ignore_corrupt_files
+    return LazyTable(query_table(open_table(locations, parsed), schema, columns), skips_damage=skips_damage)
 
 
 class LazyTable:
-    """What `scan` returns. DuckDB and other libraries read it through `__arrow_c_stream__`.
+    """What `scan` returns. Any library of Arrow reads it through `__arrow_c_stream__`.
 
     Attributes:
         schema: its columns, as an Arrow schema.
@@ -71,7 +78,8 @@ class LazyTable:
     _is_scan = True
     """Tells a channel, which cannot import this class, that the rows are as they were read."""
 
-    def __init__(self, query: TableQuery) -> None:
+    def __init__(self, query: TableQuery, *, skips_damage: bool = True) -> None:
+        self._skips_damage = skips_damage
         self._query = query
         self.schema: pa.Schema = query.columns
 
@@ -79,7 +87,13 @@ class LazyTable:
         """The first rows, as an Arrow table. Raises PBIO_BAD_VALUE for a negative number."""
         if n < 0:
             raise PbioError("PBIO_BAD_VALUE", f"the number of rows cannot be {n}", hint="give 0 or more")
-        return pa.Table.from_batches(_limit(self._read(), n), self.schema)
+        return pa.Table.from_batches(_limit(self._read(is_limited=True), n), self.schema)
+
+    def count(self) -> int:
+        """The number of rows that `to_arrow` gives. It comes from the files' indexes unless an option drops rows."""
+        # Whether a record is damaged depends on the columns that are decoded.
+        columns = self.schema if self._skips_damage else pa.schema([])
+        return sum(batch.num_rows for batch in self._read(Pushdown(columns)))
 
     def to_arrow(self) -> pa.Table:
         """All rows, as an Arrow table."""
@@ -105,13 +119,35 @@ class LazyTable:
             test = None if test is None else drop_sort_hints(test)
             # The limit counts the rows before the filter.
             predicate = TRUE if test is None or limit is not None else filter_to_predicate(test, self.schema)
-            batches = self._read(Pushdown(columns, predicate))
+            batches = self._read(Pushdown(columns, predicate), is_limited=limit is not None)
             yield pl.DataFrame(columns.empty_table())
-            for batch in batches if limit is None else _limit(batches, limit):
-                frame = pl.DataFrame(pa.Table.from_batches([batch]))
+            for group in _group(batches if limit is None else _limit(batches, limit)):
+                frame = pl.DataFrame(pa.Table.from_batches(group))
                 yield frame if test is None else frame.filter(test)
 
         return register_io_source(read, schema=pl.DataFrame(self.schema.empty_table()).schema)
+
+    def to_duckdb(self, connection: duckdb.DuckDBPyConnection | None = None) -> duckdb.DuckDBPyRelation:
+        """A relation that streams the rows anew for each query. DuckDB 2.0 pushes columns and predicates down.
+
+        Args:
+            connection: by default DuckDB's own, which `duckdb.sql` uses.
+
+        Raises PBIO_MISSING_EXTRA, and PBIO_BAD_OPTION for anything but a connection.
+        """
+        require("duckdb", "duckdb")
+        import duckdb
+
+        if not isinstance(connection, duckdb.DuckDBPyConnection | None):
+            reason = f"expected a connection of DuckDB, not {type(connection).__name__}"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="give the result of duckdb.connect(...), or nothing")
+        source: object = self
+        if duckdb.__version__.startswith(_TESTED_DUCKDB):
+            with suppress(ImportError):  # even a patch may move what is private
+                from pbio_spark.tables.frames.duckdb import ScanSource
+
+                source = ScanSource(self.schema, self._read)
+        return (connection or duckdb.default_connection()).from_arrow(source)
 
     def __arrow_c_schema__(self) -> object:
         return self.schema.__arrow_c_schema__()
@@ -136,14 +172,29 @@ class LazyTable:
         more = tag("small", f"only showing the first {_ROWS} rows") if len(rows) > _ROWS else None
         return to_output(caption, to_table(headers, lines), more)
 
-    def _read(self, pushdown: Pushdown | None = None) -> pa.RecordBatchReader:
+    def _read(self, pushdown: Pushdown | None = None, *, is_limited: bool = False) -> pa.RecordBatchReader:
         with _planning:
-            return self._query.scan(pushdown).to_reader(_show_progress)
+            return self._query.scan(pushdown, is_limited=is_limited).to_reader(_show_progress)
 
     def _read_with_listing(self) -> tuple[pa.RecordBatchReader, list[ReadListing]]:
         with _planning:
             planned = self._query.scan()
         return planned.to_reader(_show_progress), [planned.make_listing()] if planned.make_listing else []
+
+
+def _group(batches: Iterable[pa.RecordBatch]) -> Iterator[list[pa.RecordBatch]]:
+    """Consecutive batches for one frame. Groups begin small, since a query may stop after its first rows."""
+    group: list[pa.RecordBatch] = []
+    size = delivered = 0
+    for batch in batches:
+        group.append(batch)
+        size += batch.nbytes
+        if size >= min(delivered, _FRAME_BYTES):
+            yield group
+            delivered += size
+            group, size = [], 0
+    if group:
+        yield group
 
 
 def _limit(batches: Iterator[pa.RecordBatch], rows: int) -> Iterator[pa.RecordBatch]:

@@ -151,8 +151,8 @@ class FileIndex:
     @property
     def blocks(self) -> tuple[ChecksumBlock, ...]:
         """The blocks that have checksums."""
-        places = self._places
-        return tuple(map(ChecksumBlock, places, places[1:], self.sums)) if self.sums else ()
+        places = self._places if self.sums else ()
+        return tuple(map(ChecksumBlock, places, places[1:], self.sums))
 
     def with_sums(self, source: BinaryIO) -> FileIndex:
         """The file index with a checksum of each block of its file."""

@@ -64,8 +64,8 @@ def scan(
     It finds the files and their columns now, and decodes no record. Call it again to see later files.
     """
     locations, parsed = parse_read(paths, options)
-    skips_damage = parsed.mode != "FAILFAST" or parsed.ignore_corrupt_files
-    return LazyTable(query_table(open_table(locations, parsed), schema, columns), skips_damage=skips_damage)
+    query = query_table(open_table(locations, parsed), schema, columns)
+    return LazyTable(query, skips_corrupt_files=parsed.ignore_corrupt_files)
 
 
 class LazyTable:
@@ -78,8 +78,8 @@ class LazyTable:
     _is_scan = True
     """Tells a channel, which cannot import this class, that the rows are as they were read."""
 
-    def __init__(self, query: TableQuery, *, skips_damage: bool = True) -> None:
-        self._skips_damage = skips_damage
+    def __init__(self, query: TableQuery, *, skips_corrupt_files: bool = False) -> None:
+        self._skips_corrupt_files = skips_corrupt_files
         self._query = query
         self.schema: pa.Schema = query.columns
 
@@ -91,8 +91,8 @@ class LazyTable:
 
     def count(self) -> int:
         """The number of rows that `to_arrow` gives. It comes from the files' indexes unless an option drops rows."""
-        # Whether a record is damaged depends on the columns that are decoded.
-        columns = self.schema if self._skips_damage else pa.schema([])
+        # An index cannot tell whether the bytes of its file are still sound.
+        columns = self.schema if self._skips_corrupt_files else pa.schema([])
         return sum(batch.num_rows for batch in self._read(Pushdown(columns)))
 
     def to_arrow(self) -> pa.Table:

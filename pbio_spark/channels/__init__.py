@@ -14,6 +14,7 @@
     derive     one channel's events -> another's, where events are published
     datafiles  batches of encoded events, their files, and the footers of these
     presence   the current subscribers
+    numbers    the doubts about a number such as `trip@2`
     versions   the types that a channel has had, as one history
     types      the type of a channel, and its format
     log        commits in order, and the state that they add up to
@@ -71,6 +72,8 @@ if TYPE_CHECKING:
     from pbio_spark.channels.log.files import Folder as Folder
     from pbio_spark.channels.log.state import ChannelInfo as ChannelInfo
     from pbio_spark.channels.log.state import State as State
+    from pbio_spark.channels.numbers import doubt_moved_root as doubt_moved_root
+    from pbio_spark.channels.numbers import doubt_number as doubt_number
     from pbio_spark.channels.position import Position as Position
     from pbio_spark.channels.presence.expiry import expired as expired
     from pbio_spark.channels.presence.health import list_health as list_health

@@ -34,13 +34,13 @@ from pbio_spark.channels import (
     Submission,
     TaskWriter,
     application_for_channel,
+    doubt_number,
     find_labelled,
     remove_files,
     seconds_to_wait,
     stored_format,
     wait_for_subscribers,
 )
-from pbio_spark.channels.numbers import doubt_number
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key

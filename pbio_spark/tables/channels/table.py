@@ -9,8 +9,7 @@ from functools import partial
 
 import pyarrow as pa
 
-from pbio_spark.channels import EVENT_TYPE, OF_BATCHES, EventRange, Position
-from pbio_spark.channels.numbers import doubt_moved_root
+from pbio_spark.channels import EVENT_TYPE, OF_BATCHES, EventRange, Position, doubt_moved_root
 from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format

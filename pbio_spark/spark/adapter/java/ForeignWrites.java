@@ -4,12 +4,9 @@ import com.fasterxml.jackson.databind.node.ArrayNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
-import java.util.WeakHashMap;
 import org.apache.spark.sql.AnalysisException;
 import org.apache.spark.sql.SaveMode;
 import org.apache.spark.sql.SparkSession;
@@ -45,14 +42,14 @@ final class ForeignWrites {
 
     /** Spark removes a sink such as Delta's from the plan before it optimises that, so this is a check of analysis. */
     static final class StreamCheck extends AbstractFunction1 {
-        /** Each run of a stream has its own sink, and all its batches have the same columns. */
-        private final Set passed = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap()));
+        /** Each run of a stream has its own session and check, and all its batches have the same columns. */
+        private boolean hasPassed;
 
         public Object apply(Object root) {
             LogicalPlan plan = (LogicalPlan) root;
-            if (isStream(plan) && !passed.contains(sinkOf(plan))) {
+            if (!hasPassed && isStream(plan)) {
                 check(plan);
-                passed.add(sinkOf(plan));
+                hasPassed = true;
             }
             return BoxedUnit.UNIT;
         }
@@ -75,7 +72,9 @@ final class ForeignWrites {
     }
 
     private static Object sinkOf(LogicalPlan stream) {
-        return Plans.argument(stream, stream.nodeName().endsWith("V1") ? "sink" : "table");
+        if (stream.nodeName().endsWith("V1")) return Plans.argument(stream, "sink");
+        Object relation = Plans.argument(stream, "relation");  // since Spark 4.2, only this has the table
+        return Plans.argument((Product) (relation instanceof LogicalPlan ? relation : stream), "table");
     }
 
     private static boolean isOfDelta(Object part, String className) {

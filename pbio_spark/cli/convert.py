@@ -20,7 +20,6 @@ from pbio_spark.cli.query import (
     flags_of,
     open_input,
     query_files,
-    scan_files,
     with_name,
     with_query,
 )
@@ -33,10 +32,10 @@ from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.wire.writer import open_items
 
 if TYPE_CHECKING:
+    from ecode.types import Record
     from pbio_spark.formats import Format
     from pbio_spark.formats.body.opt_info import Nulls
     from pbio_spark.tables.api import TableQuery
-    from pbio_spark.tables.base import Scan
     from pbio_spark.tables.files.planning import FileScan
 
 
@@ -111,6 +110,7 @@ def convert(
 
     Records that are read as one version keep its history. A folder keeps the partition columns of its input, with
     their inferred types. The flags that select rows and columns are only for an input of records.
+    CSV gets a column for each member of a structure, and for each element of an array of a fixed size: at.x, gyro[0].
 
     With --type, the type itself says what may be null: pointers, such as "*date", "*double" and "*(string[])", and
     strings. --nulls is for a type that comes from the lines.
@@ -143,9 +143,8 @@ def convert(
         with query_files(files, query, skip_bad, **options) as table:
             rows, what = rewrite_records(table, output), "the query" if query else _name_records(table)
     else:
-        with _whole(_local_file(output)) as partial, scan_files(files, query, skip_bad, **options) as scan:
-            rows = _write(scan, partial, kind, guard_formulas)
-        what = "the query" if query else scan.name
+        with _whole(_local_file(output)) as partial, query_files(files, query, skip_bad, **options) as table:
+            rows, what = _write(table, partial, kind, guard_formulas), "the query" if query else _name_records(table)
     print(f"{printable(output)}: {rows} rows of {printable(what)}")
 
 
@@ -153,6 +152,21 @@ def _name_records(query: TableQuery) -> str:
     """The names of the records in the files, without planning a second read, which would repeat its warnings."""
     formats = cast("FileScan", query.table.snapshot).formats
     return ", ".join(dict.fromkeys(form.name for form in formats))
+
+
+def _list_types(query: TableQuery) -> list[Record]:
+    """The record types from which the columns come: the reader's, or else those in the files."""
+    from pbio_spark.reading.planner import ReadPlanner
+    from pbio_spark.reading.request import ReadRequest
+    from pbio_spark.tables.query.request import options_to_catalogue
+
+    files = cast("FileScan", query.table.snapshot)
+    options = files.options
+    if not options.reader_format:
+        return [format_.record for format_ in files.formats]
+    request = ReadRequest(reader_types=options.reader_format, transforms=options.transforms)
+    planner = ReadPlanner(request, options_to_catalogue(options, files.described))
+    return [wanted.record for wanted in planner.find_types(files.formats)]
 
 
 def _check_flags(source: FileKind, query: TableFlags, *of_json: object) -> None:
@@ -244,10 +258,12 @@ def _find_source(paths: Sequence[str], kind: FileKind, output: str) -> FileKind:
     return source
 
 
-def _write(scan: Scan, partial: str, kind: FileKind, guards: bool) -> int:
+def _write(table: TableQuery, partial: str, kind: FileKind, guards: bool) -> int:
     """Write a table. Returns the number of its rows."""
+    scan = table.scan()
+    types = _list_types(table) if kind is FileKind.CSV else ()
     rows = 0
-    with progress_bar() as bar, table_writer(partial, kind, scan.schema, guards=guards) as writer:
+    with progress_bar() as bar, table_writer(partial, kind, scan.schema, guards=guards, types=types) as writer:
         task = bar.add_task("", total=len(scan.tasks))
         for batch in scan.to_reader(lambda tasks: bar.track(tasks, task_id=task)):
             writer.write_batch(batch)

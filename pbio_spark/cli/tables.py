@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from enum import StrEnum
+from functools import partial
 from pathlib import PurePath
 from typing import TYPE_CHECKING, Any, BinaryIO, Protocol
 
@@ -15,6 +16,8 @@ from pbio_spark.storage.codecs import without_codec_suffix
 
 if TYPE_CHECKING:
     import pyarrow as pa
+
+    from ecode.types import Record
 
 
 class FileKind(StrEnum):
@@ -64,8 +67,12 @@ def target_of(path: str, said: FileKind | None) -> FileKind:
 
 
 @contextmanager
-def table_writer(path: str, target: FileKind, schema: pa.Schema, *, guards: bool = False) -> Iterator[TableWriter]:
+def table_writer(
+    path: str, target: FileKind, schema: pa.Schema, *, guards: bool = False, types: Sequence[Record] = ()
+) -> Iterator[TableWriter]:
     """A writer of columns to a new file; with `guards`, formulas in CSV become text.
+
+    `types` are those of the records, which tell CSV the sizes of arrays.
 
     Raises PBIO_UNSUPPORTED_TYPE for columns that such a file cannot hold.
     """
@@ -84,16 +91,11 @@ def table_writer(path: str, target: FileKind, schema: pa.Schema, *, guards: bool
         with pa.OSFile(path, "wb") as file, pa.ipc.new_file(file, schema) as arrow, _gathered(arrow) as writer:
             yield writer
     elif target is FileKind.CSV:
-        nested = next((field for field in schema if pa.types.is_nested(field.type)), None)
-        if nested is not None:
-            raise PbioError(
-                "PBIO_UNSUPPORTED_TYPE",
-                f"a CSV file cannot hold the column {nested.name}, which is of type {nested.type}",
-                file=path.removesuffix(".partial"),
-                hint="write Parquet, Arrow or JSON lines",
-            )
         with open(path, "wb") as file:
-            csv = _Csv(file, schema, guards)
+            try:
+                csv = _Csv(file, schema, guards, types)
+            except PbioError as error:
+                raise error.at(file=path.removesuffix(".partial")) from None
             yield csv
         if csv.formulas and not guards:
             what = f"cells that a spreadsheet would take as formulas: {csv.formulas}"
@@ -139,11 +141,15 @@ class _RowGroups:
 class _Csv:
     """Writes CSV, with bytes in hexadecimal, and counts the cells that begin like formulas."""
 
-    def __init__(self, file: BinaryIO, schema: pa.Schema, guards: bool) -> None:
+    def __init__(self, file: BinaryIO, schema: pa.Schema, guards: bool, types: Sequence[Record]) -> None:
         import pyarrow as pa
         from pyarrow import csv
 
+        from pbio_spark.cli.flatten import flatten
+
         self._file, self._guards, self.formulas = file, guards, 0
+        self._flatten = partial(flatten, types=types)
+        schema = self._flatten(pa.RecordBatch.from_pylist([], schema)).schema
         names = self._cells(pa.array(schema.names), "").to_pylist()
         csv.write_csv(schema.empty_table().rename_columns(names), file)
 
@@ -151,6 +157,7 @@ class _Csv:
         import pyarrow as pa
         from pyarrow import csv
 
+        batch = self._flatten(batch)
         names = batch.schema.names
         cells = pa.RecordBatch.from_arrays(list(map(self._cells, batch.columns, names)), names)
         csv.write_csv(cells, self._file, csv.WriteOptions(include_header=False))

@@ -81,9 +81,14 @@ class FormatSurvey:
         self.families = [[one for one in family if one.name] for family in families_of(self.lineage)]
 
     def formats(self) -> Iterator[tuple[Relative, Format]]:
-        """Each format after its version."""
+        """Each format after its version. One without records is left out if its variant with nulls has them."""
+        records = self.inventory.records
         for version in (one for family in self.families for one in family):
-            yield from ((version, form) for form in self.formats_of(version))
+            formats = self.formats_of(version)
+            most_nullable = max((count_nullable(form.record) for form in formats if records[form.id]), default=0)
+            for form in formats:
+                if records[form.id] or count_nullable(form.record) >= most_nullable:
+                    yield version, form
 
     @cached_property
     def steps(self) -> list[VersionStep]:

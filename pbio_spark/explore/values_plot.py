@@ -31,7 +31,7 @@ _LAST_SECOND = 253_402_300_799
 
 def values_plot(path: Place, field: str, x: str | None = None, **options: Any) -> Figure:
     """A sample of one field, coloured by version: as stored, and beside that as a read without options gives it. A
-    jump on the right is one that no transform explains.
+    jump on the right is one that no transform explains. Nulls are strokes at the foot.
 
     Args:
         path: files, folders or globs; a channel space, or its address.
@@ -66,6 +66,8 @@ def _draw_sample(sample: FieldSample, field: str) -> Figure:
     read, *across = sample.read
     name, labels, keys = sample.label_versions()
     marks = [(key, {"marker": "o", "markersize": 6, "color": pick_colour(number)}) for number, key in enumerate(keys)]
+    if any(len(dots.nulls) for dots in (*sample.stored.values(), *read.dots.values())):
+        marks.append(("null", {"marker": "|", "markersize": 8, "color": SOFT}))
     legend = Legend(marks, WIDTH / 2 - 1)
     gaps = read.explain_gaps(labels) + [f"{own.label}: {gap}" for own in across for gap in own.explain_gaps(labels)]
     note = "\n".join(wrap(gap, 64) for gap in gaps)
@@ -92,6 +94,8 @@ def _draw_panel(ax: Axes, by_version: Mapping[Relative, Dots], sample: FieldSamp
         layer = 2 + 1 / (2 + len(dots.values))  # a version with few dots would vanish below one with many
         looks: dict[str, Any] = {"markersize": 6 if sample.count < 200 else 2.5, "markeredgewidth": 0, "zorder": layer}
         ax.plot(places[dots.records], dots.values, "o", color=pick_colour(number), label=version.label, **looks)
+        if len(dots.nulls):
+            ax.vlines(places[np.unique(dots.nulls)], 0, 0.03, pick_colour(number), transform=ax.get_xaxis_transform())
     if not across:
         ax.locator_params("x", integer=True)
     elif across[0].is_time:

@@ -121,7 +121,7 @@ def test_a_rename_that_nobody_declared_leaves_the_reader_without_values(tmp_path
     pbio.write(pa.table({"Temp_": [[4.0]]}), tmp_path / "2.ffs", formatName="r")
     figure, old = values_plot(tmp_path, "temp"), {"r@1": [(0, 1), (0, 2), (2, 3)]}
     assert dots_of(figure) == [old | {"r@2": [(3, 4)]}, old | {"r@2": []}]
-    assert "No value from @2." in texts_of(figure)
+    assert "No value from @2.\nNulls in the sample: 1 from @1." in texts_of(figure)
 
 
 def test_what_cannot_be_drawn_is_refused(folder: Path) -> None:
@@ -153,3 +153,21 @@ def test_no_rename_is_suggested_by_its_name_if_another_field_has_the_values(tmp_
     description = pbio.describe(tmp_path)
     assert description.suggest_transforms() == []
     assert ["backlog_change" in row["evidence"] for row in description.findings] == [True]
+
+
+def test_values_plot_marks_and_counts_nulls(tmp_path):
+    pbio.write(pa.table({"fare": [5.0, None, 6.0, None]}), tmp_path / "trips.ffs")
+    figure = values_plot(tmp_path, "fare")
+    for panel in figure.axes[:2]:
+        assert [stroke[0, 0] for stroke in panel.collections[0].get_segments()] == [1, 3]
+        assert panel.get_xlim()[1] >= 3
+        assert panel.get_ylim()[0] > 4
+    assert any(text.get_text().startswith("Nulls in the sample: 2 ") for text in figure.findobj(Text))
+    assert not flaws(figure)
+
+
+def test_a_version_that_is_written_with_masks_is_listed_once(tmp_path):
+    rows = pa.Table.from_pylist([EVENTS[1][1], EVENTS[1][1] | {"busy": None}])
+    pbio.write(rows, tmp_path / "nodes", writeFormat=PERCENT, nulls="mask")
+    versions = pbio.describe(tmp_path / "nodes").versions
+    assert [(row["version"], row["records"]) for row in versions] == [("node@1", 0), ("node@2", 2)]

@@ -43,10 +43,14 @@ _ITEMS = 4 * RECORDS
 
 
 class Dots(NamedTuple):
-    """Finite numbers, each with the number of its record among all that were sampled, in their order."""
+    """Finite numbers, each with the number of its record among all that were sampled, in their order.
+
+    `nulls` has the record of each null.
+    """
 
     records: npt.NDArray[np.int64] = np.zeros(0, np.int64)
     values: npt.NDArray[np.float64] = np.zeros(0)
+    nulls: npt.NDArray[np.int64] = np.zeros(0, np.int64)
 
 
 @dataclass(slots=True)
@@ -76,9 +80,14 @@ class ReadColumn:
         return _with_unit(self.path, _SINCE_1970 if self.is_time else self.unit)
 
     def explain_gaps(self, labels: dict[Relative, str]) -> list[str]:
-        """The versions of which the reader gets no value, and the first error."""
+        """The versions of which the reader gets no value, the nulls of the others, and the first error."""
         empty = [labels[version] for version, dots in self.dots.items() if not len(dots.values)]
-        return [*[f"No value from {', '.join(empty)}."] * bool(empty), *list(self.failures)[:1]]
+        notes = [f"No value from {', '.join(empty)}."] if empty else []
+        with_nulls = {version: dots for version, dots in self.dots.items() if len(dots.values) and len(dots.nulls)}
+        if with_nulls:
+            counts = ", ".join(f"{len(dots.nulls):,} from {labels[version]}" for version, dots in with_nulls.items())
+            notes.append(f"Nulls in the sample: {counts}.")
+        return [*notes, *list(self.failures)[:1]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -250,13 +259,16 @@ def _to_dots(table: pa.Table | None, path: Path, records: npt.NDArray[np.int64])
     if table is None or not path or _find_leaf(table.schema, path) is None:
         return Dots()
     values, records = table.to_struct_array().combine_chunks(), records[: len(table)]
+    nulls = []
     for name in path:
         values = pc.struct_field(values, [values.type.get_field_index(name)])
         while _is_list(values.type):
+            nulls.append(records[np.asarray(values.is_null())])
             lengths = pc.list_value_length(values).fill_null(0).to_numpy()
             values, records = values.flatten(), np.repeat(records, lengths)
     numbers = _to_numbers(values)
-    return Dots(records[np.isfinite(numbers)], numbers[np.isfinite(numbers)])
+    nulls.append(records[np.asarray(values.is_null())])
+    return Dots(records[np.isfinite(numbers)], numbers[np.isfinite(numbers)], np.concatenate(nulls))
 
 
 def _to_numbers(values: pa.Array) -> npt.NDArray[np.float64]:
@@ -271,6 +283,6 @@ def _to_numbers(values: pa.Array) -> npt.NDArray[np.float64]:
 
 
 def _join(parts: Sequence[Dots]) -> Dots:
-    records, values = (np.concatenate(arrays) for arrays in zip(*parts, strict=True))
+    records, values, nulls = (np.concatenate(arrays) for arrays in zip(*parts, strict=True))
     kept = pick(len(values), _ITEMS, random.Random(0)) if len(values) > _ITEMS else slice(None)
-    return Dots(records[kept], values[kept])
+    return Dots(records[kept], values[kept], nulls)

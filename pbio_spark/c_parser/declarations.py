@@ -99,12 +99,14 @@ class Declared:
         name: the typedef or the tag, without namespaces.
         spelling: of the type in a program: `frame_t`, `struct frame`, `gps::Fix`.
         is_own: whether it is not of a library of the system.
+        warning: why the program's compiler may have seen other members.
     """
 
     name: str
     spelling: str
     record: CRecord
     is_own: bool
+    warning: PbioError | None = None
 
 
 @dataclass(slots=True)

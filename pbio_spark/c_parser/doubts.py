@@ -1,6 +1,7 @@
 """What a compiler takes without an error, although it may mean something else to the one that wrote the log.
 
 Each doubt is another reading of the header. A struct that differs in that reading is refused; the others are not.
+Only a comment that swallows a line is no reason to refuse it, and is noted with the struct.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ _CONDITION = re.compile(rb"^[ \t]*#[ \t]*(?:el)?if\b((?:\\\r?\n|/\*.*?\*/|(?!//)
 _COMPARISON = re.compile(rb"[=!]=|[<>]")
 _PRAGMA = re.compile(rb"scalar_storage_order|\w*(pack(?!et|age)|align)\w*", re.IGNORECASE)
 _PACK_BY_NAME = re.compile(rb"(#[ \t]*pragma[ \t]+pack[ \t]*\([^)\n]*?)\b(?!push\b|pop\b)([A-Za-z_]\w*)(?=[ \t]*\))")
+_CONTINUED_COMMENT = re.compile(rb"//[^\n]*\\(?=[ \t\r]*\n[ \t]*(?!//)\S)")
 _PACKED = "__attribute__((packed))"
 
 
@@ -36,18 +38,20 @@ class HeaderDoubt:
     Attributes:
         flags: more flags of the compiler.
         texts: to read in place of some files.
+        is_refusal: whether those structs are refused, or are read with a warning.
     """
 
     error: PbioError
     flags: tuple[str, ...] = ()
     texts: Mapping[str, bytes] = field(default_factory=dict)
+    is_refusal: bool = True
 
 
 def find_doubts(compilation: Compilation) -> list[HeaderDoubt]:
     """Raises PBIO_BAD_HEADER for what is certain to be misread."""
     _check_ignored(compilation)
     of_macros = (_undefined_in_conditions, _macros_as_names, _macros_alone, _macros_in_pack)
-    finders = (*of_macros, _members_without_names, _other_compilers)
+    finders = (*of_macros, _members_without_names, _other_compilers, _continued_comments)
     return list({doubt.error.reason: doubt for find in finders for doubt in reversed([*find(compilation)])}.values())
 
 
@@ -196,6 +200,21 @@ def _macros_in_pack(compilation: Compilation) -> Iterator[HeaderDoubt]:
             error = PbioError("PBIO_BAD_HEADER", reason, file=compilation.source.name, hint=hint)
             as_gcc = _PACK_BY_NAME.sub(lambda pack: pack[0] + b"_label" if b"," in pack[1] else b"//" + pack[0], text)
             yield HeaderDoubt(error, texts={name: as_gcc})
+
+
+def _continued_comments(compilation: Compilation) -> Iterator[HeaderDoubt]:
+    """A backslash joins the next line to a comment. To a compiler for Shift-JIS or Big5, it may be half a letter."""
+    for name in (compilation.main, *filter(compilation.is_own, compilation.files)):
+        text = compilation.text_of(name)
+        file = compilation.source.name if name == compilation.main else name
+        for comment in _CONTINUED_COMMENT.finditer(text):
+            before, after = text[: comment.end()], text[comment.end() :]
+            line = before.count(b"\n") + 1
+            swallowed = after.split(b"\n")[1].partition(b"//")[0].strip().decode(errors="replace")
+            reason = f"the comment at {file}:{line} ends in a backslash, and so swallows `{swallowed[:80]}`"
+            hint = "end the comment with a full stop if the compiler saw that line, and otherwise remove both"
+            error = PbioError("PBIO_DOUBTFUL_LAYOUT", reason, hint=hint)
+            yield HeaderDoubt(error, texts={name: before + b"." + after}, is_refusal=False)
 
 
 def _other_compilers(compilation: Compilation) -> Iterator[HeaderDoubt]:

@@ -92,7 +92,7 @@ def _in_setting(setting: Setting) -> Declarations:
         with suppress(PbioError):  # the program was not compiled in that way
             for spelling, other in Structs(Compilation(setting, doubt.flags, doubt.texts)).declared.items():
                 if isinstance(own := outcomes.get(spelling), Declared) and own.record.digest != other.record.digest:
-                    outcomes[spelling] = doubt.error
+                    outcomes[spelling] = doubt.error if doubt.is_refusal else replace(own, warning=doubt.error)
     lost, direct = _lost(compilation, structs)
     own_spellings = [*(spelling for spelling, one in structs.declared.items() if one.is_own), *lost]
     candidates = [spelling for spelling in own_spellings if spelling in direct] or own_spellings

@@ -51,7 +51,7 @@ class RawVersion:
 
 @dataclass(frozen=True, slots=True)
 class RawFiles:
-    """The versions of a table of raw records, in the user's order, and the doubts about their machines."""
+    """The versions of a table of raw records, in the user's order, and the doubts about their layouts."""
 
     versions: tuple[RawVersion, ...]
     doubts: tuple[Doubt, ...] = ()
@@ -159,6 +159,7 @@ def _find_doubts(structs: Sequence[CStruct], header: CHeader, options: Mapping[s
     expressions = " ".join(str(options.get(name, "")) for name in _EXPRESSIONS)
     for struct in structs:
         yield from find_system_doubts(struct, header) if "machine" in options else find_char_doubts(struct, expressions)
+        yield from struct.doubts
 
 
 def _list_read(version: RawVersion, names: Sequence[str]) -> list[CStruct]:

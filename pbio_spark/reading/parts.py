@@ -12,6 +12,7 @@ from typing import BinaryIO
 
 import pyarrow as pa
 
+from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import LimitError, PbioError
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.reading.batches import BatchMaker
@@ -20,6 +21,7 @@ from pbio_spark.reading.walking.chunkers import StructChunker, choose_chunker
 from pbio_spark.reading.walking.chunks import Chunker, Resumption
 from pbio_spark.reading.walking.raw import RawChunker
 from pbio_spark.reading.walking.raw_frames import FrameChunker
+from pbio_spark.storage.compressed import Decompressed
 
 
 def read_batches(
@@ -76,4 +78,13 @@ def open_chunker(
         chunker.is_split = plan.errors.tail == "planned"
     elif isinstance(chunker, RawChunker) and plan.errors.tail == "error" and plan.errors.mode == "FAILFAST":
         chunker.check_length(part.end)
+    if isinstance(chunker, RawChunker) and part.start == 0:
+        _check_record_size(plan, part, source, chunker)
     return chunker, replace(part, raw=chunker.layout)
+
+
+def _check_record_size(plan: ReadPlan, part: FilePart, source: BinaryIO, chunker: RawChunker) -> None:
+    """Planning has checked the files of a batch, unless their length is known only once they are decompressed."""
+    is_unchecked = plan.wording.is_stream or isinstance(source, Decompressed)
+    if is_unchecked and plan.strict != "silent" and (doubt := chunker.doubt_size()):
+        report_doubt(doubt, plan.strict, place=part.name)

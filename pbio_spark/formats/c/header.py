@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Literal, TypedDict
 
 from ecode.suggest import suggest_names
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.c.unpacking import FlexibleArray, Unpacking
 from pbio_spark.formats.format import Format
@@ -53,6 +54,7 @@ class CStruct:
         name: in the header.
         to_image: makes the record, in place of `unpacking`, of a message that no struct describes.
         plain_chars: the paths of the numbers of type `char`, whose sign depends on the machine.
+        doubts: about the text of its header.
     """
 
     format: Format
@@ -64,6 +66,7 @@ class CStruct:
     flexible: FlexibleArray | None = None
     to_image: Callable[[bytes], bytes] | None = None
     plain_chars: tuple[str, ...] = ()
+    doubts: tuple[Doubt, ...] = ()
 
 
 class CLists(TypedDict, total=False):

@@ -18,6 +18,7 @@ from ecode.suggest import did_you_mean
 from ecode.types import CHAR, INT32, Array, Basic, Field, Kind, Notes, Ref, Type
 from pbio_spark.c_parser.declarations import CField, CRecord, CType, Declared
 from pbio_spark.c_parser.process import parse_header, parse_headers
+from pbio_spark.doubts import Doubt, report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.body.opt_info import notes_to_opt_info
 from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
@@ -49,6 +50,8 @@ def header_to_format(header: CHeader, *, has_all_notes: bool = False) -> Format:
     """The format of a header's struct. Raises what `header_to_struct` and `check_chosen` raise."""
     struct = header_to_struct(header, has_all_notes=has_all_notes)
     check_chosen((*header.union_members, *header.skip_fields), [struct])
+    for doubt in struct.doubts:
+        report_doubt(doubt, None)
     return struct.format
 
 
@@ -76,7 +79,9 @@ def header_to_struct(header: CHeader, name: str | None = None, *, has_all_notes:
     form = Format.from_structs(layouts, header.machine)
     size = declared.size if top.unpacking is None else top.unpacking.size
     struct = CStruct(form, size, top.unpacking, frozenset(walk.chosen), tuple(walk.paths), own, top.flexible)
-    return replace(struct, plain_chars=tuple(walk.plain_chars))
+    warning = chosen.warning
+    doubts = () if warning is None else (Doubt(warning.code, warning.reason, warning.hint or "", is_new=True),)
+    return replace(struct, plain_chars=tuple(walk.plain_chars), doubts=doubts)
 
 
 def check_chosen(paths: Iterable[str], structs: Sequence[CStruct]) -> None:

@@ -17,6 +17,7 @@ import numpy as np
 from ecode.native import Kernel, Table
 from ecode.native.table import address_of
 from pbio_spark.columns import Plan, beyond_to_text, explain
+from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CStruct
@@ -28,6 +29,9 @@ from pbio_spark.wire import MAGIC, TruncatedError
 from pbio_spark.wire.container import archive_of, truncated_frame
 from pbio_spark.wire.header import header_to_bytes
 from pbio_spark.wire.window import Window
+
+_MANY_RECORDS = 16
+"""Among fewer records, a trailer often divides evenly by chance."""
 
 SIZE_HINT = "check the packing of the struct (#pragma pack, packed), machine and skipBytes"
 SHAPE_HINT = "a file with a trailer needs recordCount, and one with several kinds of record cFrame"
@@ -139,6 +143,23 @@ class RawLayout:
         offset, name = end if length > self.skip else 0, self.structs[0].format.name
         return TruncatedError("PBIO_TRUNCATED", reason, file=file, offset=offset, format=name, hint=hint)
 
+    def doubt_size(self, length: int) -> Doubt | None:
+        """What follows the counted records of a file is a trailer, unless it divides evenly among many of them."""
+        if self.records is None or self.records < _MANY_RECORDS:
+            return None
+        missing, remainder = divmod(length - self.offset(self.records), self.records)
+        if missing <= 0 or remainder:
+            return None
+        reason = (
+            f"{self.structs[0].name} has {self.size} bytes, but the {self.records} records of recordCount would fill "
+            f"the file if it had {self.size + missing}"
+        )
+        hint = (
+            f"check the machine and the packing, or add the missing members, such as `unsigned char rest[{missing}];`; "
+            "or, if the rest of the file is a trailer, read it without strict=all"
+        )
+        return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint, is_new=True)
+
     def explain(self, number: int, record: bytes, plan: Plan | None, status: int, encoding: str) -> PbioError:
         """The error of a bad entry in a file or a binary value, without its place. See `explain` for the rest.
 
@@ -227,6 +248,9 @@ class RawChunker:
         """Raise PBIO_TRUNCATED for a part that does not end with a record, before any is read with a wrong layout."""
         if (error := self._misfit(end)) is not None:
             raise error
+
+    def doubt_size(self) -> Doubt | None:
+        return self._layout.doubt_size(self._source.seek(0, os.SEEK_END))
 
     def _misfit(self, end: int) -> TruncatedError | None:
         layout, length = self._layout, self._source.seek(0, os.SEEK_END)

@@ -10,6 +10,7 @@ from typing import BinaryIO
 
 import numpy as np
 
+from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.options.options import Options, fails_on_truncation
@@ -80,6 +81,8 @@ def raw_file_index(
             return replace(unknown, points=_boundaries(source, file, layout, options, may_walk=walk)), None
         size = file.size if frames is None else frames.size
         _warn_of_erased_tail(source, file.path, layout, layout.count(size))
+    if frames is None and (doubt := layout.doubt_size(size)):  # a task checks a compressed file
+        report_doubt(doubt, options.strict, place=file.path)
     points = _points(layout, size, frames, min(options.max_partition_bytes or STEP, STEP))
     return FileIndex(size, file.modified, layout.formats, (layout.count(size),), points, True, frames=frames), None
 

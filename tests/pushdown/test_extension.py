@@ -8,6 +8,7 @@ import sys
 import pytest
 
 from pbio_spark.spark.adapter import jar
+from tests.spark.ingest.job import Job, typed
 
 SESSION = """
 import json, sys
@@ -37,11 +38,16 @@ print(json.dumps([errors, rows, spark.catalog.tableExists("own"), is_kept]))
 """
 
 
-def test_this_spark_has_all_methods_that_the_adapter_looks_for(on):
+def test_the_adapter_knows_the_methods_and_the_plans_of_this_spark(on, tmp_path):
+    path = str(Job(tmp_path / "in").land(typed(temp="float64 degC"), {"temp": 1.0}))
+    on.read.load(path, "pbio").write.format("noop").mode("append").save()
+    writer = on.readStream.load(path, "pbio", readerFormat="sensor@1").writeStream.trigger(availableNow=True)
+    writer.start(format="noop", checkpointLocation=str(tmp_path / "state")).awaitTermination()
+
     loader = on._jvm.java.lang.Thread.currentThread().getContextClassLoader()
-    missing = loader.loadClass("pbio_spark.Caller").getDeclaredField("MISSING")
-    missing.setAccessible(True)
-    assert list(missing.get(None)) == []
+    warned = loader.loadClass("pbio_spark.Settings").getDeclaredField("WARNED")
+    warned.setAccessible(True)
+    assert [text for text in warned.get(None).toArray() if "Spark lacks" in text or "units" in text] == []
 
 
 @pytest.mark.more

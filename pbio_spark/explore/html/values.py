@@ -55,7 +55,7 @@ def _plot(by_version: Mapping[Relative, Dots], count: int) -> Markup | None:
     if not len(numbers):
         return None
     low, high, paths = numbers.min(), numbers.max(), []
-    for number, (records, own) in enumerate(by_version.values()):
+    for number, (records, own, _) in enumerate(by_version.values()):
         shares = (high / 2 - own / 2) / (high / 2 - low / 2) if high / 2 > low / 2 else np.full(len(own), 0.5)
         xs, ys = ((records + 0.5) / count * _WIDTH).round().astype(int), (shares * _HEIGHT).round().astype(int)
         points = "".join(f"M{x} {y}h0" for x, y in sorted(set(zip(xs.tolist(), ys.tolist(), strict=True))))

@@ -9,21 +9,62 @@ from collections.abc import Iterable, Mapping
 _LISTED, _NEAREST = 8, 4
 """How many names a hint lists in full, and how many it picks from more."""
 
+_ABBREVIATION = 3
+"""The most letters of a word in which another letter gives another meaning."""
+
 
 def did_you_mean(word: str, known: Iterable[str], written: Mapping[str, str] | None = None) -> str:
     """A hint such as `did you mean 'formatName'?`, or an empty string when no word is close.
 
-    `written` maps known words to their preferred spelling.
+    `written` maps known words to their preferred spelling. A word that names another quantity is not suggested.
 
     >>> did_you_mean("formatname", ["formatName", "formatId"])
     "did you mean 'formatName'?"
+    >>> did_you_mean("int128", ["int8"]), did_you_mean("length_km", ["length_m"])
+    ('', '')
     """
     by_folded = {candidate.casefold(): candidate for candidate in known}
     near = difflib.get_close_matches(word.casefold(), by_folded, n=1, cutoff=0.6)
     if not near:
         return ""
     found = by_folded[near[0]]
+    if _is_other_quantity(word, found):
+        return ""
     return f"did you mean {found if written is None else written[found]!r}?"
+
+
+def _is_other_quantity(name: str, other: str) -> bool:
+    """Whether two similar names differ in a number, or in an abbreviation such as `km`, `rx` or `max`."""
+    numbers, other_numbers = ("".join(re.findall(r"\d", text)) for text in (name, other))
+    if numbers and other_numbers and numbers != other_numbers:
+        return True
+    words, other_words = (_words(text.rpartition(".")[2]) for text in (name, other))
+    if len(words) != len(other_words) or sum(map(str.isalpha, words)) < 2:
+        return False
+    pairs = zip(words, other_words, strict=True)
+    return any(max(len(a), len(b)) <= _ABBREVIATION and sorted(a) != sorted(b) for a, b in pairs)
+
+
+def suggest_spelling(word: str, known: Iterable[str]) -> str:
+    """`did_you_mean` for units and machines, in whose names every letter counts.
+
+    Only case, punctuation and two swapped letters are corrected. If several names fit, the hint lists them.
+
+    >>> [suggest_spelling(word, ["m", "km", "min", "mph", "mW", "MW"]) for word in ("Km", "mni", "kmh", "mw")]
+    ["did you mean 'km'?", "did you mean 'min'?", '', "choose between 'MW' and 'mW'"]
+    """
+    letters = _to_letters(word[:80])
+    spellings = {letters}
+    for at in range(1, len(letters) - 1):  # the first letter may be a prefix, so it stays
+        spellings.add(letters[:at] + letters[at + 1] + letters[at] + letters[at + 2 :])
+    fitting = sorted({repr(name) for name in known if _to_letters(name) in spellings})
+    if len(fitting) > 1:
+        return f"choose between {' and '.join(fitting)}"
+    return f"did you mean {fitting[0]}?" if fitting else ""
+
+
+def _to_letters(name: str) -> str:
+    return re.sub(r"[-_/ ]", "", name).casefold()
 
 
 def suggest_names(word: str, known: Iterable[str], all_in: str = "") -> str:

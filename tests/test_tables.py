@@ -146,7 +146,7 @@ def test_a_bad_row_is_named_and_those_before_it_stay(tmp_path: Path) -> None:
         (lambda path: pbio.open_writer(path / "a.ffs", LOAD, Nulls="mask"), "PBIO_BAD_OPTION", "'*float64' in JSON"),
         (lambda path: pbio.Format.of(["load"]), "PBIO_BAD_TYPE", "JSON such as"),
         (
-            lambda path: pbio.Format.of(pbio.parse_record(LOAD), "spark"),
+            lambda path: pbio.Format.of(pbio.parse_record(LOAD), "sprac"),
             "PBIO_UNKNOWN_MACHINE",
             "did you mean 'sparc'?",
         ),

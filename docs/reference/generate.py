@@ -51,6 +51,8 @@ from pbio_spark.formats.body.type_string import type_to_type_string
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spark_names import BINARY, SPARK_NAMES
 from pbio_spark.options.options import OLDER_NAMES, READS, Options, option_name
+from pbio_spark.options.values import age
+from pbio_spark.quantities import parse_duration
 
 REFERENCE = Path(__file__).parent
 
@@ -101,7 +103,7 @@ def options() -> str:
             scopes.append("bp5: " + ", ".join(scope for scope in READS if scope in bp5.metadata["scopes"]))
             meaning += "" if bp5.metadata["doc"] == meaning else f" **BP5:** {bp5.metadata['doc']}"
         value = entry.metadata["parse"].__doc__
-        cells = (meaning, _default(entry.default), kinds.get(value, value), "; ".join(scopes))
+        cells = (meaning, _default(entry.default, entry.metadata["parse"]), kinds.get(value, value), "; ".join(scopes))
         lines.append(f"| `{option_name(name)}` | {' | '.join(cells)} |")
         if name in OLDER_NAMES:
             lines.append(
@@ -110,7 +112,9 @@ def options() -> str:
     return "\n".join(lines) + "\n"
 
 
-def _default(value: object) -> str:
+def _default(value: object, parse: object) -> str:
+    if parse is age:  # which needs its unit
+        return f"`{parse_duration(f'{value}s', 'd'):g}d`"
     if value in (None, (), MISSING):
         return ""
     return f"`{str(value).lower() if isinstance(value, bool) else value}`"

@@ -38,6 +38,13 @@ _OTHERWISE = {
 _TYPE_WORDS = ("void", "char", "short", "int", "long", "float", "double", "signed", "unsigned", "string", "TYPE_NAME")
 
 
+def _suggest_program(condition: str) -> str:
+    """The hint for a condition without a program. It quotes the condition whole, and only if that names its record."""
+    if len(condition) <= 200 and re.search(r"\binput\b", condition):
+        return f"a condition is the program {{ return {condition}; }}"
+    return "write the condition as a program, such as { return input.x > 1; }"
+
+
 class _Fed(LarkLexer):
     """Replaces lark's own lexer: tokens are fed by hand."""
 
@@ -173,7 +180,7 @@ class _Parse:
             if self.source.lstrip().startswith("@"):
                 hint = "@FILE is for command lines; give the text of the program"
             elif not any(sign in self.source for sign in "{;"):  # as Spark's `filter` takes it
-                hint = f"a condition is the program {{ return {self.source.strip()[:60]}; }}"
+                hint = _suggest_program(self.source.strip())
             self._report(lexeme.at, "a program begins with '{'", hint)
 
     def _token(self, lexeme: Lexeme) -> Token:

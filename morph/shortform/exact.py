@@ -39,7 +39,7 @@ from morph.shortform.expressions import (
     tokenize,
 )
 from morph.shortform.factors import SAME, Scale
-from morph.shortform.numbers import CODES, WORDS, convert_value
+from morph.shortform.numbers import CODES, WORDS, convert_value, count_decimals
 from morph.shortform.terms import Term, combine
 from morph.twins import has_null_elements, is_nullable
 from morph.units import Path, field_at, record_to_fields
@@ -60,9 +60,6 @@ class ScaleDoubt(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.reason}; {self.hint}"
-
-
-_CUT_FRACTION = ScaleDoubt("a fraction is cut off", "say what is meant with round(...), floor(...) or a cast")
 
 
 class Exact(NamedTuple):
@@ -92,9 +89,8 @@ def make_exact(text: str, source: Record, prefix: str, target: Field) -> Exact:
     if reader.says_null and term.nulls and not reader.has_room_for_null:
         hint = f'let the field be null, as in "*{core}" or with nulls=mask; or give None to leave it out in all records'
         raise NotExpressibleError("the expression may give NULL, but the field cannot be null", hint)
-    exact = Exact(
-        text, term.line, reader.has_names, tuple(reader.warnings), (_CUT_FRACTION,) if reader.cuts_fraction else ()
-    )
+    doubts = (_doubt_fraction(text, reader, source, target),) if reader.cuts_fraction else ()
+    exact = Exact(text, term.line, reader.has_names, tuple(reader.warnings), doubts)
     # A result that always fits needs only the low bits that its field has.
     if not (
         term.checks or term.nulls or (term.is_changed and reader.fill(reader.tree, _Use(bits=8 * core.size)).is_changed)
@@ -103,6 +99,19 @@ def make_exact(text: str, source: Record, prefix: str, target: Field) -> Exact:
     refusal = f'({OVERFLOW}, "")' if term.type is None else OVERFLOW
     text = f"{' && '.join(term.checks)} ? {term.after('?')} : {refusal}" if term.checks else term.text
     return exact._replace(text=f"{' || '.join(term.nulls)} ? NULL : {text}" if term.nulls else text)
+
+
+def _doubt_fraction(text: str, reader: TermReader, source: Record, target: Field) -> ScaleDoubt:
+    """Rounding alone is no remedy if plain numbers fill a decimal: `round(cents / 100.0)` stores 1250 cents as 0.13."""
+    hint = "say what is meant with round(...), floor(...) or a cast"
+    read = (field_at(source, mention.path) for mention in reader.formula.mentions)
+    scale = 10 ** count_decimals(target.notes)
+    if scale > 1 and not any(field and count_decimals(field.notes) for field in read):
+        hint = (
+            f"the field stores 1 as {scale}: write 'round(({text}) * {scale})' if the expression gives the amount, "
+            f"or 'round({text})' if it gives the stored number"
+        )
+    return ScaleDoubt("a fraction is cut off", hint)
 
 
 @dataclass(frozen=True, slots=True)

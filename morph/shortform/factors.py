@@ -8,13 +8,14 @@ Fraction(9, 25)
 
 from __future__ import annotations
 
+import re
 from fractions import Fraction
 from functools import lru_cache
 from typing import NamedTuple
 
-from ecode.suggest import did_you_mean
+from ecode.suggest import suggest_spelling
 from morph.shortform.expressions import NotExpressibleError
-from morph.spellings import find_registry, list_readings, unit_to_spelling
+from morph.spellings import COMMON_NAMES, find_registry, list_readings, unit_to_spelling
 
 
 class Scale(NamedTuple):
@@ -28,6 +29,9 @@ class Scale(NamedTuple):
 
 
 SAME = Scale()
+
+_MEANINGFUL_CASE = re.compile(r"NM|Cal(orie)?s?|[kKmMgG]i?b")
+"""Nautical miles, food calories and bits. In another case they would be nanometres, small calories and bytes."""
 
 
 @lru_cache(maxsize=256)
@@ -57,13 +61,14 @@ def _explain(source: str, target: str) -> str:
     if have and want:
         return f"{source!r} ({have}) cannot become {target!r} ({want})"
     unknown = target if have else source
-    hint = did_you_mean(unknown, _list_names(have or want))
+    hint = "" if _MEANINGFUL_CASE.fullmatch(unknown) else suggest_spelling(unknown, _list_names(have or want))
     return f"unknown units {unknown!r}{f'; {hint}' * bool(hint)}"
 
 
 @lru_cache(maxsize=16)
 def _list_names(dimension: str) -> list[str]:
-    return [name for name in find_registry() if _find_dimension(name) == dimension] if dimension else []
+    names = (*find_registry(), *COMMON_NAMES, "km/h")
+    return [name for name in names if _find_dimension(name) == dimension] if dimension else []
 
 
 def _find_dimension(unit: str) -> str:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Literal
 
-from ecode.suggest import did_you_mean
+from ecode.suggest import suggest_spelling
 from pbio_spark.c_parser.targets import AVR, XTENSA, describe_target, target_flags
 from pbio_spark.errors import PbioError
 from pbio_spark.extras import install_hint
@@ -66,7 +66,7 @@ def machine_named(name: str | Machine) -> Machine:
         return name
     machine = (MACHINES.get(name) or _target_to_machine(name)) if isinstance(name, str) else None
     if machine is None:
-        hint = did_you_mean(str(name), MACHINES) or f"one of {', '.join(MACHINES)}; {_TARGET_HINT}"
+        hint = suggest_spelling(str(name), MACHINES) or f"one of {', '.join(MACHINES)}; {_TARGET_HINT}"
         raise PbioError("PBIO_UNKNOWN_MACHINE", f"unknown machine {name!r}", hint=hint)
     return machine
 

@@ -19,7 +19,7 @@ from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format, type_to_reader_type
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.options.options import Options, Scope
-from pbio_spark.options.parse import check_known, parse_options
+from pbio_spark.options.parse import STEPS_HINT, check_known, parse_options
 
 _OF_TYPES = ("readerformat", "writeformat", "transforms")
 
@@ -60,6 +60,8 @@ def _option_to_string(name: str, value: Any, formats: list[Format]) -> str:
     if name.lower() in ("filter", "transform", "where", "predicate") and not isinstance(value, str):
         hint = "give its text: path.read_text()" if isinstance(value, os.PathLike) else ""
         hint = hint or ("give SQL text, such as x > 3" if name.lower() == "predicate" else "")
+        if name.lower() == "transform" and isinstance(value, Mapping | list | tuple):
+            hint = STEPS_HINT
         raise PbioError(
             "PBIO_BAD_OPTION",
             f"option {name!r} cannot be of type {type(value).__name__}",

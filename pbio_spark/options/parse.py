@@ -29,7 +29,7 @@ from pbio_spark.errors import PbioError
 from pbio_spark.kafka.address import is_kafka, parse_address
 from pbio_spark.options.options import DECODES, KAFKA_PREFIX, OLDER_NAMES, READS, WRITES, Options, Scope, option_name
 from pbio_spark.options.session import STRICT_SETTING, setting_to_strict, settings_to_defaults
-from pbio_spark.options.values import NotAValue, instant
+from pbio_spark.options.values import NotAValue, instant, predicate
 from pbio_spark.storage.settings import STORAGE, StorageSettings, is_storage
 
 HADOOP = "hadoopsecrets"
@@ -80,17 +80,20 @@ OF_RAW = (
 OF_MATCHING = ("diff_threshold", "mismatch_threshold", "field_weights", "on_reject")
 """The options that say which formats reach a wanted type, and what happens to others."""
 
-OF_KAFKA = {
+OF_OTHER_SOURCES = {
     "subscribe": "channel",
     "assign": "channel",
     "topic": "channel",
     "subscribePattern": "channelPattern",
     "maxOffsetsPerTrigger": "maxRecordsPerTrigger",
+    "where": "predicate",
 }
-"""Options of Spark's Kafka source and sink -> their names here."""
+"""Options of other sources, such as Spark's for Kafka -> their names here."""
 
 OF_PBIO = {"filter": "where"}
 """Options of the source "pbio" -> their names in the source "bp5"."""
+
+STEPS_HINT = "give steps between versions as a list in the option transforms"
 
 WRONG = (ValueError, KeyError, OverflowError, RecursionError)
 """The errors of parsing an invalid value, including one that is too large or nested too deeply."""
@@ -114,6 +117,7 @@ def parse_options(given: Mapping[str, str], *scopes: Scope) -> Options:
     """
     parsed = parse_table(Options, given, *scopes)
     _check_older_names(given)
+    _check_programs(parsed, scopes)
     _check_nulls(parsed)
     _check_store(parsed)
     if set(scopes) <= {*READS, *WRITES}:
@@ -261,6 +265,21 @@ def _bad_value(name: str, value: str, what: str, error: Exception) -> PbioError:
     return PbioError("PBIO_BAD_OPTION", reason, hint=hint)
 
 
+def _check_programs(parsed: Mapping[str, object], scopes: Collection[Scope]) -> None:
+    """Refuse a `transform` or a `filter` that is no program, but a value of `transforms` or `predicate`."""
+    if re.match(r'\s*(\[|\{\s*"\w+"\s*:)', str(parsed.get("transform", ""))):
+        raise PbioError("PBIO_BAD_PROGRAM", "the transform is JSON, and not E-code", hint=STEPS_HINT)
+    condition = str(parsed.get("filter", ""))
+    if not condition or re.search(r"\{|\binput\b", condition) or set(READS).isdisjoint(scopes):
+        return
+    try:
+        predicate(condition)
+    except (*WRONG, PbioError):
+        return  # it is no SQL either, so the compiler of E-code explains it
+    hint = f"give it as predicate={json.dumps(condition, ensure_ascii=False)}"
+    raise PbioError("PBIO_BAD_PROGRAM", "the filter is SQL, and not E-code", hint=hint)
+
+
 def _check_place(parsed: Mapping[str, object], scopes: Collection[Scope]) -> None:
     """Refuse several ways of naming channels or columns, and options of channels mixed with those of files."""
     ways = [name for name in ("channel", "channels", "channel_pattern") if parsed.get(name)]
@@ -342,7 +361,7 @@ def _unknown(table_of: type[Any], key: str, scopes: tuple[Scope, ...]) -> PbioEr
     """The error for an option that is unknown or applies elsewhere. Spark has lower-cased its name."""
     table = {option_name(f.name): f.metadata["scopes"] for f in fields(table_of)}
     places = {name: " and ".join(its) for name, its in table.items()}
-    elsewhere = OF_KAFKA if table_of is Options else OF_PBIO
+    elsewhere = OF_OTHER_SOURCES if table_of is Options else OF_PBIO
     spelling = {name.lower(): name for name in (*elsewhere, *table)}
     spelling |= {OLDER_NAMES[f.name].lower(): option_name(f.name) for f in fields(table_of) if f.name in OLDER_NAMES}
     name, place = spelling.get(key.lower(), key), " or ".join(scopes)

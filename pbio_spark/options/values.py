@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from zoneinfo import ZoneInfo
 
 from ecode.json_text import parse_json
-from ecode.suggest import did_you_mean
+from ecode.suggest import did_you_mean, suggest_spelling
 from ecode.types import Default, Record
 from pbio_spark.doubts import STRICT_WORDS, Strict
 from pbio_spark.errors import PbioError
@@ -325,7 +325,7 @@ def machine(value: str) -> str:
     try:
         machine_named(name)
     except PbioError:
-        raise NotAValue(did_you_mean(value, MACHINES)) from None
+        raise NotAValue(suggest_spelling(value, MACHINES)) from None
     return name
 
 

@@ -188,7 +188,8 @@ def listed_paths(paths: Path | Sequence[Path]) -> tuple[str, ...]:
 
 def _names(columns: Iterable[str]) -> list[str]:
     if isinstance(columns, str):
-        raise PbioError("PBIO_BAD_OPTION", "columns is a string", hint=f"give a list: [{columns!r}]")
+        listed = columns if columns.startswith("[") else [name.strip() for name in columns.split(",")]
+        raise PbioError("PBIO_BAD_OPTION", "columns is a string", hint=f"give a list: {listed}")
     if not isinstance(columns, Iterable):
         raise PbioError("PBIO_BAD_OPTION", f"columns cannot be a {_kind(columns)}", hint="give a list of names")
     return list(map(str, columns))

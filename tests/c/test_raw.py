@@ -142,7 +142,7 @@ def test_ffs_files_join_only_on_request(tmp_path) -> None:
     [
         ({"cHeader": {"v1/*": V1, "v2/*": V2}}, "no pattern of the option 'cHeader' fits the file: v1/*, v2/*"),
         ({"cHeader": {"*": {"cHeader": V1, "mashine": "arm"}}}, "did you mean 'machine'?"),
-        ({"cHeader": {"*": {"cHeader": V1, "machine": "spark"}}}, "did you mean 'sparc'?"),
+        ({"cHeader": {"*": {"cHeader": V1, "machine": "sprac"}}}, "did you mean 'sparc'?"),
         ({"cHeader": {"*": {"cStruct": "a"}}}, "'*' has no header"),
         ({"cHeader": {"*": None}}, "has no header"),
         ({"cHeader": {"[": V1}}, "a bracket is not closed"),

@@ -113,7 +113,7 @@ def test_formats_of_one_record_type_are_one(pbio: Pbio, tmp_path: Path) -> None:
     rows = [line.split() for line in pbio("match", path, f"{path}#r@1").out.splitlines()[1:]]
     assert [row[0] for row in rows] == ["r@1", "r@2"]
     assert "+ b: int32" in pbio("diff", f"{path}#r@1", f"{path}#r@2").out
-    assert "did you mean 'r@2'" in pbio("diff", f"{path}#r@1", f"{path}#r@22").err
+    assert "did you mean" not in pbio("diff", f"{path}#r@1", f"{path}#r@22").err
 
 
 def test_match_shows_what_may_only_have_changed_its_name(pbio: Pbio, tmp_path: Path) -> None:

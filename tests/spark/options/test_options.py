@@ -12,7 +12,7 @@ from pbio_spark.bp5.table.options import Bp5Options
 from pbio_spark.errors import PbioError
 from pbio_spark.options.from_python import options_of, options_to_strings
 from pbio_spark.options.options import Options, Scope, option_name, options_to_key
-from pbio_spark.options.parse import MAY_BE_EMPTY, OF_KAFKA, parse_options, parse_table, paths_of
+from pbio_spark.options.parse import MAY_BE_EMPTY, OF_OTHER_SOURCES, parse_options, parse_table, paths_of
 
 
 @pytest.mark.parametrize(
@@ -173,7 +173,7 @@ def test_options_of_kafka_are_told_what_they_are_called_here(name: str, scope: S
 
 
 def test_what_options_of_kafka_are_called_are_options() -> None:
-    assert set(OF_KAFKA.values()) <= {option_name(field.name) for field in fields(Options)}
+    assert set(OF_OTHER_SOURCES.values()) <= {option_name(field.name) for field in fields(Options)}
 
 
 def test_what_spark_adds_is_tolerated() -> None:

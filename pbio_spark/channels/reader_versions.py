@@ -208,7 +208,7 @@ def warn_if_unnamed(
         if fields := [field for field in redefined if code is None or is_mentioned(code, field.rpartition(".")[2])]:
             before, now = versions = name_versions(seen, store, earlier, seen.format)
             reason = (
-                f"{', '.join(fields)} has one meaning in {before} and another in {now}, and the subscription to "
+                f"the meaning of {', '.join(fields)} differs between {before} and {now}, and the subscription to "
                 f"{seen.name!r} names neither"
             )
             hint = (

@@ -22,8 +22,9 @@ from morph.units import record_to_fields
 from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.evolve import with_transforms
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
-from pbio_spark.formats.history import prior_ids, with_history
+from pbio_spark.formats.history import prior_ids, with_histories, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.machine import MACHINES
 from pbio_spark.formats.record_json import json_to_record
@@ -32,6 +33,8 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.reading.version_names import find_called, find_end, find_numbered, is_end, show_versions
 
 T = TypeVar("T")
+
+_HASHED_ID = re.compile("[0-9a-fA-F]{24}")
 
 MOST_GUESSED = 32
 """How many record types are laid out for all machines, in search of a missing body."""
@@ -200,6 +203,10 @@ class Catalogue:
             return [record_to_known(form.record, known) for form in same.values()] or [record_to_known(record, known)]
         if by_id := [form for form in known if name.lower() == form.id.hex()]:
             return by_id[:1]
+        if _HASHED_ID.fullmatch(name) and (
+            masked := [form for form in with_histories(known) if _find_unmasked_id(form) == name.lower()]
+        ):
+            return masked[:1]
         by_key = {form.id.hex(): form for form in known}
         history, read = _to_history(known), list(read)
         if is_end(name) and not any(form.name == name for form in known):
@@ -231,6 +238,14 @@ class Catalogue:
 def resolve_label(type_: T, store: FormatStore) -> T | Format:
     """The format that `name@version` or an ID means in a store; any other type as it is. Raises PBIO_UNKNOWN_FORMAT."""
     return with_history(Catalogue(store=store).find(type_), store.get) if is_label(type_) else type_
+
+
+def _find_unmasked_id(form: Format) -> str | None:
+    """The ID that a writer named, if `nulls=mask` has stored this variant in place of that format."""
+    with suppress(PbioError):
+        unmasked = record_to_format(without_nulls(form.record), form.machine or "native")
+        return with_transforms(unmasked, form.transforms, form.history).id.hex()
+    return None
 
 
 def _to_history(formats: Iterable[Format], own: tuple[Transform, ...] = ()) -> History:

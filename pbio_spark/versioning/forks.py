@@ -25,7 +25,7 @@ from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.history import KnownVersions
 
-_ACCEPT = "or, once all jobs name types or IDs, make this one call with strict=false"
+_ACCEPT = "or, once all jobs name types or IDs, accept it by this one call without strict=all"
 
 
 def doubt_fork(stored: Iterable[Format], added: Iterable[Format]) -> Doubt | None:
@@ -39,7 +39,8 @@ def doubt_fork(stored: Iterable[Format], added: Iterable[Format]) -> Doubt | Non
 
 def doubt_new_format(format_: Format, store: FormatStore) -> Doubt | None:
     """The doubt about a format that is about to enter a store, such as that of a space."""
-    if not carries_transforms(format_) or store.get(format_.id) is not None:
+    carrier = next(filter(carries_transforms, (format_, *format_.history)), None)
+    if carrier is None or store.get(carrier.id) is not None:
         return None
     return doubt_fork(store, [format_])
 

@@ -39,6 +39,13 @@ LOST_CORRECTION = Doubt(
 )
 
 
+NAME_ONE_VERSION = (
+    "if the values are as they were read, name the same version in the read and in the write; or, if the job has "
+    "converted them, drop the metadata of such columns"
+)
+"""The hint for a writer who names another version than the tags do."""
+
+
 class TagConflict(NamedTuple):
     """A column was read as a version in which it means something else than in the target.
 

@@ -62,6 +62,7 @@ class Fleet:
         self.root, self.random, self.strict, self.names = root, Random(seed), strict, names
         self.landing = root / "landing"
         self.options = {"channel": "trips"} if seed % 2 else {}
+        self.writing = {"mode": "append", "nulls": "mask" if seed % 4 > 1 else None}
         self.versions, self.last_id = [FIRST], 0
         if self.options:
             pbio.ChannelSpace.create(self.landing, concentrator="off").create_channel("trips", FIRST.format)
@@ -139,11 +140,11 @@ class Fleet:
             channel = space.evolve_channel("trips", type_) if is_adopted else space.channel("trips")
             channel.submit(row, format=type_)
         else:
-            pbio.write(pd.DataFrame([row]), self.landing, mode="append", writeFormat=type_, strict=strict)
+            pbio.write(pd.DataFrame([row]), self.landing, writeFormat=type_, strict=strict, **self.writing)
         return read_back(self.landing, **self.options)
 
     def _append(self, rows, folder, **options):
-        pbio.write(rows, self.root / folder, mode="append", strict=self.strict, **options)
+        pbio.write(rows, self.root / folder, strict=self.strict, **self.writing, **options)
         return read_back(self.root / folder)
 
 

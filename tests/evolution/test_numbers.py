@@ -79,6 +79,28 @@ def test_only_the_write_that_moves_numbers_is_a_doubt(place, type_, kilometres):
     assert lengths(place) == pytest.approx([1, 2, kilometres, kilometres])
 
 
+def test_masks_for_nulls_hide_no_backfill(folder):
+    def write(type_, strict):
+        folder.write(pd.DataFrame({"length": [1.0, None]}), writeFormat=type_, nulls="mask", strict=strict)
+
+    write(KM, "all")
+    expect_new_doubt("PBIO_HISTORY_CHANGED", lambda strict: write(LINKED_ARCHIVE, strict))
+
+
+@pytest.mark.parametrize("version", [FRACTION, PERCENT], ids=["first", "evolved"])
+def test_the_id_of_a_version_names_it_in_a_folder_that_has_only_its_variant_with_masks(tmp_path, version):
+    place = Folder(tmp_path / "folder")
+    for name in (version, version.id.hex()):
+        place.write(pd.DataFrame({"load": [1.0, None]}), writeFormat=name, nulls="mask", strict="all")
+    assert place.read(version.id.hex(), strict="all") == [{"load": 1.0}, {"load": None}] * 2
+
+
+def test_a_scan_that_is_written_as_an_id_brings_its_history_to_a_new_folder(place, tmp_path):
+    copy = Folder(tmp_path / "copy")
+    copy.write(place.scan(METRES.id.hex()), writeFormat=METRES.id.hex(), strict="all")
+    assert lengths(copy, "oldest") == [1, 2]
+
+
 def test_a_fork_is_found_in_any_file_of_a_large_folder(tmp_path):
     place = Folder(tmp_path / "folder")
     for number in range(100):

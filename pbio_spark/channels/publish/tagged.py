@@ -22,7 +22,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import Trust, were_corrected
 from pbio_spark.versioning.history import KnownVersions
-from pbio_spark.versioning.tags import LOST_CORRECTION, ColumnTags, TagConflict
+from pbio_spark.versioning.tags import LOST_CORRECTION, NAME_ONE_VERSION, ColumnTags, TagConflict
 
 
 class TagVerdict(NamedTuple):
@@ -74,7 +74,7 @@ def judge_named(columns: pa.Schema, named: Format, versions: ChannelVersions) ->
     conflict = tags.find_conflict(named, versions.known.formats) if tags.formats and tags.are_believed else None
     if conflict is None or not conflict.is_certain:
         return TagVerdict()
-    return TagVerdict(None, conflict, conflict.to_doubt("name the same version in the read and in the write"))
+    return TagVerdict(None, conflict, conflict.to_doubt(NAME_ONE_VERSION))
 
 
 def list_missing(version: Format, columns: pa.Schema) -> list[str]:

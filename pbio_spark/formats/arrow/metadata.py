@@ -140,7 +140,7 @@ def check_written_units(schema: pa.Schema, record: Record, before: dict[Path, st
             "PBIO_INCOMPATIBLE_TYPE",
             f"values in the unit {conflict.wanted} cannot be written to a field in {conflict.found}",
             field=path_to_text(conflict.path),
-            hint="convert the values, or write them in a format whose transform converts them",
+            hint="convert the values and drop the column's metadata; or write them in a format that has their unit",
         )
 
 

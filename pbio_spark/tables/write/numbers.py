@@ -35,7 +35,8 @@ def find_number_doubt(
 ) -> Doubt | None:
     """The first doubt about a placement of some columns, which are stored as `format_`."""
     doubt = next(filter(None, _check_names(options, columns, placement, format_, target)), None)
-    if doubt or format_ in target.described or not any(map(carries_transforms, (format_, *format_.history))):
+    added = {format_, *format_.history}.difference(target.described)
+    if doubt or not any(map(carries_transforms, added)):
         return doubt
     return doubt_fork(_list_lasting(options, target), [format_]) or _doubt_added_columns(placement, format_, target)
 

@@ -51,6 +51,7 @@ from pbio_spark.tables.write.steps import place_steps
 from pbio_spark.tables.write.target import WriteMode, WriteTarget, several_there
 from pbio_spark.tables.write.write_format import find_exact_format, find_label
 from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.versioning.tags import NAME_ONE_VERSION
 
 
 def apply_rules(options: Options, schema: pa.Schema, target: WriteTarget, gaps: Mapping[str, pa.Array]) -> Placement:
@@ -113,7 +114,7 @@ class _Write:
         named = [
             carried.with_stored_ancestors(form) for form in carried.formats if form.id.hex() == options.write_format
         ]
-        options = replace(options, format_bodies=(*options.format_bodies, *named))
+        options = replace(options, format_bodies=(*named, *options.format_bodies))
         form = find_exact_format(options, target.path, target.described if target.mode is WriteMode.APPEND else ())
         schema = close_gaps(self._schema, self._gaps, [form.record])
         if options.nulls == "mask" and (nullable := with_masks(form.record)) != form.record:
@@ -138,8 +139,8 @@ class _Write:
         if conflict := columns.find_tag_conflict(version):
             read_as = columns.known.label(conflict.first)
             reason = f"the column was read as {read_as}, and has another meaning in {label}"
-            hint = "name the same version in readerFormat and writeFormat"
-            raise PbioError("PBIO_CANNOT_MERGE", reason, field=path_to_text(conflict.paths[0]), hint=hint)
+            field = path_to_text(conflict.paths[0])
+            raise PbioError("PBIO_CANNOT_MERGE", reason, field=field, hint=NAME_ONE_VERSION)
         for path in sorted(columns.paths - columns.list_paths(version))[:1]:
             step = f'transforms=[{{"to": "{label}", "changes": {{}}}}]'
             hint = f"drop it; or give {step} in place of writeFormat, and let senders evolve from the new version"

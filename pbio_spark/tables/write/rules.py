@@ -44,7 +44,7 @@ from pbio_spark.tables.write.target import WriteTarget
 from pbio_spark.tables.write.write_format import find_label
 from pbio_spark.versioning.history import KnownVersions
 from pbio_spark.versioning.origins import CopyOrigin
-from pbio_spark.versioning.tags import LOST_CORRECTION, ColumnTags, TagConflict
+from pbio_spark.versioning.tags import LOST_CORRECTION, NAME_ONE_VERSION, ColumnTags, TagConflict
 
 
 def place_rows(
@@ -96,7 +96,7 @@ class _TaggedWrite:
         conflict = self._find_conflict(placement)
         if conflict is None or not conflict.is_certain:
             return placement
-        return replace(placement, doubt=conflict.to_doubt("name the same version in readerFormat and writeFormat"))
+        return replace(placement, doubt=conflict.to_doubt(NAME_ONE_VERSION))
 
     def place_by_columns(self) -> Placement:
         tags, target = self._tags, self._target

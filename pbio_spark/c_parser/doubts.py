@@ -124,14 +124,21 @@ def _macros_as_names(compilation: Compilation) -> Iterator[HeaderDoubt]:
             continue
         waiting += one.get_children() if kind in RECORDS else ()
         if (name := _suspect(one, compilation)) is not None:
-            hint = f"define it with cDefines, such as {name}={_PACKED}; or as nothing, {name}="
+            after = compilation.text_of(one.location.file.name)[one.location.offset + len(name) :][:80].lstrip()
+            arguments = "(...)" if kind != "TYPEDEF_DECL" and after.startswith(b"(") else ""
+            aligns = "align" in name.lower()
+            example = "__attribute__((aligned(n))) for n bytes" if aligns and "unalign" not in name.lower() else _PACKED
+            hint = _suggest_definition(name + arguments, example)
             error = compilation.refuse(f"the macro {name} is not defined", one, hint)
             if (_MACRO_AS_VARIABLE if kind == "VAR_DECL" else _MACRO_AS_TAG).fullmatch(name):
                 raise error
-            after = compilation.text_of(one.location.file.name)[one.location.offset + len(name) :][:80].lstrip()
-            arguments = "(...)" if kind != "TYPEDEF_DECL" and after.startswith(b"(") else ""
-            meaning = "__attribute__((aligned(256)))" if arguments or "align" in name.lower() else _PACKED
+            meaning = "__attribute__((aligned(256)))" if arguments or aligns else _PACKED
             yield HeaderDoubt(error, (f"-D{name}{arguments}={meaning}",))
+
+
+def _suggest_definition(macro: str, example: str) -> str:
+    """The example has no comma, at which `cDefines` would split it."""
+    return f"define it with cDefines, such as {macro}={example}; or as nothing, {macro}="
 
 
 def _suspect(one: Cursor, compilation: Compilation) -> str | None:
@@ -175,9 +182,10 @@ def _macros_alone(compilation: Compilation) -> Iterator[HeaderDoubt]:
             hint = f"define it with cDefines, such as {name}(x)=x {_PACKED}"
             raise compilation.refuse(f"the macro {name} is not defined", message, hint)
         if name and is_first and not _HARMLESS.search(name) and (is_alone or _OPENS.search(name) or PACKS.search(name)):
-            hint = f'define it with cDefines, such as {name}=_Pragma("pack(push,1)"); or as nothing, {name}='
+            macro = name + "(...)" * rest.startswith(b"(")
+            hint = _suggest_definition(macro, '_Pragma("pack(push)") _Pragma("pack(1)")')
             error = compilation.refuse(f"the macro {name} is not defined", message, hint)
-            yield HeaderDoubt(error, (f'-D{name}{"(...)" * rest.startswith(b"(")}=_Pragma("pack(1)")',))
+            yield HeaderDoubt(error, (f'-D{macro}=_Pragma("pack(1)")',))
 
 
 def _members_without_names(compilation: Compilation) -> Iterator[HeaderDoubt]:

@@ -185,7 +185,7 @@ def _check_fields(parsed: Mapping[str, Any]) -> None:
         return
     given = {str(one.get("name")): one.get("type") for one in listed if isinstance(one, dict)}
     example = {name: type_ if isinstance(type_, str) else "..." for name, type_ in given.items()}
-    hint = f"name the structure, and its fields: {json.dumps({str(parsed.get('name', 'Row')): example})[:300]}"
+    hint = f"name the structure, and its fields: {json.dumps({str(parsed.get('name', 'Row')): example})}"
     _bad("this lists its fields, as Avro's and Spark's schemas do", "$.fields", hint)
 
 
@@ -230,7 +230,9 @@ def _type_and_notes(struct: str, field: str, what: Any) -> tuple[str, dict[str, 
 def _hint_beside(name: str, field: str, what: Any) -> str:
     """The description of a structure that is written inside its field."""
     if isinstance(what, type):
-        return f'name the type, "{_PYTHON.get(what.__name__, "float64")}"'
+        class_name = what.__name__.lower()
+        known = _PYTHON.get(class_name, class_name if class_name in BASICS else None)
+        return f'name the type, "{known}"' if known else _hint(class_name, ())
     inner = what[0] if isinstance(what, list) and len(what) == 1 else what
     if isinstance(inner, str):
         return f'an array of any length is "{inner}[]"'
@@ -238,7 +240,7 @@ def _hint_beside(name: str, field: str, what: Any) -> str:
         return ""
     own = field if field != name else f"{field}_part"
     made = {name: {field: f"{own}[]" if inner is not what else own}, own: inner}
-    return f"describe the structure beside the one that holds it: {json.dumps(made)[:300]}"
+    return f"describe the structure beside the one that holds it: {json.dumps(made)}"
 
 
 def _with_count(text: str, field: str, path: str) -> str:
@@ -279,7 +281,9 @@ _PYTHON = {
     "float": "float64",
     "bool": "boolean",
     "bytes": "binary",
+    "date": "date",
     "datetime": "timestamp",
+    "decimal": "decimal(38,18)",
     "object": "string",
     "unsigned long": "uint64",
     "unsigned int": "uint32",
@@ -294,13 +298,18 @@ _PYTHON = {
 def _hint(text: str, structs: Iterable[str]) -> str:
     """What to write in place of an unknown type."""
     outer = text.lower().partition("<")[0].strip()
+    inner = re.fullmatch(r"(?:\w+\s*<)?\s*([\w(), ]+?)\s*[>?]", text[:80])
+    element = inner[1] if inner else "TYPE"
+    if outer in ("interval", "timedelta"):
+        return 'name the type, {"type": "int64", "logical": "interval"}'
     if text.endswith("?") or outer in ("optional", "nullable"):
-        return "a field that can be null is a pointer: *int32"
+        return f"a field that can be null is a pointer: *{element}"
     if (other := _PYTHON.get(" ".join(text.lower().split()))) is not None:
         return f"did you mean {other!r}?"
     if "<" in text and outer in ("array", "list"):
         return (
-            "write an array as int32[], or as int32[n] where an integer field n of the same structure holds its length"
+            f"write an array as {element}[], or as {element}[n] where an integer field n of the same structure "
+            "holds its length"
         )
     if "<" in text and outer in ("struct", "map"):
         return 'describe the structure beside the first one, {"Load": {"at": "point"}, "point": {"x": "double"}}'

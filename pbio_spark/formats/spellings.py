@@ -64,7 +64,7 @@ def type_to_format(
     elif isinstance(type_, str | Mapping):
         type_ = json_to_record(type_)
     if not isinstance(type_, Record):
-        hint = "give a Record, a Format, an Arrow schema, a dataclass, or JSON such as {'Load': {'load': 'float64'}}"
+        hint = 'give a Record, a Format, an Arrow schema, a dataclass, or JSON such as {"Load": {"load": "float64"}}'
         if _is_schema(getattr(type_, "schema", None)):
             hint = "give its schema: table.schema"
         elif hasattr(type_, "columns"):

@@ -245,8 +245,8 @@ def _check_type(type_: object) -> None:
         raise PbioError(
             "PBIO_BAD_TYPE",
             f"{str(type_)[:80]!r} is not a type of records",
-            hint="give a Format, a dataclass, an Arrow schema, name@version, or JSON such as {'Load': {'load': "
-            "'float64'}}; the arguments are PbioSerializer(type, store) and PbioDeserializer(store, type)",
+            hint='give a Format, a dataclass, an Arrow schema, name@version, or JSON such as {"Load": {"load": '
+            '"float64"}}; the arguments are PbioSerializer(type, store) and PbioDeserializer(store, type)',
         )
 
 

@@ -310,7 +310,7 @@ def _listed(value: Any) -> list[Any]:
         return value
     if isinstance(value, _NOT_LISTS) or not isinstance(value, Collection):
         hint = "give a list: list(value)" if isinstance(value, Iterator) else "put a single value into one: [value]"
-        _refuse(value, "is not a list", hint)
+        _refuse(value, "is not a list", "give a list: sorted(value)" if isinstance(value, set | frozenset) else hint)
     return list(value)
 
 

@@ -117,10 +117,10 @@ def test_invalid_record_json(name: str) -> None:
     ("said", "hint"),
     [
         ("bigit", "did you mean 'bigint'?"),
-        ("array<int>", "int32[]"),
+        ("array<int>", "int[]"),
         ("struct<a: int>", "describe the structure"),
         ("binary[n]", "write char[n]"),
-        ("list<int>", "int32[]"),
+        ("list<int>", "int[]"),
         ("int32?", "*int32"),
         ("datetime", "did you mean 'timestamp'?"),
         ("str", "did you mean 'string'?"),

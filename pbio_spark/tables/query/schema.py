@@ -247,12 +247,13 @@ def _check(fields: Iterable[pa.Field], path: str) -> None:
         twin = first.get(field.name.lower())
         first[field.name.lower()] = field.name
         if twin is not None:
+            parent = f"{path}.".removeprefix("$.")
             raise PbioError(
                 "PBIO_NAME_COLLISION",
                 f"Spark does not distinguish the columns {twin!r} and {field.name!r}",
                 field=f"{path}.{field.name}",
-                hint=f'rename one with the option fieldAliases, {{"other name": "{field.name}"}}; or set '
-                "spark.sql.caseSensitive=true and name the columns with .schema(...)",
+                hint=f'rename one with the option fieldAliases, {{"{parent}other name": "{field.name}"}}; '
+                "or set spark.sql.caseSensitive=true and name the columns with .schema(...)",
             )
         _check(_children(field.type), f"{path}.{field.name}")
 

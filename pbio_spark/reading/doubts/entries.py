@@ -7,10 +7,14 @@ expression is taken from the text, if one plain statement has it.
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Mapping
 
 from ecode.types import Field
 from morph.effects import Copy, Effect, Linear, Unwritten, effect_to_assignment
-from morph.transforms import Route, TransformGraph
+from morph.errors import MorphError
+from morph.evolution.complete import complete_transform
+from morph.planning.passages import find_differences
+from morph.transforms import Route, Transform, TransformGraph
 from morph.units import Path, record_to_fields, record_to_leaves, units_differ
 
 UNKNOWN = "<its expression>"
@@ -21,7 +25,9 @@ def route_to_changes(graph: TransformGraph, route: Route) -> dict[str, str | Non
     """The `changes` that do what some written steps do. Raises what `TransformGraph.effects` raises."""
     new, old = record_to_fields(graph.known(route[0].source)), graph.known(route[-1].target)
     effects = graph.effects(route)
+    program = route[0].ecode if len(route) == 1 else ""
     changes: dict[Path, str | None] = {}
+    conversions: dict[Path, Effect] = {}
     for path, field in record_to_fields(old).items():
         effect = effects[path]
         has_parent_entry = any(path[:depth] in changes for depth in range(1, len(path)))
@@ -34,16 +40,35 @@ def route_to_changes(graph: TransformGraph, route: Route) -> dict[str, str | Non
         elif assigned is not None and assigned.source in new and _is_copied(assigned, new[assigned.source], field):
             if assigned.source != path:
                 changes[path] = ".".join(assigned.source)
+            if _is_converted(new[assigned.source], field):
+                conversions[path] = assigned
         else:
-            program = route[0].ecode if len(route) == 1 else ""
             changes[path] = _find_statement(program, path) or _spell_line(assigned)
+    # A step may convert with another factor than the units give. A copy would then not do what it does.
+    for path in _find_deviations(graph, route, changes) if conversions else ():
+        if path in conversions:
+            changes[path] = _spell_line(conversions[path])
     return {".".join(path): text for path, text in changes.items()}
+
+
+def _find_deviations(graph: TransformGraph, route: Route, changes: Mapping[Path, str | None]) -> Iterable[Path]:
+    """The fields to which some `changes` give other values than the steps do; all if they make no program."""
+    source, target = route[0].source, route[-1].target
+    known = {".".join(path): None if text == UNKNOWN else text for path, text in changes.items()}
+    try:
+        program = complete_transform(graph.known(target), graph.known(source), known, None, None)
+    except MorphError:
+        return record_to_fields(graph.known(target))
+    return find_differences(graph, route, (Transform(source, target, program.ecode, is_own=True),))
 
 
 def _is_copied(effect: Effect, source: Field, target: Field) -> bool:
     """A copy converts units and scales by itself."""
-    is_converted = units_differ(source.notes.units, target.notes.units) or source.notes.logical != target.notes.logical
-    return isinstance(effect, Copy) or is_converted
+    return isinstance(effect, Copy) or _is_converted(source, target)
+
+
+def _is_converted(source: Field, target: Field) -> bool:
+    return units_differ(source.notes.units, target.notes.units) or source.notes.logical != target.notes.logical
 
 
 def _find_statement(program: str, path: Path) -> str | None:

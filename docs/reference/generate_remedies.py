@@ -76,6 +76,7 @@ REMEDIES = {
     "PBIO_MEANING_CHANGED": DOUBT + "Keep the meaning with the `readerFormat` in the hint, or use a new checkpoint.",
     "PBIO_VERSION_MOVED": DOUBT + "Call `create_channel` with the version, or give the handler its type.",
     "PBIO_AMBIGUOUS_MACHINE": DOUBT + "Give `machine`; `native` is the one that reads.",
+    "PBIO_DOUBTFUL_CODE": DOUBT + "[Warnings about code](../code.md#warnings-about-code) lists the spellings.",
     "PBIO_DOUBTFUL_LAYOUT": DOUBT + "Correct the header as the hint says.",
     "PBIO_STALE_STATE": DOUBT + "Give the code a new name, or other state.",
     "PBIO_USE_A_CHANNEL": "Write to a disk or a bucket, or use `foreachBatch`, which may repeat a batch.",

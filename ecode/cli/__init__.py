@@ -12,12 +12,13 @@ from typing import Annotated, Any
 import typer
 
 from ecode.cli.description import described
-from ecode.errors import EcodeError, Trap
+from ecode.errors import EcodeError, Trap, printable
 from ecode.json_text import parse_json
 from ecode.library import PRINTF
 from ecode.pipe import ends_with_its_reader
 from ecode.program import Program
 from ecode.program import compile as compile_program
+from ecode.syntax.suspects import find_suspects
 from ecode.text import TextError, read_text
 from ecode.tracebacks import print_frames
 
@@ -52,6 +53,8 @@ def check(program: ProgramFile, params: ParamsFile = None) -> None:
     compiled = _compiled(program, params)
     for warning in compiled.analysis.warnings:
         typer.echo(f"{warning.line}:{warning.column}: warning: {warning.message}")
+    for warning in find_suspects(compiled.source):
+        typer.echo(printable(f"{warning.line}:{warning.column}: warning: {warning.message}; {warning.hint}"))
     typer.echo("no mistakes")
 
 

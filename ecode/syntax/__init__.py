@@ -6,4 +6,6 @@ text_to_syntax  the lexer, the builder, and the errors with their carets
 copies          the same, quickly, for programs that only copy fields
 tree            the nodes
 mentions        the fields of a parameter that a program names
+suspects        warnings about text that C reads otherwise than it looks
+foreign         hints for the words of Python and SQL
 """

@@ -18,22 +18,11 @@ from ecode.suggest import did_you_mean
 from ecode.syntax import tree as syntax
 from ecode.syntax.builder import Builder, Refused
 from ecode.syntax.copies import parse_copies
+from ecode.syntax.foreign import OPERATOR_WORDS
 from ecode.syntax.lexer import KEYWORDS, Lexeme, Lexer, Unreadable
 
 _BAD = "bad"
 _SWITCH = re.compile(r"\bswitch\s*\([^{};]*\)\s*\Z")
-
-
-_OTHERWISE = {
-    "and": "E-code writes && for 'and'",
-    "or": "E-code writes || for 'or'",
-    "not": "E-code writes ! for 'not'",
-    "is": "E-code compares with == and !=; present(input.x) says whether there is a value",
-    "in": "E-code has no 'in'; compare with each value: a == 1 || a == 2",
-    "between": "E-code has no 'between'; compare with both ends: a >= 1 && a <= 2",
-    "like": "E-code has no 'like'; strcmp and strstr compare strings: #include <string.h>",
-}
-"""Words of SQL and Python that people write in conditions, in lower case -> what E-code has."""
 
 _TYPE_WORDS = ("void", "char", "short", "int", "long", "float", "double", "signed", "unsigned", "string", "TYPE_NAME")
 
@@ -217,8 +206,8 @@ class _Parse:
             hint = "declare the variable before the loop"
         elif _SWITCH.search(self.source, max(0, lexeme.at - 200), lexeme.at):
             hint = "E-code has no switch; use if and else if"
-        elif said := [word for word in (lexeme.text.lower(), self.last.text.lower()) if word in _OTHERWISE]:
-            hint = _OTHERWISE[said[0]]
+        elif said := [word for word in (lexeme.text.lower(), self.last.text.lower()) if word in OPERATOR_WORDS]:
+            hint = OPERATOR_WORDS[said[0]]
         elif (self.last.kind, lexeme.kind) == ("<", ">"):
             hint = "E-code writes != for <>"
         elif self.last.kind == "NAME" and lexeme.kind in ("NAME", "INTEGER", "TEXT", "{"):

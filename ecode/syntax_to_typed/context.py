@@ -12,14 +12,9 @@ from ecode.errors import Category, CompileError, Diagnostic, diagnostic
 from ecode.limits import Limits
 from ecode.semantics.layout import MEMORY_LAYOUT, StructTable
 from ecode.suggest import did_you_mean
+from ecode.syntax import foreign
 from ecode.typed import Constant, Local, ValueType, Variable
 from ecode.types import Record, Ref
-
-_OTHERWISE = {
-    **dict.fromkeys(("none", "null"), "present(input.x) says whether a field has a value"),
-    "not": "E-code writes ! for 'not'",
-}
-"""Names of other languages, in lower case -> what E-code has."""
 
 
 class Mistake(Exception):  # noqa: N818  (private: it is reported, then swallowed)
@@ -113,9 +108,10 @@ class Context:
                     raise Mistake(name)
                 return meaning
         known = [n for scope in self.scopes for n in scope.names]
-        hint = (
-            self.hints.get(name) or _OTHERWISE.get(name.lower()) or self._field_named(name) or did_you_mean(name, known)
-        )
+        of_field = self._field_named(name)
+        is_field = f".{name}'" in of_field  # a field may well be called `max` or `len`
+        of_language = None if is_field else foreign.NAMES.get(name.lower())
+        hint = self.hints.get(name) or of_language or of_field or did_you_mean(name, known)
         mistake = self.wrong_name(at, f"unknown name {name!r}", hint)
         self.scopes[-1].names[name] = Poisoned()
         raise mistake

@@ -7,6 +7,7 @@ from ecode.semantics.arithmetic import limits, promote, usual
 from ecode.semantics.layout import C_LAYOUT
 from ecode.suggest import did_you_mean
 from ecode.syntax import tree as syntax
+from ecode.syntax.foreign import POWER
 from ecode.syntax_to_typed import lists, operators
 from ecode.syntax_to_typed.calls import call
 from ecode.syntax_to_typed.context import Context
@@ -204,7 +205,8 @@ def field(context: Context, record: Place, name: str, at: int) -> FieldOf:
 
 def _target(context: Context, pointer: Expression, at: int) -> Target:
     if not isinstance(pointer.type, Pointer):
-        raise context.wrong_type(at, f"{called(pointer.type, context)} is not a pointer")
+        hint = POWER if context.source[at - 1 : at + 1] == "**" else ""
+        raise context.wrong_type(at, f"{called(pointer.type, context)} is not a pointer", hint)
     return Target(at, pointer.type.target, pointer)
 
 

@@ -13,20 +13,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from functools import partial
 from typing import NamedTuple
 
-from ecode import Program
+from ecode import EcodeError, Program
 from ecode.limits import Limits
 from ecode.passes.written_fields import written_fields
 from ecode.syntax.lexer import Lexer
 from ecode.types import Record
+from morph.errors import MorphError
 from morph.shortform.exact import Exact, ScaleDoubt
-from morph.shortform.fills import Changes, check_gaps, parse_fills, rewrite_exactly
+from morph.shortform.fills import Changes, check_gaps, explain_expression, parse_fills, rewrite_exactly
 from morph.shortform.inverse import compile_upgrade, draft_upgrade, find_field
 from morph.shortform.upgrades import imply_upgrade
-from morph.shortform.writer import NO_SOURCE, ProgramDraft
+from morph.shortform.writer import NO_SOURCE, ProgramDraft, Take
 from morph.transforms import Upgrade, compile_transform
 from morph.units import Path
 
@@ -61,7 +63,8 @@ def complete_transform(
     implied: dict[Path, Exact | None] = {}
     if changes is not None:
         exact = _rewrite(changes, "changes", new, old, warn, doubt)
-        program, draft = write_program(old, new, _to_texts(exact), ecode)
+        with _blame_expression(changes, exact, "changes", new, old):
+            program, draft = write_program(old, new, _to_texts(exact), ecode)
         rewritten = {path: made for path, made in exact.items() if made and made.text != changes[".".join(path)]}
         ecode = program.source
         _warn_of_new_names(draft, old, new, warn)
@@ -71,7 +74,8 @@ def complete_transform(
         given = _rewrite(upgrade, "upgrade", old, new, warn, doubt)
         draft, source = draft_upgrade(old, new, parse_fills(_to_texts(given), "upgrade", old, new))
         check_gaps({path: gap for path, gap in draft.gaps.items() if gap is not NO_SOURCE}, "upgrade", new)
-        compile_upgrade(draft, source, new)
+        with _blame_expression(upgrade, given, "upgrade", old, new):
+            compile_upgrade(draft, source, new)
         implied = {path: implied[path] for path in implied if all(path[: len(own)] != own for own in given)} | given
     return CompleteTransform(ecode, tuple(_to_texts(implied).items()))
 
@@ -96,6 +100,31 @@ def _rewrite(
         for warning in exact.warnings if exact else ():
             warn(f"{place}: {warning}")
     return entries
+
+
+@contextmanager
+def _blame_expression(
+    changes: Changes, exact: Mapping[Path, Exact | None], argument: str, source: Record, target: Record
+) -> Iterator[None]:
+    """If generated code does not compile, find the expression that fails by itself, and show the user's text of it."""
+    try:
+        yield
+    except MorphError as error:
+        if error.code != "MORPH_BAD_TRANSFORM":
+            raise
+        fills = parse_fills(_to_texts(exact), argument, source, target)
+        copies = {path: fill if isinstance(fill, Take) else None for path, fill in fills.items()}
+        for path in (path for path in fills if fills[path] != copies[path]):
+            try:
+                compile_transform(ProgramDraft(source, target, {**copies, path: fills[path]}).render(), source, target)
+            except MorphError as alone:
+                name, cause = ".".join(path), alone.__cause__
+                assert isinstance(cause, EcodeError)
+                text = changes[name] or ""
+                reason = f"the expression {text[:200]!r} does not compile: {cause.message} ({cause.code})"
+                hint = explain_expression(text, source, cause.hint) or "write it as in C: a > 0 && !b ? x : y"
+                raise MorphError(error.code, reason, f"{argument}[{name!r}]", hint) from None
+        raise
 
 
 def _warn_of_new_names(draft: ProgramDraft, old: Record, new: Record, warn: Callable[[str], object]) -> None:

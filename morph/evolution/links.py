@@ -21,7 +21,7 @@ Here one file has the field `c` and another `a`. The link leads through a schema
 >>> from morph.transforms import TransformGraph
 >>> history = History(TransformGraph({name: record("r", [Field(name, INT32)]) for name in "ca"}))
 >>> entries = tuple(((change,), ()) for change in [("a", "b"), ("b", "c / 2"), ("x", "y")])
->>> (link,), unused, _ = link_types(history, entries, frozenset("r"))
+>>> (link,), unused, *_ = link_types(history, entries, frozenset("r"))
 >>> print(link, [" ".join(hop.ecode.split()) for hop in link.hops[1:-1]], unused)
 c -> a ['{ old.b = new.c / 2; }', '{ old.a = new.b; }'] ['x']
 """
@@ -45,6 +45,7 @@ from morph.evolution.entries import Entry, EntryRule, infer_fields, move_fields,
 from morph.evolution.waypoints import STRUCTURE, Fields, fields_to_record, record_to_bare_fields
 from morph.history import History
 from morph.shortform.writer import ProgramDraft, Take
+from morph.suspects.find import Suspect, check_step
 from morph.transforms import BY_NAME, WAYPOINT, ComposedTransform, Key, Route, Transform
 from morph.twins import count_nullable
 from morph.units import Path, record_to_leaves, units_differ
@@ -56,11 +57,13 @@ class Links(NamedTuple):
     Attributes:
         unused: the fields whose rules fit none of the types.
         warnings: about the expressions, and about units that had to be guessed.
+        suspects: what `check_step` finds in the steps.
     """
 
     transforms: list[Transform]
     unused: list[str]
     warnings: list[str]
+    suspects: list[Suspect]
 
 
 @dataclass(frozen=True, eq=False)
@@ -106,6 +109,7 @@ def link_types(
     keys = [max(version.keys, key=lambda key: count_nullable(graph.known(key))) for version in history.versions]
     rules = list(parse_rules(entries, list(map(graph.known, keys))))
     transforms, fitting, warnings = list[Transform](), set[EntryRule](), list[str]()
+    suspects: list[Suspect] = []
     scopes = scopes or ("",) * len(entries)
     for name in sorted(names):
         own = [rule for rule in rules if scopes[rule.entry] in ("", name)]
@@ -113,9 +117,9 @@ def link_types(
         transforms += linker.link(history, f"// {_digest((entries, keys))}") if linker.fitting else ()
         fitting |= linker.fitting
         warnings += linker.warnings
-    return Links(
-        transforms, [".".join(r.path) for r in rules if not (r.is_upgrade or scopes[r.entry] or r in fitting)], warnings
-    )
+        suspects += linker.suspects
+    unused = [".".join(r.path) for r in rules if not (r.is_upgrade or scopes[r.entry] or r in fitting)]
+    return Links(transforms, unused, warnings, suspects)
 
 
 class _Linker:
@@ -127,6 +131,7 @@ class _Linker:
 
     def __init__(self, name: str, records: Mapping[Key, Record], rules: Sequence[EntryRule]) -> None:
         self._name, self._rules, self.warnings = name, rules, list[str]()
+        self.suspects: list[Suspect] = []
         self._find_steps, self._make_step, self._to_transform = (
             cache(self._search),
             cache(self._apply),
@@ -302,6 +307,7 @@ class _Linker:
         except MorphError as error:
             reason = f"the step for {', '.join(map('.'.join, down)) or self._name} is wrong: {error.reason}"
             raise MorphError("MORPH_BAD_TRANSFORM", reason, self._name, error.hint) from error
+        self.suspects += check_step(old.record, new.record, changes, None, upgrade)
         return Transform(new.key, old.key, written.ecode, is_own=True, upgrade=written.upgrade)
 
     def _warn_of_guesses(self, step: _Step) -> Iterator[str]:

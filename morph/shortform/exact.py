@@ -139,7 +139,7 @@ class TermReader:
         names = [name for own in (target, *record_to_fields(source).values()) for name in _list_names(own)]
         self.formula = formula = parse_formula(text, source, prefix, names)
         self._source, self._prefix, self._target = source, prefix, target
-        self._mentions = {f"_{n}": part for n, part in enumerate(formula.parts) if isinstance(part, Mention)}
+        self.mentions = {f"_{n}": part for n, part in enumerate(formula.parts) if isinstance(part, Mention)}
         text = "".join(f" _{n} " if isinstance(part, Mention) else part for n, part in enumerate(formula.parts))
         self._literals = {len(_HEAD) + token.at: token.text for token in tokenize(text)}
         try:
@@ -162,7 +162,7 @@ class TermReader:
         return self._read(node, _Use())
 
     def names_field(self, node: syntax.Name) -> bool:
-        return node.name in self._mentions
+        return node.name in self.mentions
 
     # The result
 
@@ -254,7 +254,7 @@ class TermReader:
         raise NotExpressibleError("the expression does not compile", "only a named function can be called")
 
     def _read_name(self, name: str, use: _Use) -> Term:
-        if (mention := self._mentions.get(name)) is not None:
+        if (mention := self.mentions.get(name)) is not None:
             text = path_to_text(mention.path, self._prefix)
             if mention.is_tested:
                 return Term(f"present({text})", type=INT32, low=0, high=1)
@@ -283,7 +283,7 @@ class TermReader:
         return replace(argument, nulls=(*argument.nulls, f"!{argument.text}")) if is_open and is_text else argument
 
     def _read_symbol(self, name: str, use: _Use) -> Term:
-        mentioned = [field_at(self._source, mention.path) for mention in self._mentions.values()]
+        mentioned = [field_at(self._source, mention.path) for mention in self.mentions.values()]
         owners = [use.beside] if _list_names(use.beside) else [self._target, *mentioned]
         numbers = {_list_names(owner)[name] for owner in owners if name in _list_names(owner)}
         if not numbers and name in library.TRUTHS:
@@ -309,7 +309,7 @@ class TermReader:
                 if own is None or own.type == STRING:
                     return combine(text, ".", plain(CHAR), (outer, index))
                 term = _field_to_term(text, own, outer, index)
-                array = self._mentions.get(node.array.name) if isinstance(node.array, syntax.Name) else None
+                array = self.mentions.get(node.array.name) if isinstance(node.array, syntax.Name) else None
                 if not (array and own.notes.null_items and len(shape(own.type).dims) == 1):
                     return term
                 marks = path_to_text((*array.path[:-1], own.notes.null_items), self._prefix)
@@ -370,7 +370,7 @@ class TermReader:
     def _read_pair(self, first: syntax.Expression, second: syntax.Expression, use: _Use) -> tuple[Term, Term]:
         """The sides of a comparison, of which one may be the name of a value of the other."""
         if isinstance(first, syntax.StringLiteral) or (
-            isinstance(first, syntax.Name) and first.name not in self._mentions
+            isinstance(first, syntax.Name) and first.name not in self.mentions
         ):
             right = self._read(second, use)
             return self._read(first, replace(use, beside=right.field)), right

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import TypeAlias, TypeVar
 
 from ecode.suggest import did_you_mean
+from ecode.syntax.foreign import explain_foreign
 from ecode.types import Record
 from morph.errors import MorphError
 from morph.shortform.exact import Exact, make_exact
@@ -79,8 +80,18 @@ def _read_entries(
         try:
             fills[path] = None if text is None else parse(text, path)
         except NotExpressibleError as error:
-            raise MorphError("MORPH_BAD_CHANGES", error.reason, place, error.hint or example) from None
+            assert text is not None
+            hint = explain_expression(text, source, error.hint) or example
+            raise MorphError("MORPH_BAD_CHANGES", f"{error.reason}, in {text[:200]!r}", place, hint) from None
     return fills
+
+
+def explain_expression(text: str, source: Record, hint: str) -> str:
+    """The hint for a wrong expression: what E-code has for a word of Python or SQL in it, or else the given one."""
+    fields = record_to_fields(source)
+    names = {path[0] for path in fields} | {name for field in fields.values() for name, _ in field.notes.symbols}
+    foreign = explain_foreign(text, names)
+    return f"{foreign}; or {hint}" if foreign and hint.startswith("did you mean") else foreign or hint
 
 
 def check_gaps(gaps: Mapping[Path, NotExpressibleError], argument: str, target: Record) -> None:

@@ -258,6 +258,7 @@ class ChannelSpace:
             )
         elif handle.binding.is_named and making(known.derivation) == making(checked.derivation):
             self._control.check_kept_code(name, known, handle.binding.version)
+        self._control.check_given_code(modulator, checked)
         type_ = form if modulator.type is None else modulator.type
         channel = self._create(name, type_, (info, checked.derivation), keep, exist_ok, source.is_live)
         derived = channel._info

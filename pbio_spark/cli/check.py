@@ -16,6 +16,7 @@ from morph.compatibility import compatibility
 from morph.evolution.complete import complete_transform
 from morph.evolution.renames import known_renames
 from morph.evolution.suggest import changes_to_json, suggest_changes
+from morph.suspects.find import check_step, check_stored
 from morph.units import record_to_paths
 from pbio_spark.cli.console import printable, printable_lines, report
 from pbio_spark.cli.matching import (
@@ -160,6 +161,7 @@ class _Gate:
         transform = Transform(source.id.hex(), target.id.hex(), ecode, is_own=True, upgrade=upgrade)
         self._graph.add_transform(transform)
         self._graph.program(transform)
+        self._warnings += map(str, check_step(target.record, source.record, text.changes, text.ecode, text.upgrade))
 
     def _written(self) -> list[Format]:
         """The new types, without those that OLD has too, or that are described only as the targets of transforms."""
@@ -228,6 +230,7 @@ class _Gate:
             self.losses += 1
             yield f"  {'LOSS':8}old readers reject the records: {printable(found.rejection)}"
         stored = (self._graph.program(hop) for hop in found.route if not hop.is_own)
-        for warning in (*self._warnings, *(warning for program in stored for warning in warn_of_scales(program))):
+        of_stored = (warning for program in stored for warning in (*warn_of_scales(program), *check_stored(program)))
+        for warning in (*self._warnings, *of_stored):
             yield f"  {'warning':8}{warning}"
         yield from (f"  {'unused':8}{problem}" for problem in found.problems)

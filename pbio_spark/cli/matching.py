@@ -11,6 +11,7 @@ import os
 import re
 from collections.abc import Mapping
 from contextlib import suppress
+from dataclasses import replace
 from functools import cache
 from typing import Annotated
 
@@ -102,10 +103,8 @@ def match(
     policy = Policy(diff_threshold, mismatch_threshold, same_name=not any_name)
     keys, history = tuple(f.id.hex() for f in chosen_in_file(incoming)), History(graph)
     named = tuple((key, key) for key in types)
-    planner = FormatPlanner(
-        history,
-        ReaderSpec(tuple(types.items()), named, read=keys, policy=policy, chosen=tuple(types)),
-    )
+    reader = ReaderSpec(tuple(types.items()), named, read=keys, policy=policy, chosen=tuple(types))
+    planner = FormatPlanner(history, reader)
     ffs = Resolver(types, graph, FFS)
     labels = history.labels
     answers = [as_read(answer, graph, types) for key in keys if (answer := planner.plan(key).answer)]
@@ -132,6 +131,7 @@ def match(
         ):
             print(printable_lines(problem))
     _print_renames(answers, types, history)
+    _print_forgotten(answers, FormatPlanner(history, replace(reader, policy=Policy(same_name=not any_name))))
     if not all(isinstance(answer, Resolution) for answer in answers):
         raise typer.Exit(1)
 
@@ -141,6 +141,18 @@ def _print_renames(answers: list[Resolution | Rejection], types: dict[str, Recor
         for best in answer.considered[:1]:
             for new, old in suspected_renames(history.graph.known(best.reached), types[best.wanted]).items():
                 print(printable(f"{history.labels[answer.incoming]}: {new} may be called {old} there; {RENAMED}"))
+
+
+def _print_forgotten(answers: list[Resolution | Rejection], by_default: FormatPlanner) -> None:
+    """A low threshold passes over a transform that forgets a field, and matches by name. Most readers do not."""
+    for answer in answers:
+        usual = by_default.plan(answer.incoming).answer
+        if not (isinstance(answer, Resolution) and isinstance(usual, Resolution)):
+            continue
+        if forgotten := ", ".join(name for name in usual.unwritten if name not in answer.unwritten):
+            label = by_default.history.labels[answer.incoming]
+            outcome = f"readers with the default thresholds get null for {forgotten}, which no transform writes"
+            print(printable(f"{label}: {outcome}"))
 
 
 def lineage(

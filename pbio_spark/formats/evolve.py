@@ -33,6 +33,7 @@ from morph.shortform.inverse import draft_upgrade, find_field
 from morph.shortform.numbers import is_date_and_moment
 from morph.shortform.writer import hidden_structs
 from morph.spellings import PREFIXED_TEMPERATURE
+from morph.suspects.find import check_step
 from morph.units import Path
 from morph.versions import IMPLIED, record_to_shape
 from pbio_spark.doubts import Doubt, Strict, report_doubt
@@ -50,6 +51,7 @@ from pbio_spark.formats.format import Format, OptInfo
 from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.layout import unused_name
 from pbio_spark.formats.spellings import RecordType, is_nameless, type_to_format
+from pbio_spark.formats.suspects import suspects_to_doubts
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -88,7 +90,7 @@ def evolve(
         MorphError: MORPH_BAD_CHANGES, also for an old field that nothing fills; MORPH_BAD_TRANSFORM with all mistakes
             of the program; MORPH_TRANSFORMS_DISAGREE if `new` already carries a transform to `old`.
         PbioError: PBIO_BAD_TYPE; PBIO_BAD_PROGRAM without `changes` and `ecode`; PBIO_BAD_OPT_INFO if the text cannot
-            be stored; PBIO_DOUBTFUL_SCALE with `strict`.
+            be stored; PBIO_DOUBTFUL_SCALE, PBIO_DOUBTFUL_CODE and PBIO_UNIT_CONFLICT with `strict`.
     """
     if is_nameless(old) and not is_nameless(new):
         new = type_to_format(new)
@@ -114,6 +116,8 @@ def evolve(
         old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade, log.warning, doubt)
     )
     compile_transform(transform.ecode, new.record, old.record)
+    for suspect in suspects_to_doubts(check_step(old.record, new.record, changes, ecode, upgrade)):
+        report_doubt(suspect, strict, log=log)
     return with_transforms(new, [transform], history)
 
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from ecode.json_text import parse_json
 from ecode.suggest import suggest_names
+from morph.suspects.find import check_text
 from morph.transforms import record_to_meaning
 from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
@@ -21,6 +22,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CHeader, CStruct, said_header
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.machine import machine_named
+from pbio_spark.formats.suspects import suspects_to_doubts
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.globs import compile_glob, expand
@@ -36,7 +38,13 @@ OF_HEADERS = (
 """The options that describe raw records, each of which a pattern may have for itself."""
 
 EVERY_FILE = "**"
-_EXPRESSIONS = ("c_sync", "c_length", "c_tag", "skip_bytes", "record_count")
+_EXPRESSIONS = {
+    "c_sync": "cSync",
+    "c_length": "cLength",
+    "c_tag": "cTag",
+    "skip_bytes": "skipBytes",
+    "record_count": "recordCount",
+}
 _MAPPING = '{"v1/*": header, "v2/*": {"cHeader": header, "machine": "arm"}}'
 
 
@@ -160,6 +168,8 @@ def _find_doubts(structs: Sequence[CStruct], header: CHeader, options: Mapping[s
     for struct in structs:
         yield from find_system_doubts(struct, header) if "machine" in options else find_char_doubts(struct, expressions)
         yield from struct.doubts
+    for name, option in _EXPRESSIONS.items():
+        yield from suspects_to_doubts(check_text(option, str(options.get(name, "")), is_expression=True))
 
 
 def _list_read(version: RawVersion, names: Sequence[str]) -> list[CStruct]:

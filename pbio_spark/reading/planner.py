@@ -46,6 +46,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
 from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.reading.catalogue import Catalogue, ReaderType, order_versions
+from pbio_spark.reading.doubts.code import find_idle_entries, find_program_doubts
 from pbio_spark.reading.doubts.names import NO_FILES, FileHistories, find_name_doubts
 from pbio_spark.reading.doubts.report import check_meanings, report_doubts
 from pbio_spark.reading.names import warn_of_new_columns
@@ -331,6 +332,8 @@ class ReadPlanner:
         schema = plan.selection.schema
         needed = schema if request.pushdown is None else request.pushdown.needed(schema)
         check_meanings(with_router(plan), summary.formats, needed, summary.files)
+        report_doubts(plan, find_program_doubts(with_router(plan), summary.formats))
+        report_doubts(plan, find_idle_entries(plan, (*summary.earlier, *summary.formats), self.catalogue))
         compiled.checked = inputs
 
     def _plan_channel_type(self, channel: Format) -> ReadPlan:

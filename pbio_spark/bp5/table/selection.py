@@ -13,6 +13,7 @@ from pbio_spark.bp5.meta.variables import STRING, STRUCTURE, Shape
 from pbio_spark.bp5.rows.plan import ColumnOf
 from pbio_spark.bp5.table.scan import DatasetScan
 from pbio_spark.bp5.table.series import series_kinds
+from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
@@ -21,6 +22,9 @@ if TYPE_CHECKING:
 log = logging.getLogger("pbio_spark.source")
 
 _NO_NUMBERS = (11, 12, 13, STRUCTURE)
+
+_checked: set[str] = set()
+"""The programs of streams, which are planned again for each batch and should warn once."""
 
 
 def scan_to_where(
@@ -37,8 +41,15 @@ def scan_to_where(
     source, options = scan.options.where, scan.options
     if source is None:
         return None
+    from morph.suspects.find import check_text
     from pbio_spark.bp5.rows.where import compile_where, unknown_names
+    from pbio_spark.formats.suspects import suspects_to_doubts
 
+    if not is_stream or source not in _checked:
+        for doubt in suspects_to_doubts(check_text("where", source)):
+            report_doubt(doubt, None, log=log)
+    if is_stream:
+        _checked.add(source)
     given = list(_given(scan, index, parts))
     try:
         return compile_where(source, given, options.step_column)

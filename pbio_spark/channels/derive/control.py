@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ecode.suggest import did_you_mean
+from morph.suspects.find import check_text, check_units
 from pbio_spark.channels.commits.checked import Keep, check_name
 from pbio_spark.channels.commits.commit import Change, Create, Drop, Replace, Share
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, When, derivation_to_json
@@ -34,6 +35,7 @@ from pbio_spark.doubts import Doubt, Strict, report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.formats.suspects import suspects_to_doubts
 from pbio_spark.quantities import Duration, span_to_microseconds
 
 _LONGEST_PARENT = 150
@@ -133,6 +135,13 @@ class Control:
         if doubt is not None:
             report_doubt(doubt, self.strict, log=log)
 
+    def check_given_code(self, modulator: Modulator, checked: Checked) -> None:
+        """Report what is suspect in the programs that a call gives."""
+        for what, program in checked.programs.items():
+            suspects = (*check_text(what, getattr(modulator, what) or ""), *check_units(what, program))
+            for doubt in suspects_to_doubts(suspects):
+                self.report(doubt)
+
     def check_kept_code(self, name: str, derived: ChannelInfo, named: str) -> None:
         """Report code that a program of one version gives, and that is at the sources already in another."""
         code = self._derivation(derived)
@@ -165,6 +174,7 @@ class Control:
             parent = state.channels[known.parent].as_of(info.input if keeps_input else None)
         parent, own, made = self.bind(parent, modulator, is_temporary=known.is_temporary, when=known.when)
         self.report(self._doubt_replacement(info, parent, made))
+        self.check_given_code(modulator, made)
         self.formats.put(own)
 
         def change(state: State) -> Replace:
@@ -322,6 +332,7 @@ class Control:
 
         if (known := self.history.channel_named(name)) is not None:
             self.check_kept_code(presence, known, seen if attached else parent.format)
+        self.check_given_code(modulator, checked)
 
         def create(state: State) -> Create | None:
             if derivation.parent not in state.channels:

@@ -57,7 +57,8 @@ def check_meanings(
 def _skip_repeated(plan: ReadPlan, doubts: Iterable[Doubt]) -> Iterator[Doubt]:
     """One doubt about two versions is enough, whichever columns and formats lead to it."""
     for doubt in doubts:
-        if not any((told.code, told.versions) == (doubt.code, doubt.versions) for told in plan.reported):
+        is_repeated = any((told.code, told.versions) == (doubt.code, doubt.versions) for told in plan.reported)
+        if not is_repeated or doubt.code == "PBIO_DOUBTFUL_CODE":  # each of those has its own place
             yield doubt
 
 

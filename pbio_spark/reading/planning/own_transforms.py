@@ -13,12 +13,14 @@ from morph import MorphError, Transform, compile_transform
 from morph.evolution.complete import complete_transform
 from morph.evolution.links import link_types
 from morph.shortform.expressions import text_to_path
+from morph.suspects.find import Suspect, check_step
 from morph.transforms import record_to_meaning
 from morph.units import Path, field_at
 from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import formats_to_history
+from pbio_spark.formats.suspects import suspects_to_doubts
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.reading.catalogue import Catalogue, record_to_known
 from pbio_spark.reading.request import ReadRequest
@@ -164,15 +166,20 @@ def _link(
     except MorphError as error:
         code = "PBIO_BAD_PROGRAM" if error.code == "MORPH_BAD_TRANSFORM" else "PBIO_BAD_OPTION"
         raise PbioError(code, f"option 'transforms': {error.reason}", hint=error.hint) from None
-    catalogue.warnings |= {warning: _warning_to_doubt(warning) for warning in links.warnings}
+    _note_doubts(catalogue, links.warnings, links.suspects)
     named = dict.fromkeys(by_key[key] for link in links.transforms for key in (link.source, link.target))
     return OwnTransforms((*own.transforms, *links.transforms), (*own.formats, *named), tuple(links.unused))
 
 
 def _make_transform(text: TransformText, new: Format, old: Format, catalogue: Catalogue) -> Transform:
-    transform, warnings = _complete(text, new, old)
-    catalogue.warnings |= {warning: _warning_to_doubt(warning) for warning in warnings}
+    transform, warnings, suspects = _complete(text, new, old)
+    _note_doubts(catalogue, warnings, suspects)
     return transform
+
+
+def _note_doubts(catalogue: Catalogue, warnings: Iterable[str], suspects: Iterable[Suspect]) -> None:
+    catalogue.warnings |= {warning: _warning_to_doubt(warning) for warning in warnings}
+    catalogue.warnings |= {doubt.reason: doubt for doubt in suspects_to_doubts(suspects, "in the option transforms, ")}
 
 
 def _warning_to_doubt(warning: str) -> Doubt:
@@ -182,7 +189,7 @@ def _warning_to_doubt(warning: str) -> Doubt:
 
 
 @lru_cache(maxsize=1 << 11)
-def _complete(text: TransformText, new: Format, old: Format) -> tuple[Transform, list[str]]:
+def _complete(text: TransformText, new: Format, old: Format) -> tuple[Transform, list[str], list[Suspect]]:
     """A user's transform as a complete program, and the doubts about it. Raises PBIO_BAD_PROGRAM."""
     what, warnings = f"from {text.source!r} to {text.target!r}", list[str]()
     try:
@@ -200,4 +207,5 @@ def _complete(text: TransformText, new: Format, old: Format) -> tuple[Transform,
             f"the transform {what} keeps state ({', '.join(statics)}), but the records of a read have no order",
             hint="keep state in Spark",
         )
-    return Transform(new.id.hex(), old.id.hex(), ecode, is_own=True, upgrade=upgrade), warnings
+    suspects = list(check_step(old.record, new.record, text.changes, text.ecode, text.upgrade))
+    return Transform(new.id.hex(), old.id.hex(), ecode, is_own=True, upgrade=upgrade), warnings, suspects

@@ -45,7 +45,8 @@ class ChannelLog(LogFollower):
             types: by the ID of a channel, the version of its type from which the query has its columns.
             reader: the name under which sources know this reader; None for a new one.
         """
-        self.space = ChannelSpace.open(root)
+        # Under `strict=true`, the space's doubts about a query's modulator stay warnings, as in release 1.4.0.
+        self.space = ChannelSpace.open(root, strict="all" if options.strict == "all" else None)
         self.eager: EagerStream | None = None
         self._options = options
         state = self.space.history.snapshot()

@@ -116,3 +116,9 @@ def test_the_library_notes_wrong_statistics_for_nan(tmp_path: Path) -> None:
     options = {"rows": "elements", "variables": "x", "where": "{ return input.x > 1; }"}
     assert read(path, **options)["x"].to_pylist() == [2.5]
     assert read(path, trustStatistics="all", **options).num_rows == 0
+
+
+def test_a_chain_of_comparisons_in_where_warns(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    path = make(tmp_path / "run.bp", [{"x": ((4,), [((0,), np.arange(4.0))])}])
+    assert read(path, where="{ return 1 < input.x < 3; }", rows="elements", variables="x").num_rows == 4
+    assert caplog.text.count("PBIO_DOUBTFUL_CODE") == 1

@@ -1,0 +1,16 @@
+"""Makes doubts of what `morph.suspects` finds in a user's code."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from morph.suspects.find import Suspect
+from pbio_spark.doubts import Doubt
+
+
+def suspects_to_doubts(suspects: Iterable[Suspect], context: str = "") -> list[Doubt]:
+    """`context` goes before each reason."""
+    return [
+        Doubt("PBIO_UNIT_CONFLICT" if is_about_units else "PBIO_DOUBTFUL_CODE", context + reason, hint, is_new=True)
+        for reason, hint, is_about_units in suspects
+    ]

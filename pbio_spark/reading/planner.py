@@ -408,14 +408,16 @@ def _is_fused(size: int, columns: pa.Schema) -> bool:
 
 
 def _check_collision(form: Format, selection: Selection) -> None:
-    """Raise PBIO_NAME_COLLISION if a special column has the name of a field."""
+    """Raise PBIO_NAME_COLLISION if a special column has the name of a field that no alias renames."""
     special = {selection.corrupt_column, selection.metadata_column, *selection.partition_columns} - {None}
+    renamed = {name for column, name in selection.aliases.items() if "." not in column and column not in special}
+    taken = special - renamed
     for field in form.record.fields:
-        if field.name in special and not field.notes.hidden:
+        if field.name in taken and not field.notes.hidden:
             raise PbioError(
                 "PBIO_NAME_COLLISION",
                 f"the column {field.name!r} is a field of the records, but the source adds a column of that name",
                 format=form.name,
-                hint='rename the field with the option fieldAliases, {"other name": "field"}; or rename the column '
-                "with metadataColumn or columnNameOfCorruptRecord; or rename the folders of the files",
+                hint=f'rename the field with the option fieldAliases, {{"other name": "{field.name}"}}; or rename the '
+                "column with metadataColumn or columnNameOfCorruptRecord; or rename the folders of the files",
             )

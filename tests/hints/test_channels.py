@@ -1,0 +1,128 @@
+"""The hints of channels, whose remedies are Python."""
+
+from datetime import UTC, datetime, timedelta
+
+import pyarrow as pa
+import pytest
+
+import pbio_spark as pbio
+from pbio_spark.channels import Columns, Source, Submission
+from tests.hints.following import Hint, measured, read
+
+PLAIN = {"r": {"x": "float64"}}
+EVENTS = [{"x": 1.0}, {"x": 500.0}]
+
+
+def run(code):
+    """The values in the channel `d` if some code creates it, or else in `c`."""
+    space = pbio.ChannelSpace.open("in")
+    names = {"space": space, "channel": space.channel("c"), "events": EVENTS, "pbio": pbio, "measured": measured}
+    names |= {kind.__name__: kind for kind in (Columns, Source, Submission, datetime, timedelta, pbio.ChannelSpace)}
+    names |= {"UTC": UTC, "path": "in", "pbio_spark": pbio, "PLAIN": PLAIN, "table": pa.table}
+    exec(code, names)
+    return read(channel="d" if "d" in [info.name for info in space.channels()] else "c", readerFormat="oldest")["x"]
+
+
+def receive(arguments):
+    """The values that a subscriber gets from the start."""
+    channel = pbio.ChannelSpace.open("in").channel("c")
+    options = {"start": "earliest"} | eval(f"dict({arguments})")
+    with channel.subscribe(**options) as subscription:
+        return next(subscription.events()).values["x"]
+
+
+def fill_space():
+    create_space()
+    run("channel.submit(events)")
+
+
+def evolve_space():
+    fill_space()
+    run(EVOLVE)
+
+
+def store_price(type_):
+    pbio.ChannelSpace.create("in", exist_ok=True).create_channel("c", type_).submit({"price": 1.5})
+    return read(channel="c")
+
+
+def create_space():
+    pbio.ChannelSpace.create("in").create_channel("c", measured("km"))
+
+
+def of_code(code, wrong, pattern, expected=(1, 500), remedy=""):
+    """The mistake and then the remedy stand for the `%s` in the code."""
+    return Hint(lambda text: run(code % text), pattern, list(expected), wrong, remedy, create_space)
+
+
+def of_derivation(arguments, *rest, **named):
+    return of_code(f"space.derive_channel('d', 'c', {arguments}); channel.submit(events)", *rest, **named)
+
+
+EVOLVE = "channel = space.evolve_channel('c', pbio.evolve(measured('km'), measured('m'), changes={}))"
+HINTS = [
+    Hint(receive, r"use (\w+),", 1, "start='first'", r"start='\1'", fill_space),
+    Hint(receive, "such as ('.*')", 1, "name='n', expire_after='soon'", r"name='n', expire_after=\1", fill_space),
+    Hint(receive, r"\{ return .*; \}", 500, "filter='x > 1'", r"filter='\g<0>'", fill_space),
+    Hint(receive, "FAILFAST", 1, "mode='failfst'", r"mode='\g<0>'", fill_space),
+    Hint(read, r"option (channel)\b", {"x": [1, 500]}, remedy=r"\1=c", given=fill_space),
+    Hint(read, r"readerFormat=r@1", {"x": [1, 500]}, "channel=c", r"channel=c and \g<0>", evolve_space),
+    of_code(
+        f"{EVOLVE}; ChannelSpace.open(path).channel('c').submit(table(dict(x=[1.0])), %s)",
+        "",
+        r"(format=).*such as (r@1)",
+        [1],
+        r"\1'\2'",
+    ),
+    of_code(
+        "space.create_channel('stock', PLAIN, exist_ok=True); space.derive_channel('d', %s, filter='{ return 1; }')\n"
+        "space.channel('stock').submit(events)",
+        "5",
+        "example: (.*),",
+    ),
+    of_derivation(
+        "%s", "'{ return input.x > 1; }'", r"(pbio\.Modulator\(filter=)", [500], r"\1'{ return input.x > 1; }')"
+    ),
+    of_code("space.create_parameters('p', {'n': 0}, lazy=1, %s); channel.submit(events)", "", r"writable=\w+"),
+    of_code("space.publish([Submission(events=events, %s)])", "channel=None", r"give (\w+=)", remedy=r"\1'c'"),
+    *(Hint(store_price, r"\{.*\}", {"price": [1.5]}, wrong) for wrong in (5, "price double")),
+    of_code("ChannelSpace.open(path, strict=%s).channel('c').submit(events)", "'very'", 'give (".*?")'),
+    of_code(
+        "space.derive_channel('d', %s, filter='{ return input.x > 1; }'); channel.submit(events)",
+        "'cc'",
+        "did you mean ('.*')",
+        [500],
+    ),
+    of_code("%s.channel('c').submit(events)", "ChannelSpace.create(path)", "`(.*)` opens"),
+    of_code("space.create_channel('c', measured('km'), %s).submit(events)", "", r"exist_ok=\w+"),
+    of_code("space.create_channel('d', PLAIN, keep=%s).submit(events)", "'long'", "such as (.*)"),
+    of_code("space.create_channel('d', PLAIN, keep='7d', %s).submit(events)", "live=True", r"or (live=\w+)"),
+    of_code("space.%s", "publish(events)", r"publish\(.*\)"),
+    of_code("channel.submit(events, event_time=%s)", "5", "example: (.*)"),
+    of_code("channel.submit(events, sequence=1, %s)", "", r"give (\w+=)", remedy=r"\1'p'"),
+    of_code("channel.submit(events, sync_timeout=%s)", "'soon'", "such as (.*)"),
+    of_code(
+        "channel.submit(table({'x': [1.0], 'feed': ['a'], 'number': [1]}), columns=%s)", "['feed']", "such as (.*)", [1]
+    ),
+    of_code(
+        f"{EVOLVE}; version, format = measured('m'), PLAIN; channel.submit(events, format=%s)",
+        "format",
+        r"pbio_spark\.evolve\(.*?\)",
+        [0.001, 0.5],
+    ),
+    of_code("frame = table({'x': [1.0, 500.0]}); %s", "pbio.write(frame, path, channel='c')", r"with (channel.*)"),
+    of_derivation("filter=%r", True, r"\{.*\}", [500]),
+    of_derivation("filter='{ return input.x > param.least; }', parameters=%s", "[70]", "example: (.*)", [500]),
+    of_derivation("filter='{ return 1; }', period='{ return 0; }', %s", "", "such as (.*)"),
+    of_code(
+        "space = ChannelSpace.open(path, source=Source(services=['clock'])); channel = space.channel('c')\n"
+        "space.derive_channel('d', 'c', filter='{ return 1; }', services=%s); channel.submit(events)",
+        "'clock'",
+        "such as (.*)",
+    ),
+]
+
+
+@pytest.mark.parametrize("hint", HINTS, ids=str)
+def test_the_hint_of_a_channel_publishes_the_right_events(hint, caplog):
+    assert hint.follow(caplog) == hint.expected

@@ -16,6 +16,9 @@ def read(column, text, **options):
 
 
 HINTS = [
+    Hint(partial(read, "t"), r"(rows=steps)", [2], "rows=blocks and variables=t"),
+    Hint(partial(read, "t", variables="t,later"), r"onUnfilled=\w+", [2]),
+    Hint(partial(read, "t"), r"with (stepColumn)", [2], "stepColumn=t", r"\1=n"),
     Hint(partial(read, "x", rows="elements"), r'option\("(.*)", "(.*)"\)', [1, 5], remedy=r"\1=\2"),
     Hint(partial(read, "variable"), r"(rows=\w+) lists", ["id", "t", "x", "y"], "rows=elements"),
     Hint(partial(read, "variable"), r"(rows=\w+) lists", ["id", "t", "x", "y"], "variables=pressure"),

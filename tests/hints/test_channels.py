@@ -1,6 +1,7 @@
 """The hints of channels, whose remedies are Python."""
 
 from datetime import UTC, datetime, timedelta
+from functools import partial
 
 import pyarrow as pa
 import pytest
@@ -36,6 +37,14 @@ def fill_space():
     run("channel.submit(events)")
 
 
+def lose_events():
+    space = pbio.ChannelSpace.create("in")
+    channel = space.create_channel("c", PLAIN, keep=timedelta(microseconds=1))
+    channel.submit(EVENTS)
+    space.vacuum(grace=0)
+    channel.submit({"x": 7})
+
+
 def evolve_space():
     fill_space()
     run(EVOLVE)
@@ -61,6 +70,8 @@ def of_derivation(arguments, *rest, **named):
 
 EVOLVE = "channel = space.evolve_channel('c', pbio.evolve(measured('km'), measured('m'), changes={}))"
 HINTS = [
+    Hint(receive, r"fail_on_loss=\w+", 7, "start='0.0.0'", r"start='0.0.0', \g<0>", lose_events),
+    Hint(partial(read, channel="c", startingOffsets="0.0.0"), r"failOnDataLoss=\w+", {"x": [7]}, given=lose_events),
     Hint(receive, r"use (\w+),", 1, "start='first'", r"start='\1'", fill_space),
     Hint(receive, "such as ('.*')", 1, "name='n', expire_after='soon'", r"name='n', expire_after=\1", fill_space),
     Hint(receive, r"\{ return .*; \}", 500, "filter='x > 1'", r"filter='\g<0>'", fill_space),

@@ -14,7 +14,7 @@ from pbio_spark.bp5.table.options import Bp5Options
 from pbio_spark.options.options import Options, Scope, option_name
 from pbio_spark.options.parse import parse_table
 from tests.conftest import ROOT
-from tests.hints.following import SUGGESTED, Hint, measured, put, read
+from tests.hints.following import SUGGESTED, Hint, measured, put, read, to_options
 
 PLAIN, KM, METRES = {"r": {"x": "float64"}}, measured("km"), measured("m")
 BOTH, LARGE = {"x": [1.0, 5.0]}, {"x": [5.0]}
@@ -51,6 +51,10 @@ def linked():
 def with_two_steps():
     for number, divisor in enumerate(("1000.0", "100.0")):
         put(pbio.evolve(KM, METRES, changes={"x": f"x / {divisor}"}), {"x": 5000}, path=f"in/{number}.ffs")
+
+
+def with_stored_step():
+    put(pbio.evolve(PLAIN, {"r": {"y": "float64"}}, changes={"x": "y / 1000.0"}), {"y": 5000})
 
 
 def renamed():
@@ -137,6 +141,20 @@ PROGRAMS = [
     ),
 ]
 FILES = [
+    OfPlain(lambda path: read(path=path), SUGGESTED, BOTH, "in/1.fs", r"in/\1"),
+    Hint(
+        lambda text: read(text, path="in" if text else "in/**/*.ffs"),
+        r"folder before it, and give (.*)",
+        BOTH,
+        given=partial(plain, "in/a/b/1.ffs"),
+    ),
+    Hint(
+        lambda text: [row["at"].year for row in pbio.read("in", **to_options(text))],
+        "(mode)='(.*)'",
+        [1970],
+        remedy=r"\1=\2",
+        given=lambda: pbio.write(pa.table({"at": pa.array([0, 2**62], "timestamp[us]")}), "in"),
+    ),
     Hint(
         read,
         r"option (\w+) to (\w+)",
@@ -190,6 +208,20 @@ FILES = [
     Hint(read, r"option (formatName)", {"x": [1.0]}, remedy=r"\1=r", given=partial(two, PLAIN, {"s": PLAIN["r"]})),
 ]
 VERSIONS = [
+    Hint(
+        partial(read, readerFormat="r@1"),
+        r"wins: give (transforms=.*\])",
+        {"x": [50.0]},
+        'transforms=[{"changes": {"x": "y / 100.0"}}]',
+        given=with_stored_step,
+    ),
+    OfPlain(
+        partial(read, schema=pa.schema({"x": pa.float64()})),
+        r"onUnfilled=\w+",
+        BOTH,
+        'defaults={"xx": 1}',
+        r'defaults={"xx": 1} and \g<0>',
+    ),
     *(
         Hint(partial(read, readerFormat=KM), pattern, {"x": values}, given=with_two_steps)
         for pattern, values in ((r"(transforms=\[.*?\]);", [5.0, 5.0]), (r".*(transforms=\[.*\])", [50.0, 50.0]))

@@ -100,6 +100,12 @@ def two_names():
         put({name: PLAIN["r"]}, {"x": 1}, path=f"in/{name}.ffs")
 
 
+def create_file(append):
+    with pbio.FileWriter("1.ffs", append=append == "True") as writer:
+        writer.data(pbio.Format.of(PLAIN), {"x": 5.0})
+    return read(path="1.ffs")["x"]
+
+
 def linked():
     put(KM, {"x": 1})
     put(pbio.evolve(KM, measured("m"), changes={}), {"x": 2000}, path="in/2.ffs")
@@ -141,6 +147,7 @@ VALUES = [
     of_row(1, "such as (.*)"),
 ]
 OPTIONS = [
+    Hint(create_file, r"append=(\w+)", [5], "True"),
     Hint(
         write_partitioned,
         r"set (\w+) to (\w+)",

@@ -264,7 +264,7 @@ class _Lister:
         if not roots:
             hint = "check the spelling of the glob; * does not match names that begin with _ or ."
             if "**" in self.path:
-                hint = "** means * in Spark's globs; the option recursiveFileLookup enters all folders"
+                hint = "** means * in Spark's globs; name the folder before it, and give recursiveFileLookup=true"
             raise PbioError(
                 "PBIO_PATH_NOT_FOUND",
                 "nothing matches this path",

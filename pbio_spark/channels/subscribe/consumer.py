@@ -75,6 +75,8 @@ class Consumer:
         self.name = name
         self.presence: str | None = None
         self.stages = [ChannelStage(info, 0, [(0, None)])]
+        self._passed: list[tuple[ChannelStage, Position]] = []
+        """Earlier stages with unacknowledged events, each with the position after its last event."""
         self.closes, self.has_left, self.turns = 0, False, ReadTurns()
         self.refusals = CodeRefusals(info.name.partition(subscribers.ANONYMOUS)[0])
         self._presence_lock = fork_safe(threading.Lock())
@@ -107,13 +109,43 @@ class Consumer:
         """The version of the first commit that is not read from `channel`."""
         return self.stages[1].first if len(self.stages) > 1 else math.inf
 
-    def next_stage(self) -> None:
-        """Go on to the next channel, and leave the present one unless a later stage returns to it."""
-        left = self.stages.pop(0).channel
+    def next_stage(self, end: Position) -> None:
+        """Go on to the next channel. A named subscriber leaves the present one when it has acknowledged `end`."""
+        with self._presence_lock:
+            self._passed.append((self.stages.pop(0), end))
+        self._enter_stage()
+        if self.name is None:
+            self._leave_passed(end)
+
+    def return_to(self, position: Position) -> bool:
+        """Go back to the stage of a position, as far as unacknowledged events have kept it; False if nothing moves."""
+        present = self.stages[0]
+        with self._presence_lock:
+            while self._passed and position.version < self.stages[0].first:
+                self.stages.insert(0, self._passed.pop()[0])
+        if self.stages[0] is present:
+            return False
+        self._enter_stage()
+        return True
+
+    def _enter_stage(self) -> None:
         self.planner.channel = self.channel
         self.mark_running()
-        if all(stage.channel.id != left.id for stage in self.stages):
-            self._leave_channel(left)
+
+    def _list_channels(self) -> dict[int, ChannelInfo]:
+        """The channels on which the subscriber is present, by their IDs."""
+        passed = [stage for stage, _ in self._passed]
+        return {stage.channel.id: stage.channel for stage in passed + self.stages}
+
+    def _leave_passed(self, position: Position) -> None:
+        """Leave the channels of the stages that end by a position, unless another stage returns to them."""
+        with self._presence_lock:
+            before = self._list_channels()
+            self._passed = [(stage, end) for stage, end in self._passed if position < end]
+            kept = self._list_channels()
+        for channel in before.values():
+            if channel.id not in kept:
+                self._leave_channel(channel)
 
     def follow_type(self, form: Format) -> None:
         """Deliver the events of replaced code in their own type, unless the subscriber has asked for types."""
@@ -148,13 +180,15 @@ class Consumer:
         return dropped_to_error(self.channel.name, recreated=is_recreated).at(file=self.folder.root)
 
     def store_position(self, name: str, position: Position) -> Subscriber | None:
-        """Store a position under a name, and return what is stored; None if the subscriber has left."""
+        """Store a position under a name, and return where a restart resumes; None if the subscriber has left."""
+        self._leave_passed(position)
         with self._presence_lock:
             if self.has_left:
                 return None
-            return subscribers.acknowledge(
-                self.folder, self.channel.id, name, position, self.options.expire_after, version=self.planner.version
-            )
+            store = partial(subscribers.acknowledge, self.folder, expire_after=self.options.expire_after)
+            stored = [store(stage.channel.id, name, position) for stage, _ in self._passed]
+            stored.append(store(self.channel.id, name, position, version=self.planner.version))
+            return stored[0]
 
     def mark_running(self) -> None:
         """Show publishers that a process reads `channel` under the subscriber's name."""
@@ -180,8 +214,8 @@ class Consumer:
             if self.has_left:
                 return False
             self.has_left = True
-        for stage in self.stages:
-            self._leave_channel(stage.channel)
+        for channel in self._list_channels().values():
+            self._leave_channel(channel)
         return True
 
     def _leave_channel(self, channel: ChannelInfo) -> None:

@@ -183,6 +183,9 @@ class LogFeed:
             self.acknowledge(position)
 
     def seek(self, start: Start) -> None:
+        where = checked_start(start)
+        if isinstance(where, Position) and self._consumer.return_to(where):
+            self._follow()
         self.position = max(self._find(start), self._first)
 
     def replacing_code(self) -> AbstractContextManager[None]:
@@ -221,9 +224,10 @@ class LogFeed:
             self._follow()
         while consumer.stop <= self.position.version and self.position == Position(self.position.version):
             self._store_handled()
-            consumer.next_stage()
+            consumer.next_stage(min(self._given, self.position))
             self._follow()
-            self._stored = self._stored and subscribers.read(self._folder, consumer.channel.id, self._stored.name)
+            if self._stored is not None:
+                self.acknowledge(self._stored.position)
 
     def _pass_over(self) -> None:
         """Acknowledge unwanted events after the delivered ones: the subscriber will not do so itself, and a publisher

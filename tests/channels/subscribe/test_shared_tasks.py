@@ -5,6 +5,8 @@ from contextlib import suppress
 
 import pytest
 
+from pbio_spark import Modulator
+from pbio_spark.channels.presence import subscribers
 from tests.channels.spaces import COUNT
 
 
@@ -109,3 +111,38 @@ def test_a_program_can_repeat_or_skip_the_event_of_a_cancelled_task(orders, bill
         billing.acknowledge(billing.position)
     asyncio.run(work_until(billing, 2))
     assert unread(orders) == [3]
+
+
+@pytest.mark.parametrize("then", ["restart", "seek", "return"])
+def test_leaving_shared_code_keeps_an_event_that_a_task_holds(space, then):
+    channel = space.create_channel("orders", COUNT)
+    shared, changed = Modulator(filter="{ return input.n < 9; }"), Modulator(filter="{ return input.n > 2; }")
+    channel.subscribe(name="audit", modulator=shared).close()
+    billing = channel.subscribe(name="billing", modulator=shared)
+    shared_id = billing.channel.id
+    version = channel.submit([{"n": n} for n in range(3)]).version
+
+    async def main():
+        await work_until(billing, 0)
+        task, outcome = await start_holder(billing)
+        billing.replace(changed)
+        channel.submit({"n": 3})
+        await work_until(billing, 3)
+        if then == "return":
+            outcome.set_result(None)
+        else:
+            task.cancel()
+        await asyncio.wait([task])
+
+    asyncio.run(main())
+    billing.acknowledge()
+    if then == "seek":
+        billing.seek(f"{version}.0.0")
+    else:
+        billing.close()
+        billing = channel.subscribe(name="billing", modulator=changed)
+    with billing:
+        expected = {"restart": [1, 2, 3], "seek": [0, 1, 2, 3], "return": []}
+        assert [event.values["n"] for event in billing.events()] == expected[then]
+        billing.acknowledge()
+    assert subscribers.read(space.folder, shared_id, "billing") is None

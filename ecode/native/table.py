@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import array as arrays
 import ctypes
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
@@ -53,22 +54,41 @@ class Table:
 
     Attributes:
         entries: the integers or blocks of memory that it was made from.
-        array: int64, what the kernel sees and may change.
-        address: of the array.
+        numbers: what the kernel sees and may change.
+        address: of the numbers.
     """
 
-    __slots__ = ("address", "array", "entries")
+    __slots__ = ("address", "entries", "numbers")
 
     def __init__(self, entries: Iterable[TableEntry]) -> None:
         """Entries are integers, or blocks of memory, whose addresses are taken."""
-        import numpy as np
-
         self.entries = list(entries)
-        numbers = [
-            e if isinstance(e, int) else address_of(e) if isinstance(e, np.ndarray) else e.address for e in self.entries
-        ]
-        self.array = np.array(numbers, np.int64)
-        self.address = address_of(self.array)
+        self.numbers = arrays.array("q", [e if isinstance(e, int) else _find_address(e) for e in self.entries])
+        self.address = self.numbers.buffer_info()[0]
+
+    def __add__(self, other: Table) -> Table:
+        """A new table with the entries of both, whose addresses need not be taken again."""
+        joined = Table.__new__(Table)
+        joined.entries = self.entries + other.entries
+        joined.numbers = self.numbers + other.numbers
+        joined.address = joined.numbers.buffer_info()[0]
+        return joined
 
     def __getitem__(self, index: int) -> int:
-        return int(self.array[index])
+        return self.numbers[index]
+
+    def __setitem__(self, index: int, entry: int | Memory) -> None:
+        self.entries[index] = entry
+        self.numbers[index] = entry if isinstance(entry, int) else entry.address
+
+    @property
+    def array(self) -> np.ndarray[Any, np.dtype[np.int64]]:
+        """A view of the numbers."""
+        import numpy as np
+
+        return np.frombuffer(self.numbers, np.int64)
+
+
+def _find_address(block: Any) -> int:
+    address: int | None = getattr(block, "address", None)
+    return address_of(block) if address is None else address

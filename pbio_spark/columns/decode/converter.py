@@ -11,7 +11,7 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
-from ecode.native import Kernel, compile_kernel
+from ecode.native import Kernel, Table, compile_kernel
 from ecode.native.compile import is_compiled
 from pbio_spark.columns.decode.assemble import assemble
 from pbio_spark.columns.decode.fill import EXPANDS
@@ -233,7 +233,7 @@ class Decoder:
         outputs = Outputs(most, lambda: GUESSED_BYTES * most)
         marks = np.zeros(most if self._has_checks else 1, np.int32)  # `assemble` may mark all records in one place
         status: Int32s = np.ndarray(most, np.int32, marks, strides=4 * self._has_checks)
-        header = (0, 0, 0, 0, 0, marks, self._start_visits(most), self._minimum, 0)
+        header = Table((0, 0, 0, 0, 0, marks, self._start_visits(most), self._minimum, 0))
         tables = [(runner, runner.prepare(header, most, outputs)) for runner in runners]
 
         def finish(rows: int) -> pa.RecordBatch | None:
@@ -258,7 +258,7 @@ class Decoder:
         common = (starts, ends, status, self._start_visits(count), self._minimum, 0)
         for level, runners in self._runners:
             at, homes, rows = self._places(level, starts, outputs)
-            header = (at, 0 if homes is None else homes, 0 if rows is None else rows, *common)
+            header = Table((at, 0 if homes is None else homes, 0 if rows is None else rows, *common))
             for runner in runners:
                 runner.run(header, len(at), outputs)
             for node in level.nodes:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from math import prod
 from typing import Any, TypeAlias
 
@@ -11,7 +11,6 @@ import numpy.typing as npt
 import pyarrow as pa
 
 from ecode.native import Kernel, Table
-from ecode.native.table import TableEntry
 from pbio_spark.columns.decode.fill import stored_size
 from pbio_spark.columns.decode.generate import HEADER, KernelText
 from pbio_spark.columns.decode.plan import Chars, Deref, Filled, Items, Scalar, Text, is_contiguous
@@ -112,7 +111,7 @@ class Runner:
         self.kernel = kernel
         self._growing = [_Growing(node) for node in text.nodes if isinstance(node, Text | Chars | Items)]
         self._cost = sum(map(_cost_of_place, text.nodes))
-        self._constants = [entry if isinstance(entry, int) else 0 for entry in text.entries]
+        self._constants = Table(entry if isinstance(entry, int) else 0 for entry in text.entries)
         self._by_place: list[tuple[int, Key, int, int]] = []
         """Where the table names a block, its key, its bytes for each place, and how many more."""
         self._by_element: list[tuple[int, Key, int]] = []
@@ -149,7 +148,7 @@ class Runner:
         rooms = {number: table[at] for at, number in self._capacities}
         return [(table.address + 8 * at, rooms[number] * 7 // 8) for at, number in self._used]
 
-    def run(self, header: Sequence[TableEntry], count: int, outputs: Outputs) -> None:
+    def run(self, header: Table, count: int, outputs: Outputs) -> None:
         """Run over the places of a level.
 
         Args:
@@ -163,25 +162,27 @@ class Runner:
         self.kernel(count, table)
         self.collect(table, count, outputs)
 
-    def prepare(self, header: Sequence[TableEntry], count: int, outputs: Outputs) -> Table:
+    def prepare(self, header: Table, count: int, outputs: Outputs) -> Table:
         """The table of a call, with outputs for so many places."""
-        entries: list[TableEntry] = [*header, *self._constants]
+        table = header + self._constants
         blocks, allocate = outputs.blocks, pa.allocate_buffer
         for at, key, size, more in self._by_place:
-            entries[at] = blocks[key] = allocate(size * count + more)
+            table[at] = blocks[key] = allocate(size * count + more)
+        if not self._growing:
+            return table
         rooms = {node.number: node.room(count, outputs) for node in self._growing}
         for at, number in self._capacities:
-            entries[at] = rooms[number]
+            table[at] = rooms[number]
         for at, key, size in self._by_element:
-            entries[at] = blocks[key] = allocate(size * rooms[key[0]])
-        return Table(entries)
+            table[at] = blocks[key] = allocate(size * rooms[key[0]])
+        return table
 
     def collect(self, table: Table, count: int, outputs: Outputs) -> None:
         """Note what the kernel has made of so many places. Raises what `run` raises."""
         if not self._growing:
             outputs.take(self._cost * count)
             return
-        numbers = table.array.tolist()
+        numbers = table.numbers
         rooms = {number: numbers[at] for at, number in self._capacities}
         for at, number in self._used:
             outputs.used[number] = numbers[at]

@@ -71,8 +71,8 @@ def _is_own_hdfs(fs: AbstractFileSystem) -> bool:
 
 
 def _open_file(path: str) -> BinaryIO:
-    if (file := _regular_file(path, 0)) is not None:
-        return file
+    if (opened := _open_regular(path, 0)) is not None:
+        return open(opened[0], "rb")
     raise PbioError(
         "PBIO_NOT_FFS",
         "not a file but a folder, a pipe, a socket or a device",
@@ -86,9 +86,27 @@ def open_file(path: str, code: str) -> BinaryIO:
 
     A link may lead anywhere and a pipe may block: both raise an error with the given code. Also raises OSError.
     """
+    return open(_open_checked(path, code)[0], "rb")
+
+
+def read_file(path: str, code: str, max_bytes: int) -> bytes:
+    """The first bytes of a local file that does not grow. Raises as `open_file` does."""
+    descriptor, size = _open_checked(path, code)
     try:
-        if (file := _regular_file(path, os.O_NOFOLLOW)) is not None:
-            return file
+        pieces = []
+        left = min(size, max_bytes)
+        while left and (piece := os.read(descriptor, left)):
+            pieces.append(piece)
+            left -= len(piece)
+        return b"".join(pieces)
+    finally:
+        os.close(descriptor)
+
+
+def _open_checked(path: str, code: str) -> tuple[int, int]:
+    try:
+        if (opened := _open_regular(path, os.O_NOFOLLOW)) is not None:
+            return opened
     except OSError as error:
         if error.errno not in (errno.ELOOP, errno.ENXIO):
             raise
@@ -97,10 +115,12 @@ def open_file(path: str, code: str) -> BinaryIO:
     )
 
 
-def _regular_file(path: str, flags: int) -> BinaryIO | None:
+def _open_regular(path: str, flags: int) -> tuple[int, int] | None:
+    """The descriptor and the size of a file; None if it is no regular one."""
     number = os.open(path, os.O_RDONLY | os.O_NONBLOCK | flags)
-    if stat.S_ISREG(os.fstat(number).st_mode):
-        return open(number, "rb")
+    status = os.fstat(number)
+    if stat.S_ISREG(status.st_mode):
+        return number, status.st_size
     os.close(number)
     return None
 

@@ -164,7 +164,7 @@ class Groups:
     @classmethod
     def concat(cls, parts: Iterable[Groups]) -> Self:
         """Several groups of groups, concatenated."""
-        kept = list(parts)
+        kept = [part for part in parts if len(part.rows)]
         formats, producers = _Numbers(), _Numbers()
         sequences: dict[int, Int64s] = {}
         times: dict[int, Int64s] = {}
@@ -176,8 +176,8 @@ class Groups:
             first += len(part.rows)
         if not first:
             return cls(np.empty(0, ROW), (), ())
-        # As plain numbers, since numpy compares the fields of all arrays that it joins.
-        rows = np.concatenate([part.rows.view(np.int64) for part in kept]).view(ROW)
+        # As bytes, since numpy compares the fields of all arrays that it joins.
+        rows = np.frombuffer(bytearray().join([part.rows.tobytes() for part in kept]), ROW)
         rows["format"] = formats.translate_all([(part.formats, part.rows["format"]) for part in kept])
         rows["producer"] = producers.translate_all([(part.producers, part.rows["producer"]) for part in kept])
         return cls(rows, formats.names, producers.names, sequences, times)
@@ -210,6 +210,8 @@ class Groups:
 
     def in_order(self) -> Groups:
         """The groups sorted by position; groups of channels that share events, by channel ID."""
+        if len(self.rows) < 2:
+            return self
         order = np.lexsort([self.rows[name] for name in ("channel", "start", "file")])
         return self if (np.diff(order) == 1).all() else self.take(order)
 
@@ -222,10 +224,9 @@ class Groups:
     def moved(self, files: int, further: int, ordinals: int) -> Groups:
         """The groups shifted by a number of files, bytes and records."""
         rows = self.rows.copy()
-        rows["file"] += files
-        rows["start"] += further
-        rows["end"] += further
-        rows["ordinal"] += ordinals
+        for name, shift in (("file", files), ("start", further), ("end", further), ("ordinal", ordinals)):
+            if shift:
+                rows[name] += shift
         return Groups(rows, self.formats, self.producers, self.sequences, self.event_times)
 
     @property
@@ -242,12 +243,12 @@ class Groups:
     @property
     def events(self) -> int:
         """The number of events."""
-        return int(self.rows["count"].sum())
+        return sum(self.rows["count"].tolist())
 
     def numbered(self) -> Iterator[tuple[int, int, str, int, int]]:
         """For the groups with sequence numbers: index, channel, producer, the first and the last number."""
-        columns = self.rows[["channel", "producer", "sequence", "count"]]
-        for i, (channel, producer, first, count) in enumerate(columns.tolist()):
+        columns = [self.rows[name].tolist() for name in ("channel", "producer", "sequence", "count")]
+        for i, (channel, producer, first, count) in enumerate(zip(*columns, strict=True)):
             if first == NO_NUMBER:
                 continue
             last = first + count - 1

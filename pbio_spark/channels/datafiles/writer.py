@@ -88,6 +88,8 @@ def _write_file(
 
 def _placed(events: Sequence[Prepared], places: Mapping[int, tuple[int, int]]) -> Groups:
     """The groups of events in a file, given the offset and the ordinal at which their bytes begin."""
+    if not events:
+        return Groups()
     made = Groups.concat(one.groups for one in events)
     shifts = np.array([places[id(one.encoded)] for one in events], np.int64).reshape(-1, 2)
     further, ordinals = shifts.repeat([len(one.groups) for one in events], 0).T

@@ -19,7 +19,7 @@ from pbio_spark.keywords import check_storage_options
 from pbio_spark.storage.atomic import CREATING_STORES, create_file, may_create, replace_file, sync_folder
 from pbio_spark.storage.buckets import requests_of
 from pbio_spark.storage.errors import definite, translated
-from pbio_spark.storage.files import list_names, make_folder, open_file, open_remote, remove_files
+from pbio_spark.storage.files import list_names, make_folder, open_file, open_remote, read_file, remove_files
 from pbio_spark.storage.listing import find_entry, space_above
 from pbio_spark.storage.locations import full_path, is_local, locate, protocols
 from pbio_spark.storage.settings import with_options
@@ -114,11 +114,17 @@ class Folder:
 
     def read(self, name: str, most: int | None = None) -> bytes | None:
         """The bytes of a file, at most `most` + 1; None if it does not exist."""
-        with suppress(FileNotFoundError), self._asking(name), suppress(NotADirectoryError):
-            if self.is_local:
-                with open_file(self.path(name), "PBIO_BAD_LOG") as file:
-                    return file.read() if most is None else file.read(most + 1)
-            return self.read_part(name, 0, _ALL if most is None else most + 1)
+        length = _ALL if most is None else most + 1
+        if self.is_local:
+            try:
+                return read_file(self.path(name), "PBIO_BAD_LOG", length)
+            except (FileNotFoundError, NotADirectoryError):
+                return None
+            except Exception:
+                with self._asking(name):  # only now, since that takes longer than to read a commit
+                    raise
+        with suppress(FileNotFoundError):
+            return self.read_part(name, 0, length)
         return None
 
     def read_part(self, name: str, start: int, length: int) -> bytes:
@@ -156,6 +162,8 @@ class Folder:
     def size(self, name: str) -> int | None:
         """The size of a file in bytes; None if it does not exist."""
         with suppress(FileNotFoundError), self._asking(name):
+            if self.is_local:
+                return os.stat(self.path(name)).st_size
             return int(requests_of(self._fs).head(self.path(name))["size"])
         return None
 

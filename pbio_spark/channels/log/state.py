@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
-import numpy as np
-
 from ecode.suggest import did_you_mean
 from pbio_spark.channels.commits.checked import FormatId, Keep, Number, Time, bad
 from pbio_spark.channels.commits.commit import (
@@ -513,8 +511,9 @@ def dropped_to_error(name: str, *, recreated: bool = False) -> PbioError:
 
 def _totals(groups: Groups) -> Iterator[tuple[int, int, int]]:
     """The channels of some groups, with the numbers of their events and bytes there."""
-    channels, places = np.unique(groups.rows["channel"], return_inverse=True)
-    totals = np.zeros((2, len(channels)), np.int64)
-    np.add.at(totals[0], places, groups.rows["count"])
-    np.add.at(totals[1], places, groups.rows["end"] - groups.rows["start"])
-    yield from zip(channels.tolist(), *totals.tolist(), strict=True)
+    totals: dict[int, tuple[int, int]] = {}
+    columns = [groups.rows[name].tolist() for name in ("channel", "count", "start", "end")]
+    for channel, count, start, end in zip(*columns, strict=True):
+        events, size = totals.get(channel, (0, 0))
+        totals[channel] = events + count, size + end - start
+    return ((channel, *total) for channel, total in totals.items())

@@ -14,6 +14,7 @@ from ecode.suggest import did_you_mean
 from ecode.types import Array, Pointer, Record, Ref, Struct, Type, references
 from pbio_spark.errors import PbioError, step_to_text
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import plain_column, plain_schema
 from pbio_spark.values.leaves import has_decimals, list_leaves
@@ -85,7 +86,16 @@ def _schema_of(form: Format) -> pa.Schema:
     return record_to_arrow(form.record)
 
 
+@lru_cache(256)
+def _is_plain(key: bytes) -> bool:
+    """Whether columns of the schema with a `schema_key` need neither a cast nor a check."""
+    schema = pa.ipc.read_schema(pa.py_buffer(key))
+    return plain_schema(schema).equals(schema, check_metadata=True) and not any(map(has_decimals, schema.types))
+
+
 def _plain(given: pa.RecordBatch) -> pa.RecordBatch:
+    if given.num_columns and _is_plain(schema_key(given.schema)):
+        return given
     schema = plain_schema(given.schema)
     columns = []
     for field, column in zip(schema, given.columns, strict=True):

@@ -42,9 +42,10 @@ def group(
         PbioError: PBIO_UNKNOWN_COLUMN, PBIO_INCOMPATIBLE_TYPE, PBIO_CANNOT_BE_NULL and PBIO_BAD_VALUE for columns;
             PBIO_BAD_OPTION for what cannot be the name of a producer.
     """
-    columns, ends = submission.columns, np.cumsum(runs[:-1], dtype=np.int64)
-    if not columns.names and not len(ends):
+    columns = submission.columns
+    if not columns.names and len(runs) < 2:
         return None, one_group(channels[:1], len(channels), submission)
+    ends = np.cumsum(runs[:-1], dtype=np.int64)
     event_time = _event_time(submission)
     producers, names = _producers(batch, len(channels), submission)
     numbers = None if columns.sequence is None else _numbers(batch, columns.sequence)

@@ -243,7 +243,7 @@ class Preparer:
     def _of_columns(self, part: _Alike, submission: Submission) -> list[Prepared]:
         form, fields = self._format_of(part.infos[0], part.rows.schema, submission)
         order, groups = group(part.rows, part.channels, submission, part.counts)
-        rows = part.rows.select(fields)
+        rows = part.rows if len(fields) == part.rows.num_columns else part.rows.select(fields)
         if order is not None:
             rows = rows.take(pa.array(order))
         if len(part.infos) == 1:
@@ -263,11 +263,11 @@ class Preparer:
         """The format that columns are written in for a channel, and those of them that are its fields."""
         own, columns = channel_format(info, self._formats), submission.columns
         key = own, submission.format, schema_key(schema), columns, info.lineage, _binding_of(submission, info)
-        if key not in self._written:
+        if (written := self._written.get(key)) is None:
             form = self._choose_format(info, schema, submission)
             self.report(doubt_new_format(form, self._formats), info.name)
-            self._written[key] = form, _fields(schema, form, columns).names
-        return self._written[key]
+            written = self._written[key] = form, _fields(schema, form, columns).names
+        return written
 
     def _choose_format(self, info: ChannelInfo, schema: pa.Schema, submission: Submission) -> Format:
         """The writer's word counts first, then the tags of the columns, and then the channel's choice."""

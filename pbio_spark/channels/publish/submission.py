@@ -132,7 +132,7 @@ def check_submission(submission: Submission) -> None:
             raise PbioError("PBIO_BAD_OPTION", reason, hint="such as Columns(producer='feed', sequence='number')")
     if submission.producer is not None:
         check_name(submission.producer, "producer")
-    if columns != Columns() and not isinstance(submission.events, pa.RecordBatch | pa.Table):
+    if named and not isinstance(submission.events, pa.RecordBatch | pa.Table):
         raise PbioError(
             "PBIO_BAD_OPTION", "columns= requires Arrow columns", hint="hand over a pyarrow.RecordBatch or Table"
         )

@@ -286,6 +286,7 @@ class Channel:
         capacity: Size | None = None,
         on_gap: Callable[[Gap], object] | None = None,
         on_error: OnError | None = None,
+        arrays: Literal["list", "numpy"] = "list",
     ) -> Subscription:
         """Subscribe to the channel's events, or to events that code derives from them at their sources.
 
@@ -315,6 +316,8 @@ class Channel:
             on_gap: on a live channel, is called with each `Gap`, in the place of the lost events.
             on_error: is called with the `Event` and the exception if a handler or the demodulator raises. If it
                 returns, the event counts as handled.
+            arrays: whether an `Event` has arrays of integers and floats as lists, or as read-only numpy arrays, which
+                are much faster if they are long, and may be kept. An array with a null element is always a list.
 
         Raises:
             PbioError: PBIO_BAD_OPTION; PBIO_UNFILLED; PBIO_BAD_LOG if the named subscriber's file is damaged;
@@ -323,7 +326,14 @@ class Channel:
         """
         wishes = mode, on_reject, on_unfilled, fail_on_loss
         options = SubscriptionOptions(
-            start, filter, *wishes, expire_after, skip_blocks, strict=self.space.strict, on_error=on_error
+            start,
+            filter,
+            *wishes,
+            expire_after,
+            skip_blocks,
+            strict=self.space.strict,
+            on_error=on_error,
+            arrays=arrays,
         )
         return self._subscribe(handlers, name, options, modulator, demodulator, (max_wait, capacity, on_gap))
 

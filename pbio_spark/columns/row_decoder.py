@@ -8,6 +8,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable
 from decimal import Decimal
+from functools import lru_cache
 from typing import Any
 
 import pyarrow as pa
@@ -124,16 +125,17 @@ def format_to_row_decoder(form: Format) -> RowDecoder | None:
 def format_to_item_check(form: Format) -> Callable[[bytes | bytearray | memoryview], bool]:
     """A quick test of whether some bytes are one data item, whose header passes `check_header`."""
     (at, word), id_, origin = length_word(form), form.id, ITEM_HEAD + form.header_size
-    read, order = struct.Struct(f">Q{len(id_)}s{at - len(id_)}x{word}s").unpack_from, form.byte_order
+    read, order = struct.Struct(f"{ITEM_HEAD + len(id_)}s{at - len(id_)}x{word}s").unpack_from, form.byte_order
     least, most = (align(form.base_length), 2**31 - 1) if word else (form.base_length, form.base_length)
+
+    @lru_cache(256)
+    def header_of(size: int) -> tuple[bytes, bytes]:
+        head = (DATA_ITEM + form.header_size + size).to_bytes(ITEM_HEAD)
+        return head + id_, size.to_bytes(word, order) if word else b""
 
     def is_whole(item: bytes | bytearray | memoryview) -> bool:
         size = len(item) - origin
-        return least <= size <= most and read(item) == (
-            DATA_ITEM + len(item) - ITEM_HEAD,
-            id_,
-            size.to_bytes(word, order) if word else b"",
-        )
+        return least <= size <= most and read(item) == header_of(size)
 
     return is_whole
 

@@ -2,12 +2,17 @@
 
     recording     a live channel -> a durable one
     subscription  `LiveSubscription`: a subscription whose feed is a socket
-    feed          `SocketFeed`: the queue of one subscriber, its gaps, and the calls of its handlers
+    feed          `SocketFeed`: waiting for events, and the calls of handlers
+    cursor        the messages of a queue -> single events or batches
+    queue         the messages that wait for one subscriber, and the gaps between them
+    gaps          counting and reporting lost events
+    deliveries    the records of a message -> the columns that a subscriber wants
     rows          the records of a small message -> the values that a subscriber wants
     source        `LiveSource`: submissions -> messages, through the code of derived channels
     given         single rows with `format=` -> data items that their channel admits
     backlog       events that wait at their source for `dequeue`
     inlet         a process as a sink: what it asks of sources and grants them, and where they stand
+    flow_control  how full a queue is, and which sources it holds back
     outlet        a process as a source: who wants which channel, and the numbering of events
     node          a process among its peers: reading, answers, the life and death of links
     sockets       the listener of a process, and its link to one peer

@@ -5,20 +5,26 @@ from __future__ import annotations
 import io
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 from itertools import pairwise
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 import numpy as np
 import pyarrow as pa
 
+from morph import Rejection
+from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.live.messages import Events
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.delivered import Delivery
 from pbio_spark.channels.subscribe.plan import split_place
 from pbio_spark.channels.times import to_datetime
 from pbio_spark.errors import PbioError
+from pbio_spark.formats.arrow.written import with_schema
+from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.reading.parts import read_batches
 from pbio_spark.reading.plan import FilePart, ReadPlan
+from pbio_spark.reading.walking.walk import Walker
 
 MALFORMED = frozenset(
     f"PBIO_{word}"
@@ -28,6 +34,9 @@ MALFORMED = frozenset(
     )
 )
 """The errors of records that no source of this package sends."""
+
+_Part: TypeAlias = "tuple[pa.RecordBatch, Int64s]"
+"""Some events as columns, and their numbers."""
 
 _BAD = pa.field("\0bad", pa.binary())
 
@@ -48,28 +57,86 @@ class BadEvent(NamedTuple):
         return self.first_error  # a filter traps on it only in the state that earlier events have left
 
 
-def message_to_deliveries(consumer: Consumer, events: Events) -> tuple[list[Delivery], dict[int, BadEvent]]:
-    """The events in their order, and the bad ones by number; each of these has a delivery of nulls in its place.
+class MessageDecoder:
+    """Decodes the messages of one subscriber, for one thread at a time."""
 
-    Raises PBIO_REJECTED for their format, and the errors in `MALFORMED`.
-    """
-    answer, group = consumer.planner.plan_of(events.format_id()), events.group()
-    if answer is None:
-        return [], {}
-    (plan, type_), bad = answer, {}
+    def __init__(self, consumer: Consumer) -> None:
+        self._consumer = consumer
+        self._readers: dict[str, _FormatReader] = {}
+
+    def decode(self, events: Events) -> tuple[list[Delivery], dict[int, BadEvent]]:
+        """The events in their order, and the bad ones by number; each of these has a delivery of nulls in its place.
+
+        Raises PBIO_REJECTED for their format, and the errors in `MALFORMED`.
+        """
+        consumer, group = self._consumer, events.group()
+        if (reader := self._readers.get(events.format)) is None:
+            if (answer := consumer.planner.plan_of(events.format_id())) is None:
+                return [], {}
+            reader = self._readers[events.format] = _FormatReader(bytes.fromhex(events.format), *answer)
+        bad: dict[int, BadEvent] = {}
+        if (parts := reader.read(events)) is None:
+            parts, bad = _read_as_file(reader.plan, events)
+        shared = group, to_datetime(events.time), consumer.channel.name, consumer.options.mode, consumer.options.arrays
+        return [Delivery(columns, reader.type, 0, ordinals, *shared) for columns, ordinals in parts], bad
+
+
+class _FormatReader:
+    """Keeps the walker and the decoder of a format between messages, and reads the records where they lie."""
+
+    def __init__(self, format_id: bytes, plan: ReadPlan, type_: str | None) -> None:
+        self.plan = plan
+        self.type = type_
+        self._schema = plan.selection.data_schema.remove_metadata()
+        self._forbids_nulls = forbids_nulls(self._schema)
+        self._walker = Walker(plan.walk)
+        converter = plan.converters[format_id]
+        assert not isinstance(converter, Rejection)  # planning raises for it
+        self._walker.learn([converter.format])
+        self._has_doubts = bool(plan.unsigned.get(format_id))
+        self._new_decoder = partial(converter.decoder, plan.limits.most_bytes)
+        # Programs may have state, which must not see events twice when a message is read again.
+        self._decoder = self._new_decoder() if converter.programs is None else None
+
+    def read(self, events: Events) -> list[_Part] | None:
+        """The events of a message; None if they need what only the reader of files does: errors, doubts and limits."""
+        if self._has_doubts:
+            return None
+        count = events.count
+        walked = self._walker.walk(pa.py_buffer(events.items), 0, count)
+        if walked.next != len(events.items) or np.count_nonzero(walked.is_valid) != count:
+            return None
+        try:
+            decoded = (self._decoder or self._new_decoder()).decode(walked.starts, walked.ends)
+        except (OverflowError, MemoryError, PbioError):
+            return None
+        if len(decoded.status) != count or np.count_nonzero(decoded.status):
+            return None
+        if self._forbids_nulls and unexpected_nulls(decoded.batch):
+            return None
+        batch = with_schema(decoded.batch, self._schema)
+        ordinals = np.arange(events.number, events.number + count)
+        if decoded.rows is not None:
+            ordinals = ordinals[decoded.rows >= 0]
+        step = self.plan.limits.most_records
+        if 0 < len(ordinals) <= step:
+            return [(batch, ordinals)]
+        return [(batch[at : at + step], ordinals[at : at + step]) for at in range(0, len(ordinals), step)]
+
+
+def _read_as_file(plan: ReadPlan, events: Events) -> tuple[list[_Part], dict[int, BadEvent]]:
     try:
-        parts = list(map(split_place, _read(plan, events.items, events.number, events.count)))
+        return list(map(split_place, _read(plan, events.items, events.number, events.count))), {}
     except PbioError as error:
         if error.code in MALFORMED:
             raise
-        parts, offsets = [], events.offsets()
+        parts, bad, items = [], {}, events.split()
         for batch, is_bad in _split_at_bad(plan, events):
             parts.append(split_place(batch))
             if is_bad:
-                at = (number := int(parts[-1][1][0])) - events.number
-                bad[number] = BadEvent(plan, events.items[offsets[at] : offsets[at + 1]], number, error)
-    shared = group, to_datetime(events.time), consumer.channel.name, consumer.options.mode
-    return [Delivery(columns, type_, 0, ordinals, *shared) for columns, ordinals in parts], bad
+                number = int(parts[-1][1][0])
+                bad[number] = BadEvent(plan, items[number - events.number], number, error)
+        return parts, bad
 
 
 def _split_at_bad(plan: ReadPlan, events: Events) -> Iterator[tuple[pa.RecordBatch, bool]]:

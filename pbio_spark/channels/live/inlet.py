@@ -8,11 +8,13 @@ import os
 import sys
 import threading
 import time
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol
 
 from pbio_spark.channels.live.counts import read_counts, ring
 from pbio_spark.channels.live.directory import processes
+from pbio_spark.channels.live.flow_control import FlowControl
 from pbio_spark.channels.live.messages import OVERHEAD, Events, Grant, Hello, Message, Refusal, Starts, Want
 from pbio_spark.channels.live.node import LiveNode, node_of, note_change
 from pbio_spark.channels.live.outlet import Outlet
@@ -46,17 +48,12 @@ class Receipt:
 class Recipient(Protocol):
     """A subscription, as its inlet sees it."""
 
-    max_wait: float
-    capacity: int
+    flow: FlowControl
+    call_handlers: Callable[[], None]
     is_derived: bool
     serial: int
     starts: dict[str, int]
     """By source, the number of the next event; 0 for one that has begun after the subscription."""
-    debts: dict[str, int]
-    """By source, its bytes beyond the capacity, which are not granted again until there is room."""
-
-    @property
-    def room(self) -> float: ...
 
     def put(self, source: str, events: Events, receipt: Receipt | None, reason: str = "", paced: bool = False) -> None:
         """Queue events; without any, note that the source has come so far, and why the rest is missing."""
@@ -65,8 +62,6 @@ class Recipient(Protocol):
         """Note that a source has gone, and nobody knows how far it had come."""
 
     def refused(self, refusal: Refusal) -> None: ...
-
-    def call_handlers(self) -> None: ...
 
     def tick(self) -> None: ...
 
@@ -228,16 +223,16 @@ class Inlet:
         return credit.limit
 
     def _max_wait(self, channel: int) -> float | None:
-        return max((sink.max_wait for sink in self.sinks.get(channel, ())), default=None)
+        return max((sink.flow.max_wait for sink in self.sinks.get(channel, ())), default=None)
 
     def _limit(self, process: str, channel: int, credit: _Credit) -> int:
-        debt = max((sink.debts.get(process, 0) for sink in self.sinks.get(channel, ())), default=0)
+        debt = max((sink.flow.debts.get(process, 0) for sink in self.sinks.get(channel, ())), default=0)
         return max(credit.received - debt + self._window(channel), 0)
 
     def _window(self, channel: int) -> int:
         """The bytes that one source may have on their way: all sources share about one more capacity."""
         sizes = (
-            sink.capacity if sink.max_wait else max(sink.capacity, _LEAST_WINDOW)
+            sink.flow.capacity if sink.flow.max_wait else max(sink.flow.capacity, _LEAST_WINDOW)
             for sink in self.sinks.get(channel, ())
         )
         return min(min(sizes, default=_LEAST_WINDOW), 1 << 40) // (len(self._sources) + 1) + 1

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import Annotated, TypeAlias
 
 import msgspec
@@ -67,6 +68,10 @@ class Events(_Message, tag=1):
         if (found := find_item_offsets(self.items, self.count, LARGEST_EVENT)) is None:
             raise PbioError("PBIO_BAD_ITEM", f"the message does not hold the {self.count} records that it announces")
         return found
+
+    def split(self) -> list[memoryview]:
+        """The item of each event. Raises as `offsets` does."""
+        return [self.items[start:end] for start, end in pairwise(self.offsets())]
 
     def group(self) -> Group:
         """The events as a group, with their numbers as ordinals. Raises PBIO_BAD_ITEM."""
@@ -160,7 +165,7 @@ def prepared_to_messages(events: Prepared, time: int) -> Iterator[Events]:
     for group in events.groups:
         first, stop = group.ordinal, group.ordinal + group.count
         while first < stop:
-            end = int(np.searchsorted(offsets, offsets[first] + MESSAGE_BYTES, "right")) - 1
+            end = int(offsets.searchsorted(offsets[first] + MESSAGE_BYTES, "right")) - 1
             end = min(max(end, first + 1), stop)
             items, ordinals = data[offsets[first] : offsets[end]], np.arange(first, end)
             check_size(len(items))

@@ -295,7 +295,8 @@ class LiveNode:
         """Read messages until a condition holds, or until nothing more has come after some seconds."""
         deadline = time.monotonic() + seconds
         while not is_over():
-            left = _SLICE if time.monotonic() + _SLICE < deadline else max(deadline - time.monotonic(), 0)
+            left = deadline - time.monotonic()
+            left = _SLICE if left > _SLICE else max(left, 0)
             self._is_attended = True
             if self.is_closed:
                 raise PbioError("PBIO_LIVE", "this process has left the live channels", hint="subscribe again")

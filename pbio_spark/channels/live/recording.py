@@ -12,9 +12,9 @@ from pbio_spark.channels import lifetime
 from pbio_spark.channels.batcher import Batcher
 from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
 from pbio_spark.channels.live.deliveries import MALFORMED
-from pbio_spark.channels.live.feed import Arrival
 from pbio_spark.channels.live.inlet import Receipt
 from pbio_spark.channels.live.messages import OVERHEAD, Events
+from pbio_spark.channels.live.queue import Arrival
 from pbio_spark.channels.live.subscription import LiveSubscription
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.named import AnyChannel

@@ -5,11 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+import pyarrow as pa
+
 from morph import Rejection
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.types import stored_format
 from pbio_spark.columns import Item, SingleConverter, format_to_item_check, format_to_row_decoder
 from pbio_spark.reading.unsigned_check import with_row_check
+from pbio_spark.values.numpy_rows import find_array_maker
 
 FEW_EVENTS = 64
 """The most events of a message that cost less one by one than as columns."""
@@ -32,6 +35,15 @@ def find_row_reader(consumer: Consumer, format_id: str) -> RowReader | None:
     answer = consumer.planner.plan_of(format_id)
     if answer is None or isinstance(converter := answer[0].converters[form.id], Rejection):
         return None
+    plan, name = answer
     is_whole = format_to_item_check(form)
-    convert = with_row_check(answer[0], form.id, SingleConverter(converter).convert)
-    return RowReader(lambda item: convert(item) if is_whole(item) else None, answer[1])
+    make_arrays = None
+    if consumer.options.arrays == "numpy":
+        make_arrays = find_array_maker(pa.struct(plan.selection.data_schema))
+    convert = with_row_check(plan, form.id, SingleConverter(converter, has_views=make_arrays is not None).convert)
+
+    def read(item: Item) -> Any:
+        row = convert(item) if is_whole(item) else None
+        return make_arrays(row) if row and make_arrays is not None else row
+
+    return RowReader(read, name)

@@ -6,6 +6,7 @@ that dies closes its sockets, and for TCP the system keeps watch.
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from contextlib import suppress
@@ -45,9 +46,10 @@ class Receiver:
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         self.context.set(zmq.MAX_SOCKETS, self.context.get(zmq.SOCKET_LIMIT))
         self.tcp: str | None = None
-        self._keys, self._guard, self._patience = keys, None, -1
+        self._keys, self._guard, self._patience = keys, None, -1.0
         self._socket = made = self.context.socket(zmq.ROUTER)
         made.linger, made.rcvhwm, made.maxmsgsize, made.router_handover = 0, _QUEUED, LARGEST_MESSAGE, 1
+        self._recv, self._get = made.recv, made.get  # the attributes of a socket are slow to find
         made.bind("inproc://bell")
         self._bell, self._ringing = self.context.socket(zmq.DEALER), threading.Lock()
         self._bell.linger, self._bell.sndhwm, self._bell.routing_id = 0, 1, b"b"
@@ -76,25 +78,26 @@ class Receiver:
 
         The ID is empty if the bell has rung.
         """
-        socket, patience = self._socket, int(seconds * 1000 + 0.99)
-        if patience != self._patience:
-            socket.rcvtimeo = self._patience = patience
+        if seconds != self._patience:
+            self._patience = -1.0  # in case Ctrl-C comes in between
+            self._socket.set(zmq.RCVTIMEO, math.ceil(seconds * 1000))
+            self._patience = seconds
         try:
-            sender, data = socket.recv(), socket.recv()  # copies, since freeing a `zmq.Frame` swallows a Ctrl-C
-            return sender[:-1].decode("latin-1"), None if self._drop_rest() else data
+            sender = self._recv()[:-1].decode("latin-1")
+            data = self._recv()  # a copy, since freeing a `zmq.Frame` swallows a Ctrl-C
+            if not self._get(_MORE):
+                return sender, data
+            self._drop_rest()
+            return sender, None
         except zmq.Again:
             return None
         except BaseException:  # after Ctrl-C, the rest of a message must not be taken for the start of one
             self._drop_rest()
             raise
 
-    def _drop_rest(self) -> bool:
-        """Whether the current message had more frames."""
-        had_more = False
-        while self._socket.get(_MORE):
-            self._socket.recv()
-            had_more = True
-        return had_more
+    def _drop_rest(self) -> None:
+        while self._get(_MORE):
+            self._recv()
 
     def ring(self) -> None:
         """Make `receive` return."""

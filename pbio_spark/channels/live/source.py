@@ -423,7 +423,9 @@ class LiveSource:
     def _room(self, channel: int, state: State) -> float:
         """The bytes that the subscribers of a channel take now, and those of the channels derived from it."""
         inlet, channels = self._node.parts.get("sink"), (channel, *(child for child, _ in state.descendants([channel])))
-        local = [sink.room for one in channels for sink in inlet.sinks.get(one, ())] if type(inlet) is Inlet else []
+        local = (
+            [sink.flow.room for one in channels for sink in inlet.sinks.get(one, ())] if type(inlet) is Inlet else []
+        )
         return min(*map(self._outlet.room, channels), *local, math.inf)
 
     def _pump(self) -> None:

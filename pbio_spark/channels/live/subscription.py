@@ -6,9 +6,11 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
-from pbio_spark.channels.live.feed import Arrival, Gap, LiveOptions, SocketFeed, no_past_to_error
+from pbio_spark.channels.live.feed import SocketFeed, no_past_to_error
+from pbio_spark.channels.live.gaps import Gap
 from pbio_spark.channels.live.inlet import Receipt
 from pbio_spark.channels.live.messages import LONGEST_WAIT, Events, Refusal
+from pbio_spark.channels.live.queue import Arrival, LiveOptions
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.presence.subscribers import new_anonymous
 from pbio_spark.channels.presence.watch import watch
@@ -49,37 +51,37 @@ class LiveSubscription(EagerSubscription):
     @property
     def lost(self) -> int:
         """How many events it has not got, as far as it has read."""
-        return self._feed.lost
+        return self._feed.queue.losses.lost
 
     @lost.setter
     def lost(self, lost: int) -> None:
-        self._feed.lost = lost
+        self._feed.queue.losses.lost = lost
 
     @property
     def gaps(self) -> deque[Gap]:
         """The last thousand `Gap`s."""
-        return self._feed.gaps
+        return self._feed.queue.losses.gaps
 
     @property
     def max_wait(self) -> float:
         """How many seconds a full queue holds a source back."""
-        return self._feed.max_wait
+        return self._feed.queue.flow.max_wait
 
     @max_wait.setter
     def max_wait(self, max_wait: float) -> None:
-        self._feed.max_wait = max_wait
+        self._feed.queue.flow.max_wait = max_wait
 
-    # For `Recording`, which stores messages without decoding them; `SocketFeed` documents these.
+    # For `Recording`, which stores messages without decoding them; the feed and its queue document these.
 
     def arrivals(self, timeout: Duration | None) -> Iterator[Arrival]:
         self._check_open(timeout)
         return self._feed.arrivals(timeout)
 
     def last_arrivals(self) -> Iterator[Arrival]:
-        return self._feed.last_arrivals()
+        return self._feed.queue.last_arrivals()
 
     def expel(self, arrival: Arrival, error: PbioError) -> None:
-        self._feed.expel(arrival, error)
+        self._feed.queue.expel(arrival, error)
 
     def abandon(self) -> None:
         self._feed.abandon()
@@ -88,29 +90,29 @@ class LiveSubscription(EagerSubscription):
 
     @property
     def serial(self) -> int:
-        return self._feed.serial
+        return self._feed.queue.serial
 
     @property
     def starts(self) -> dict[str, int]:
-        return self._feed.starts
+        return self._feed.queue.starts
 
     def put(self, source: str, events: Events, receipt: Receipt | None, reason: str = "") -> None:
-        self._feed.put(source, events, receipt, reason)
+        self._feed.queue.put(source, events, receipt, reason)
 
     def lose(self, source: str, reason: str) -> None:
-        self._feed.lose(source, reason)
+        self._feed.queue.lose(source, reason)
 
     def refused(self, refusal: Refusal) -> None:
-        self._feed.refused(refusal)
+        self._feed.queue.refused(refusal)
 
     def report(self, gap: Gap) -> None:
-        self._feed.report(gap)
+        self._feed.queue.report(gap)
 
     def call_handlers(self) -> None:
         self._feed.call_handlers()
 
     def tick(self) -> None:
-        self._feed.tick()
+        self._feed.queue.tick()
 
 
 def live_options(

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass, make_dataclass, replace
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
 from datetime import datetime
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import pyarrow as pa
 
@@ -14,12 +14,11 @@ from pbio_spark.channels.commits.groups import Group, Int64s
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.times import to_datetime
 from pbio_spark.errors import PbioError
+from pbio_spark.values.numpy_rows import batch_to_numpy_rows
 from pbio_spark.values.python_rows import Show, batch_to_rows
 from pbio_spark.wire.resync import numbered
 
 log = logging.getLogger("pbio_spark.channels")
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,16 +44,40 @@ class Event:
     derivation: int | None = None
 
 
-def _constructor(frozen: type[T]) -> Callable[..., T]:
-    """Makes instances of a frozen dataclass with slots in a third of its own time, which is most of an event's cost."""
-
-    def freeze(made: Any) -> None:
-        made.__class__ = frozen
-
-    return make_dataclass(frozen.__name__, vars(frozen)["__slots__"], slots=True, namespace={"__post_init__": freeze})
+_MutableEvent = type("Event", (), {"__slots__": vars(Event)["__slots__"]})
+_MutablePosition = type("Position", (), {"__slots__": vars(Position)["__slots__"]})
 
 
-new_event, new_position = _constructor(Event), _constructor(Position)
+def new_event(
+    version: int,
+    file: int,
+    ordinal: int,
+    values: Any,
+    type_: str | None,
+    producer: str | None,
+    sequence: int | None,
+    event_time: datetime | None,
+    published: datetime,
+    derivation: int | None,
+) -> Event:
+    """Make an event with its position. Both are filled first and frozen then, since frozen classes are slow to fill."""
+    position = _MutablePosition()
+    position.version = version
+    position.file = file
+    position.ordinal = ordinal
+    position.__class__ = Position
+    event = _MutableEvent()
+    event.position = position
+    event.values = values
+    event.type = type_
+    event.producer = producer
+    event.sequence = sequence
+    event.event_time = event_time
+    event.published = published
+    event.derivation = derivation
+    event.__class__ = Event
+    frozen: Event = event
+    return frozen
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,6 +93,7 @@ class Delivery:
         published: when they were committed.
         channel: the name of their channel.
         mode: the subscriber's; what `events` does with an event that Python cannot represent.
+        arrays: the subscriber's; how `events` gives arrays of numbers.
     """
 
     batch: pa.RecordBatch
@@ -80,6 +104,7 @@ class Delivery:
     published: datetime
     channel: str
     mode: Literal["FAILFAST", "DROPMALFORMED"]
+    arrays: Literal["list", "numpy"] = "list"
 
     def events(self, show: Show | None = None) -> Iterator[Event]:
         """The events, one by one.
@@ -95,19 +120,19 @@ class Delivery:
         numbers = [None] * count if sequences is None else sequences.tolist()
         instants = [None] * count if times is None else times.tolist()
         dropped: list[PbioError] = []
-        type_, producer = self.type, group.producer
-        for ordinal, values, number, instant in zip(
-            self.ordinals.tolist(), batch_to_rows(self.batch, show), numbers, instants, strict=True
-        ):
-            position = new_position(self.version, group.file, ordinal)
+        rows = (batch_to_numpy_rows if self.arrays == "numpy" else batch_to_rows)(self.batch, show)
+        version, file, type_, producer = self.version, group.file, self.type, group.producer
+        published, derivation = self.published, group.derivation
+        for ordinal, values, number, instant in zip(self.ordinals.tolist(), rows, numbers, instants, strict=True):
             when = None if instant is None else _event_time(instant)
-            if isinstance(values, PbioError):
+            if not isinstance(values, dict):
                 bad = values
-            elif isinstance(when, PbioError):
-                bad = when
-            else:
-                yield new_event(position, values, type_, producer, number, when, self.published, group.derivation)
+            elif when is None or isinstance(when, datetime):
+                yield new_event(version, file, ordinal, values, type_, producer, number, when, published, derivation)
                 continue
+            else:
+                bad = when
+            position = Position(version, file, ordinal)
             bad.at(file=f"channel {self.channel}", record=f"event {position}")
             if self.mode == "FAILFAST":
                 bad.hint = "deliveries() keeps its values, in columns; to continue without the event subscribe with "

@@ -353,7 +353,7 @@ class LogFeed:
                 piece = pieces[runs[start]]
                 own, published = ordinals[start:end], to_datetime(piece.published)
                 part, version, group = data.slice(start, end - start), piece.version, piece.group
-                delivery = Delivery(part, type_, version, own, group, published, name, mode)
+                delivery = Delivery(part, type_, version, own, group, published, name, mode, self._options.arrays)
                 self.position, self._given = delivery.start, delivery.end
                 yield delivery
         self._passed = passed
@@ -364,6 +364,7 @@ class LogFeed:
         if resolved is None:
             return
         name, group, published = self._consumer.channel.name, resolved.group, to_datetime(piece.published)
+        mode, arrays = self._options.mode, self._options.arrays
         done = Position(piece.version)
         if self._catch_up is None:
             batches = self._files.read(plan, FileRange.of([resolved], {self._consumer.channel.id: name}))
@@ -372,7 +373,7 @@ class LogFeed:
         try:
             for batch in batches:
                 data, ordinals = split_place(batch)
-                delivery = Delivery(data, type_, piece.version, ordinals, group, published, name, self._options.mode)
+                delivery = Delivery(data, type_, piece.version, ordinals, group, published, name, mode, arrays)
                 self.position, self._given = delivery.start, (done := delivery.end)
                 yield delivery
         except PbioError as error:

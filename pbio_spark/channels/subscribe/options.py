@@ -62,10 +62,12 @@ class SubscriptionOptions:
     strict: Strict | None = None
     on_error: OnError | None = None
     left_at: Position | None = None
+    arrays: Literal["list", "numpy"] = "list"
 
     def __post_init__(self) -> None:
         check_word(self.mode, ("FAILFAST", "DROPMALFORMED"), "mode")
         check_word(self.on_reject, ("fail", "drop"), "on_reject")
+        check_word(self.arrays, ("list", "numpy"), "arrays")
         if self.on_unfilled is not None:
             check_word(self.on_unfilled, ("fail", "warn", "ignore"), "on_unfilled")
         if self.on_error is not None and not callable(self.on_error):
@@ -122,6 +124,7 @@ class Subscribing(TypedDict, total=False):
     capacity: Size | None
     on_gap: Callable[[Any], object] | None
     on_error: OnError | None
+    arrays: Literal["list", "numpy"]
 
 
 def seconds_of(timeout: Duration | None) -> float | None:

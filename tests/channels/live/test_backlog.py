@@ -52,7 +52,7 @@ def test_events_that_wait_leave_through_the_code_that_made_them(live):
     with live.subscribe(modulator=Modulator(**ALL), capacity=700, max_wait=60) as mine:
         for n in range(3):
             live.submit(sample(n))
-        mine._feed.capacity = 1 << 20
+        mine._feed.queue.flow.capacity = 1 << 20
         mine.replace(dequeue="{ output.n = -input.n; return 1; }")
         live.submit(sample(3))
         assert until(mine, -3) == [0, 1, 2, -3]

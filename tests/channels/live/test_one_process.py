@@ -312,7 +312,7 @@ def test_an_event_of_another_thread_during_subscribe_is_no_gap(live, monkeypatch
 
 def test_a_recording_that_fails_confirms_no_event_of_its_queue(space, live, monkeypatch):
     def arrivals(subscription, timeout):
-        while not subscription._feed._queue:
+        while not subscription._feed.queue.arrivals:
             time.sleep(0.01)
         raise PbioError("PBIO_NO_ROOM", "an earlier commit has failed")
 
@@ -351,7 +351,7 @@ def test_events_still_on_their_way_to_an_earlier_subscription_are_no_start(live)
     seen, other = [], "1-000000000000"
     with live.subscribe() as first, ThreadPoolExecutor() as pool, pytest.MonkeyPatch.context() as monkeypatch:
         live.submit(sample(-1))
-        inlet = first._feed._inlet
+        inlet = first._feed.queue._inlet
         inlet._sources[other] = _Source()
         monkeypatch.setattr(LiveNode, "ping", meanwhile)
         with live.subscribe(seen.append) as mine:
@@ -379,12 +379,12 @@ def test_closing_reports_what_was_not_delivered(live):
 
 def test_ctrl_c_while_a_message_is_decoded_costs_no_event(live):
     def interrupted(*_):
-        del mine._feed._rows_to_events
+        del mine._feed._cursor._rows_to_events
         raise KeyboardInterrupt
 
     with live.subscribe() as mine:
         live.submit([sample(0), sample(1)])
-        mine._feed._rows_to_events = interrupted
+        mine._feed._cursor._rows_to_events = interrupted
         with pytest.raises(KeyboardInterrupt):
             next(mine.events())
         assert numbers(mine.events()) == [0, 1]

@@ -156,7 +156,7 @@ def test_an_open_recording_stores_what_it_has_when_its_process_ends(space, live,
     sink = peer()
     sink("from pbio_spark.channels.live import recording; recording.LINGER = 3600; mine = space.record(live, 'all')")
     live.submit(sample(1))
-    sink("while not mine.subscription._feed._taken: pass")
+    sink("while not mine.subscription._feed.queue.taken: pass")
     assert (sink.end(), numbers(everything(space.channel("all")))) == (0, [1])
 
 
@@ -165,7 +165,7 @@ def test_a_full_queue_does_not_keep_its_process_from_ending(live, peer):
     live.submit(sample(0))
     sink("mine = live.subscribe(capacity=1); mine.max_wait = 1e6")
     live.submit(sample(1))
-    sink("while not mine._feed.debts: pass")
+    sink("while not mine._feed.queue.flow.debts: pass")
     assert sink.end() == 0
 
 
@@ -188,7 +188,7 @@ def test_ctrl_c_within_a_message_costs_no_other(runtime):
     socket = receiver._socket
 
     def interrupted(*arguments):
-        del socket.__dict__["recv"]
+        receiver._recv = socket.recv
         socket.recv()
         raise KeyboardInterrupt
 
@@ -198,7 +198,7 @@ def test_ctrl_c_within_a_message_costs_no_other(runtime):
         for data in (b"first", b"second"):
             other.send(data)
         socket.poll()
-        socket.__dict__["recv"] = interrupted
+        receiver._recv = interrupted
         with pytest.raises(KeyboardInterrupt):
             receiver.receive(60)
         assert receiver.receive(60) == ("peer", b"second")
@@ -427,8 +427,8 @@ def test_a_source_sends_only_the_bytes_that_are_granted(live, peer):
     source = peer()
     with live.subscribe(capacity="1m", max_wait=60) as mine:
         source.start("len([live.submit(sample(n, 100_000)) for n in range(100)])")
-        until(lambda: mine._feed.debts)
-        sizes = [mine._feed._size for _ in islice(mine.events(None), 100)]
+        until(lambda: mine._feed.queue.flow.debts)
+        sizes = [mine._feed.queue.flow.size for _ in islice(mine.events(None), 100)]
     assert (max(sizes) < 2 << 20, mine.lost, source.result()) == (True, 0, 100)
 
 

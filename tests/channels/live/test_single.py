@@ -9,7 +9,7 @@ import pytest
 import ecode
 from pbio_spark import ChannelSpace, Modulator, PbioError, Source, evolve
 from pbio_spark.channels.derive.single import SingleStep
-from pbio_spark.channels.live import feed
+from pbio_spark.channels.live import cursor
 from pbio_spark.channels.live.node import note_change
 from pbio_spark.channels.live.source import LiveSource
 from tests.channels.live.conftest import SAMPLE, numbers, sample
@@ -85,13 +85,13 @@ def play(space, seed, caplog, names):
 def test_derived_events_and_reports_are_those_of_the_batch_path(tmp_path, monkeypatch, caplog, seed, names):
     single = play(ChannelSpace.create(tmp_path / "single"), seed, caplog, names)
     monkeypatch.setattr(SingleStep, "run", lambda *_: None)
-    monkeypatch.setattr(feed, "FEW_EVENTS", 0)
+    monkeypatch.setattr(cursor, "FEW_EVENTS", 0)
     assert single == play(ChannelSpace.create(tmp_path / "batch"), seed, caplog, names)
 
 
 @pytest.fixture
 def no_columns(monkeypatch):
-    for owner, method in ((LiveSource, "_derive"), (feed, "message_to_deliveries")):
+    for owner, method in ((LiveSource, "_derive"), (cursor.MessageDecoder, "decode")):
         monkeypatch.setattr(owner, method, lambda *_, **__: pytest.fail("the batch path was taken"))
 
 

@@ -8,7 +8,7 @@ import pytest
 
 import pbio_spark as pbio
 from pbio_spark.channels import batcher
-from pbio_spark.channels.live.feed import SocketFeed
+from pbio_spark.channels.live.queue import MessageQueue
 from pbio_spark.channels.presence import subscribers
 from tests.channels.live.conftest import runtime
 from tests.channels.upkeep.test_evolution import before
@@ -117,7 +117,7 @@ def close_at(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("kind", "locked"), [("eager", (subscribers, "acknowledge")), ("live eager", (SocketFeed, "_advance"))]
+    ("kind", "locked"), [("eager", (subscribers, "acknowledge")), ("live eager", (MessageQueue, "_advance"))]
 )
 def test_a_signal_handler_closes_while_the_read_holds_a_lock(kind, channel, locked, close_at):
     subscription = channel.subscribe(**KINDS[kind])

@@ -1,0 +1,273 @@
+"""`MessageQueue`: the messages that wait for one subscriber, in their order, and the gaps between them.
+
+For each source, `starts` has the number of the next event. It moves only when events are delivered or a gap is counted,
+from the source's position at the start to that at the end. So submitted = delivered + reported.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+from msgspec import Struct
+
+from pbio_spark.channels.derive.losses import LOST
+from pbio_spark.channels.live.deliveries import BadEvent
+from pbio_spark.channels.live.flow_control import FlowControl
+from pbio_spark.channels.live.gaps import Gap, GapReporter
+from pbio_spark.channels.live.inlet import UNKNOWN, Inlet, Receipt
+from pbio_spark.channels.live.messages import OVERHEAD, Events, Refusal
+from pbio_spark.channels.live.node import PATIENCE, LiveNode
+from pbio_spark.channels.presence.watch import PRESENCE
+from pbio_spark.channels.subscribe.consumer import Consumer
+from pbio_spark.errors import PbioError
+
+_DROPPED = "a queue was full, or the link was broken"
+_CLOSED = "the subscription was closed"
+_UNANSWERED = "it had not answered when the subscription began"
+
+
+@dataclass(frozen=True, slots=True)
+class LiveOptions:
+    """The keywords of `Channel.subscribe` that only live channels have."""
+
+    max_wait: float
+    capacity: int
+    on_gap: Callable[[Gap], object] | None
+
+
+class Arrival(Struct, gc=False, eq=False):
+    """A message in the queue; without events, the place of a gap.
+
+    Attributes:
+        events: None if the size of the gap is unknown.
+        size: the bytes that it takes of the capacity; 0 for a gap.
+    """
+
+    source: str
+    events: Events | None
+    receipt: Receipt | None = None
+    size: int = 0
+    reason: str = ""
+    is_decoded: bool = False
+    bad: dict[int, BadEvent] | None = None
+
+
+class MessageQueue:
+    """Implements `Recipient` for the inlet, which fills it. Threads may share one.
+
+    Attributes:
+        current: the message whose events are being handed out.
+        local: how many of `arrivals` are from this process.
+        taken: how many messages with events it has given out.
+        is_awaited: whether a reader waits, and must be woken for what does not come through the socket.
+        has_failed: whether sources that wait for its events are told, once it is closed, that these are lost.
+    """
+
+    def __init__(
+        self, consumer: Consumer, node: LiveNode, live: LiveOptions, call_handlers: Callable[[], None]
+    ) -> None:
+        self._consumer = consumer
+        self._channel = consumer.channel
+        self._node = node
+        self._inlet = node.part("sink", Inlet)
+        self.losses = GapReporter(consumer, node, live.on_gap)
+        self.call_handlers = call_handlers
+        self.is_derived = self._channel.derivation is not None
+        self._stayed = time.monotonic()
+
+        self._lock = threading.Lock()
+        self.arrivals = deque[Arrival]()
+        self.current: Arrival | None = None
+        self.local = self.taken = 0
+        self.is_awaited = self.is_closed = self.has_failed = False
+        self.flow = FlowControl(live.capacity, live.max_wait)
+
+        self.serial = 0
+        self.starts: dict[str, int] = {}
+        self._ends: dict[str, int] | None = None
+        self._marks: dict[str, Arrival] = {}
+        """The last arrival of each source, if that is without events."""
+        self._loss = ""
+        """What a source has given as the reason of the next gap."""
+
+    def open(self) -> None:
+        """Return when each source has a start."""
+        try:
+            self._inlet.add(self._channel.id, self)
+        except BaseException:
+            self._ends = {}
+            raise
+
+    # What the inlet calls
+
+    def put(self, source: str, events: Events, receipt: Receipt | None, reason: str = "", paced: bool = False) -> None:
+        """A full queue holds a `paced` source back by a debt, and any other by waiting here."""
+        flow = self.flow
+        is_local = source == self._node.id
+        if not paced and events.count and flow.size >= flow.capacity:
+            flow.wait_for_room(self._is_ending)
+        size = len(events.items) + OVERHEAD
+        with self._lock:
+            is_taken = events.count and (flow.size < flow.capacity or flow.is_patient) and not self.is_closed
+            if is_taken:
+                arrival = Arrival(source, events, receipt, size)
+                if source in self._marks:
+                    del self._marks[source]
+                flow.size += size
+                self.local += is_local
+                self.arrivals.append(arrival)
+                if flow.size > flow.capacity and paced:
+                    flow.charge(source, size)
+            else:
+                self._mark(source, events, reason)
+        if receipt is not None and not is_taken:
+            receipt.sign(self.is_closed and not self.has_failed)
+        if (reason or is_local) and self.is_awaited:
+            self._node.wake()
+
+    def _is_ending(self) -> bool:
+        return self.is_closed or self._node.stopping.is_set()
+
+    def _mark(self, source: str, events: Events, reason: str) -> None:
+        """Note that a source has come past some events, which the queue lacks."""
+        end = events.number + events.count
+        mark = self._marks.get(source)
+        if mark is not None and mark.events and reason in ("", mark.reason):
+            mark.events = Events(events.channel, max(mark.events.number, end))
+        else:
+            self._marks[source] = mark = Arrival(source, Events(events.channel, end), reason=reason)
+            self.arrivals.append(mark)
+
+    def lose(self, source: str, reason: str) -> None:
+        with self._lock:
+            self._marks.pop(source, None)
+            self.arrivals.append(Arrival(source, None, reason=reason))
+
+    def refused(self, refusal: Refusal) -> None:
+        if refusal.status == LOST:
+            self._loss = refusal.reason
+        else:
+            self._consumer.refusals.tell(refusal.source, refusal.status, refusal.reason)
+
+    def tick(self) -> None:
+        """Hold no source back for too long, and keep `vacuum` from taking the code for that of a dead subscriber."""
+        with self._lock:
+            debtors = list(self.flow.debts)
+            self.flow.forgive_if_overdue()
+        for source in debtors:
+            self._inlet.grant(source, self._channel.id, is_prompt=True)
+        if self._channel.is_temporary and time.monotonic() - self._stayed > PRESENCE.total_seconds() / 60:
+            self._stayed = time.monotonic()
+            self._consumer.renew_presence()
+
+    # What the reader calls
+
+    def take(self, is_kept: bool) -> Arrival | None:
+        """The next message with events, after reporting the gaps before it; if it `is_kept`, it becomes `current`."""
+        while self.arrivals and not self.is_closed:
+            with self._lock:
+                if not self.arrivals:
+                    break
+                arrival = self.arrivals[0]
+                debtors = list(self.flow.debts) if self.flow.debts else ()
+                missed = self._advance(arrival, is_kept)
+            for source in debtors:
+                self._inlet.grant(source, self._channel.id)
+            if missed == 0 and arrival.size:
+                self.taken += 1
+                return arrival
+            if missed is None or missed > 0:
+                reason, self._loss = arrival.reason or self._loss, ""
+                self.report(Gap(arrival.source, missed, reason or (_DROPPED if missed else _UNANSWERED)))
+            elif arrival.receipt is not None:
+                arrival.receipt.sign()  # it was sent before this subscription began
+        return None
+
+    def _advance(self, first: Arrival, is_kept: bool) -> int | None:
+        """Move past the first arrival, or only past the gap before its events. Returns the size of that gap."""
+        source, events = first.source, first.events
+        missed = None
+        if events is not None:
+            start = self.starts.get(source, 0)
+            if start == UNKNOWN:
+                self.starts[source] = events.number
+                return None
+            missed = events.number - start
+            if missed > 0:
+                self.starts[source] = events.number
+                if first.size:
+                    return missed
+            elif missed == 0 and first.size:
+                self.starts[source] = start + events.count
+                self.current = first if is_kept else None
+        del self.arrivals[0]
+        if first.size:
+            flow = self.flow
+            flow.size -= first.size
+            self.local -= source == self._node.id
+            if flow.debts or flow.is_stalled or flow.wakeup.waiters:
+                flow.pass_on(first.size)
+        elif self._marks.get(source) is first:
+            del self._marks[source]
+        return missed
+
+    def report(self, gap: Gap) -> None:
+        """Report a gap. A subscriber that holds no source back expects some, so they are no error for it."""
+        self.losses.report(gap, may_raise=bool(self.flow.max_wait))
+
+    def expel(self, arrival: Arrival, error: PbioError) -> None:
+        """End the link of a source whose records are malformed; its events are a gap."""
+        assert arrival.events is not None
+        self._node.expel(arrival.source, reason := f"its records are malformed: {error.reason}")
+        self.report(Gap(arrival.source, arrival.events.count, reason))
+
+    # The end
+
+    def last_arrivals(self) -> Iterator[Arrival]:
+        """The messages up to the sources' present positions, as long as some come; `report_rest` reports the rest."""
+        ends = self._fix_ends()
+
+        def is_behind() -> bool:
+            return any(self.starts.get(source, 0) < end for source, end in ends.items())
+
+        while is_behind() and not self.is_closed and self._node.wait(lambda: self.arrivals, PATIENCE):
+            if (arrival := self.take(is_kept=False)) is not None:
+                yield arrival
+
+    def _fix_ends(self) -> dict[str, int]:
+        """By source, the position at which the subscription ends."""
+        if self._ends is None:
+            ends = self._inlet.ends(self._channel.id)
+            with self._lock:  # sources that have gone have left their last positions in the queue
+                queued = {one.source: one.events.number + one.events.count for one in self.arrivals if one.events}
+                self._ends = queued | {one.source: UNKNOWN for one in self.arrivals if one.events is None} | ends
+        return self._ends
+
+    def report_rest(self, count_unread: Callable[[], int]) -> None:
+        """Leave the channel; the events before the ends that have not been delivered are gaps.
+
+        `count_unread` gives the number of such events in `current`, if that is decoded.
+        """
+        try:
+            ends = self._fix_ends()
+        finally:
+            self._inlet.remove(self._channel.id, self)
+        with self._lock:
+            begun, self.current = self.current, None
+            left = [arrival for arrival in (begun, *self.arrivals) if arrival is not None]
+            self.arrivals.clear()
+            starts = {source: self.starts.get(source, 0) for source in ends}
+        sizes = {key: None if UNKNOWN in (end, starts[key]) else max(end - starts[key], 0) for key, end in ends.items()}
+        if begun is not None and begun.events is not None and (size := sizes.get(begun.source, 0)) is not None:
+            sizes[begun.source] = size + (count_unread() if begun.is_decoded else begun.events.count)
+        for receipt in filter(None, (arrival.receipt for arrival in left)):
+            receipt.sign(not self.has_failed)  # nobody waits for a subscriber that has left
+        self.flow.wakeup.tell()
+        self._node.wake()
+        for source, size in sizes.items():
+            if size != 0:
+                self.losses.count(Gap(source, size, _CLOSED))

@@ -25,6 +25,7 @@ from pbio_spark.wire.decode import decode
 from pbio_spark.wire.header import length_word
 from pbio_spark.wire.images import align, images_of
 
+_BAD = (PbioError, ValueError, OverflowError, struct.error)
 _SMALL = 2048
 """The most bytes of a record that `decode` reads faster than a kernel is called."""
 
@@ -35,6 +36,7 @@ class RowDecoder:
     Attributes:
         few: the most records that cost less in this way than as columns.
         is_flat: whether `struct` reads them.
+        row: the row of a data item; None if the kernel must read it, or say what is wrong.
     """
 
     def __init__(self, form: Format) -> None:
@@ -50,14 +52,7 @@ class RowDecoder:
         """The columns that lie behind a slot: strings, and bytes with the name of their count."""
         is_flat = all(self._place(column, places) for column in columns) and bool(columns)
         self.few, self.is_flat = 32 if is_flat else 8, is_flat
-        order = "<" if form.byte_order == "little" else ">"
-        self._names, codes, end = sorted(places, key=places.__getitem__), "", 0
-        for offset, code in map(places.__getitem__, self._names):
-            codes, end = f"{codes}{offset - end}x{code}", offset + struct.calcsize(order + code)
-        self._unpack = struct.Struct(f"{order}{self._origin}x{codes}").unpack_from if is_flat else None
-        self._has_text = any(count is None for _, count in self._runs)
-        shown = [column.name for column in columns]
-        self._order = None if shown == self._names else shown
+        self.row = self._generate(places, [column.name for column in columns]) if is_flat else self._decode
 
     def _place(self, column: SchemaColumn, places: dict[str, tuple[int, str]]) -> bool:
         """Note the offsets and codes of a column's numbers; False if it is not flat."""
@@ -83,35 +78,45 @@ class RowDecoder:
         places[column.name] = offset, CODES[slot_at(form, offset).type]
         return True
 
-    def row(self, item: bytes | bytearray | memoryview) -> dict[str, Any] | None:
-        """The row of a data item; None if the kernel must read it, or say what is wrong."""
-        data: Any = bytes(item) if self._has_text else item  # only bytes can be searched
-        try:
-            if not self._is_whole(data):
-                return None
-            if self._unpack is not None and (row := self._flat(data, self._unpack(data))) is not None:
-                return row
-            if len(data) > _SMALL:
-                return None
-            return self._shown.shown(decode(self._format, data[ITEM_HEAD:], empty=True))
-        except (PbioError, ValueError, OverflowError, struct.error):
-            return None
+    def _generate(
+        self, places: dict[str, tuple[int, str]], columns: list[str]
+    ) -> Callable[[Any], dict[str, Any] | None]:
+        """Write the function for a flat format. The names of fields are its constants, never its text."""
+        order = "<" if self._format.byte_order == "little" else ">"
+        variables = {name: f"v{index}" for index, name in enumerate(sorted(places, key=places.__getitem__))}
+        codes, end = f"{order}{self._origin}x", 0
+        for offset, code in sorted(places.values()):
+            codes += f"{offset - end}x{code}"
+            end = offset + struct.calcsize(order + code)
 
-    def _flat(self, data: Any, numbers: tuple[Any, ...]) -> dict[str, Any] | None:
-        origin, base = self._origin, self._base
-        if self._marks and self._has_nulls(data):
-            return None
-        row = dict(zip(self._names, numbers))  # noqa: B905 - a keyword takes a tenth of the time of a row
+        lines = ["if not is_whole(data): return None", f"{', '.join(variables.values())}, = unpack(data)"]
+        if any(count is None for _, count in self._runs):
+            lines.insert(0, "data = bytes(data)")  # a view cannot be searched
+        lines += [f"if data[{mark}]: return decode(data)" for mark in self._marks]
         for name, count in self._runs:
-            at = origin + row[name]
-            end = data.index(0, at) if count is None else at + row[count]
-            if not origin + base <= at <= end <= len(data) or at == len(data):
-                return None
-            row[name] = data[at:end].decode() if count is None else bytes(data[at:end])
-        return row if self._order is None else {name: row[name] for name in self._order}
+            lines += [
+                f"at = {self._origin} + {variables[name]}",
+                "end = data.index(0, at)" if count is None else f"end = at + {variables[count]}",
+                f"if not {self._origin + self._base} <= at <= end <= len(data) > at: return decode(data)",
+                f"{variables[name]} = " + ("data[at:end].decode()" if count is None else "bytes(data[at:end])"),
+            ]
+        lines.append("return {" + ", ".join(f"name_{variables[name]}: {variables[name]}" for name in columns) + "}")
 
-    def _has_nulls(self, data: bytes) -> bool:
-        return any(data[at] for at in self._marks)
+        scope: dict[str, Any] = {f"name_{variable}": name for name, variable in variables.items()}
+        scope.update(is_whole=self._is_whole, unpack=struct.Struct(codes).unpack_from, decode=self._decode, BAD=_BAD)
+        body = "".join(f"        {line}\n" for line in lines)
+        source = f"def row(data):\n    try:\n{body}    except BAD: return None"
+        exec(compile(source, "<row decoder>", "exec"), scope)  # noqa: S102 - see the docstring
+        row: Callable[[Any], dict[str, Any] | None] = scope["row"]
+        return row
+
+    def _decode(self, item: Any) -> dict[str, Any] | None:
+        try:
+            if len(item) > _SMALL or not self._is_whole(item):
+                return None
+            return self._shown.shown(decode(self._format, bytes(item[ITEM_HEAD:]), empty=True))
+        except _BAD:
+            return None
 
 
 def format_to_row_decoder(form: Format) -> RowDecoder | None:

@@ -179,7 +179,7 @@ class _Text:
         self._line(f"if not len({value}): pass")
         if isinstance(item, Number) and plain is not None:
             with self._block(f"elif type({value}) is ndarray"):
-                self._bytes(node.place, at, f"{value}.tobytes()")
+                self._bytes(node.place, at, f"{self._constant(np.ascontiguousarray)}({value}).data.cast('B')")
             with self._block(f"elif set(map(type, {value})) == {{{plain}}}"):
                 codes = f"'{self._order}%d{CODES[item.place.type]}' % len({value})"
                 self._bytes(node.place, at, f"struct.pack({codes}, *{value})")

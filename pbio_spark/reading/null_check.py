@@ -44,15 +44,13 @@ def unexpected_nulls(batch: pa.RecordBatch) -> dict[int, str]:
 
 def _is_clean(field: pa.Field, array: pa.Array) -> bool:
     """Whether null counts already show that there are no forbidden nulls."""
-    if array.null_count and not field.nullable:
+    if not field.nullable and array.null_count:
         return False
-    if not _is_strict(field.type):
-        return True
-    if pa.types.is_struct(field.type):
+    if isinstance(array, pa.StructArray):
         return all(_is_clean(part, array.field(i)) for i, part in enumerate(field.type))
-    if pa.types.is_map(field.type):
+    if isinstance(array, pa.MapArray):
         return _is_clean(field.type.key_field, array.keys) and _is_clean(field.type.item_field, array.items)
-    return _is_clean(field.type.value_field, array.values)
+    return not isinstance(array, pa.ListArray) or _is_clean(field.type.value_field, array.values)
 
 
 def _below(parts: Iterable[tuple[pa.Field, pa.Array]], rows: Rows, path: str) -> Iterator[tuple[str, Rows]]:

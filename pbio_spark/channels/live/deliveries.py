@@ -103,7 +103,7 @@ class _FormatReader:
         if self._has_doubts:
             return None
         count = events.count
-        walked = self._walker.walk(pa.py_buffer(events.items), 0, count)
+        walked = self._walker.walk_again(pa.py_buffer(events.items), count)
         if walked.next != len(events.items) or np.count_nonzero(walked.is_valid) != count:
             return None
         try:

@@ -177,6 +177,8 @@ class Draft:
     def _derive_in_order(self, state: State) -> Derivatives:
         children = (state.channels[child] for one in self._packed for child, _ in one.descendants)
         parents = sorted({how.parent for child in children if (how := child.derivation) and how.is_ordered})
+        if not (parents or self._quiet):
+            return Derivatives()
         arrived = [
             Arrived(events, one.task)
             for one in (self._packed if parents else ())

@@ -207,6 +207,7 @@ class Walker:
     def __init__(self, kernel: Kernel | None = None) -> None:
         self.kernel = kernel or walk_kernel()
         self.formats: list[Format] = []
+        self._outputs: list[npt.NDArray[Any]] = []
         self._packed = np.zeros((8, _FORM // 8), np.int64)
         # Where each format is, by a hash of its ID: open addressing, mostly empty. Each walker draws new factors,
         # so that no file can have IDs that collide on purpose.
@@ -242,6 +243,18 @@ class Walker:
         """Walk from an item boundary to the end of the data, to `most` records, or to an item of another kind."""
         most = min(most, len(data))  # an item takes bytes
         self.prepare(data, position, most)
+        return self._walked(most)
+
+    def walk_again(self, data: pa.Buffer, most: int) -> Walked:
+        """Walk over other data with the table and the memory of the last walk, whose result becomes invalid.
+
+        No format may have been learned since. The caller keeps the data alive.
+        """
+        most = min(most, data.size)
+        if not self._outputs or len(self._outputs[0]) < most:
+            self.prepare(np.empty(0, np.uint8), 0, most)
+        entries = self._table.numbers
+        entries[0], entries[1], entries[2], entries[3] = data.address, data.size, 0, 0
         return self._walked(most)
 
     def prepare(self, data: npt.NDArray[np.uint8], position: int, most: int) -> Table:

@@ -193,12 +193,13 @@ class Inlet:
             receipt.sign()
         return sinks
 
-    def receive_events(self, process: str, events: Events) -> None:
+    def receive_events(self, process: str, events: Events) -> bool:
+        """Returns whether more may be read before they are asked for: no subscriber would lose them for it."""
         source = self._sources.get(process)
         if source is None or source.link is None or not source.link.is_paced:
             self.deliver(process, events)
-            return
-        self.deliver(process, events, True)
+            return False
+        sinks = self.deliver(process, events, True)
         if (credit := source.credits.get(events.channel)) is not None:
             if events.spent is None:
                 credit.received += len(events.items) + OVERHEAD
@@ -206,6 +207,11 @@ class Inlet:
                 credit.received, credit.due = events.spent, 0
             if credit.received >= credit.due:
                 self.grant(process, events.channel)
+        for sink in sinks:
+            flow = sink.flow
+            if not flow.max_wait or 2 * flow.size > flow.capacity:
+                return False
+        return True
 
     def grant(self, process: str, channel: int, *, is_prompt: bool = False) -> None:
         """Tell a source how far it may send: if that has moved by a quarter of its window, or `is_prompt` at all."""

@@ -21,7 +21,7 @@ import zmq
 from msgspec import MsgspecError, structs
 
 from ecode.errors import valid_text
-from pbio_spark.channels import lifetime
+from pbio_spark.channels import lifetime, times
 from pbio_spark.channels.live.descriptors import PER_LINK, count_spare, disown_sockets
 from pbio_spark.channels.live.directory import MOST_CHANNELS, RENEWAL, ROLES, Directory, Entry, Role, processes
 from pbio_spark.channels.live.messages import PACED, Answer, Bye, Events, Grant, Message, Ping, Want, decode, encode
@@ -41,6 +41,8 @@ SURVEY = 5.0
 
 _TICK, _SLICE, _STAND_BY = 0.2, 0.05, 0.02
 """Seconds between two looks at the links; of one wait for the socket; before the node's thread takes over reading."""
+_BURST, _SMALL, _BEHIND = 64, 4096, 1000
+"""A reader that is `_BEHIND` by so many microseconds takes a `_BURST` of messages of fewer than `_SMALL` bytes."""
 _MOST_SHUNNED = 10_000
 _LAPSE = 2.0
 """After how many seconds without its thread's turn a process may have kept a peer waiting in vain."""
@@ -85,7 +87,7 @@ class LiveNode:
         epoch: grows whenever the log or the wishes of subscribers may have changed.
         parts: by role.
         alert_until: up to when its thread has not missed a turn; 0 once it has, until the source has caught up.
-        on_events: takes the events of other processes.
+        on_events: takes the events of other processes, and says whether more may be read ahead.
         users, uses: those who need it, and how many there have been.
         stopping: is set when it begins to leave.
     """
@@ -100,7 +102,7 @@ class LiveNode:
         self._listener = Receiver(self.directory.socket(self.id), None if tcp is None else tcp.endpoint(), self._keys)
         key = self._keys and self._keys.public.decode()
         self._entry = Entry(self.directory.machine, self._listener.tcp, key, PACED, ())
-        self.on_events: Callable[[str, Events], None] = lambda process, events: None
+        self.on_events: Callable[[str, Events], bool] = lambda process, events: False
         self.parts: dict[Role, NodePart] = {}
         self.users: weakref.WeakSet[object] = weakref.WeakSet()
         self.uses, self._flush_at = 0, 0.0
@@ -315,19 +317,19 @@ class LiveNode:
         self._news.tell()
 
     def _read(self, seconds: float, is_over: Callable[[], object] | None = None) -> bool:
-        """Take one message; False if another thread is reading."""
+        """Take one message, or a burst of them; False if another thread is reading."""
         if self._is_read:
             return False
         with self._reading:
             try:
                 self._is_read, self._is_attended_now = True, is_over is not None
                 if not (self.is_closed or (is_over is not None and is_over())):
-                    found = self._listener.receive(seconds)
-                    self._reads += 1
-                    if found is None:
-                        self._last_idle = self._reads
-                    elif found[0] and found[0] not in self._shunned:
-                        self._take(*found)
+                    events = self._receive(seconds)
+                    # Events that are old on arrival have more behind them. Asking in vain would delay fresh ones.
+                    if events is not None and times.now() - events.time > _BEHIND:
+                        for _ in range(_BURST):
+                            if self._receive(0) is None:
+                                break
             except BaseException:
                 self._is_shaken = True
                 raise
@@ -337,17 +339,30 @@ class LiveNode:
             self._news.tell()
         return True
 
-    def _take(self, process: str, data: bytes | None) -> None:
+    def _receive(self, seconds: float) -> Events | None:
+        """Take a message. Returns it if it has a few events, and their subscribers allow reading ahead."""
+        found = self._listener.receive(seconds)
+        self._reads += 1
+        if found is None:
+            self._last_idle = self._reads
+            return None
+        process, data = found
+        if not process or process in self._shunned:
+            return None
         try:
             message = decode(b"" if data is None else data)
         except (MsgspecError, ValueError, RecursionError) as error:
             self.expel(process, f"its message is malformed: {error}")
-            return
+            return None
         if process in self._ending:
             self._ending[process] = self._reads
         if type(message) is Events:
-            self.on_events(process, message)
-            return
+            may_read_ahead = self.on_events(process, message)
+            return message if may_read_ahead and len(message.items) < _SMALL else None
+        self._take_control(process, message)
+        return None
+
+    def _take_control(self, process: str, message: Message) -> None:
         if (link := self.link(process, has_spoken=True) if type(message) is not Bye else None) is not None:
             link.is_silent, link.has_spoken = False, True
         match message:

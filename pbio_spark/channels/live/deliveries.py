@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 from collections.abc import Iterator
 from dataclasses import replace
-from functools import partial
 from itertools import pairwise
 from typing import NamedTuple, TypeAlias
 
@@ -19,6 +18,7 @@ from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.delivered import Delivery
 from pbio_spark.channels.subscribe.plan import split_place
 from pbio_spark.channels.times import to_datetime
+from pbio_spark.columns import AnyDecoder
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.written import with_schema
 from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
@@ -94,9 +94,19 @@ class _FormatReader:
         assert not isinstance(converter, Rejection)  # planning raises for it
         self._walker.learn([converter.format])
         self._has_doubts = bool(plan.unsigned.get(format_id))
-        self._new_decoder = partial(converter.decoder, plan.limits.most_bytes)
+        self._converter = converter
+        self._decoder: AnyDecoder | None = None
+        self._event_bytes = 0
+        """The average in the last message."""
+
+    def _find_decoder(self, events: Events) -> AnyDecoder:
+        # A decoder makes room for events like the last ones, which is far too much if many small ones follow.
+        is_oversized = self._event_bytes * events.count > 4 * len(events.items)
+        self._event_bytes = len(events.items) // events.count
         # Programs may have state, which must not see events twice when a message is read again.
-        self._decoder = self._new_decoder() if converter.programs is None else None
+        if self._decoder is None or is_oversized or self._converter.programs is not None:
+            self._decoder = self._converter.decoder(self.plan.limits.most_bytes)
+        return self._decoder
 
     def read(self, events: Events) -> list[_Part] | None:
         """The events of a message; None if they need what only the reader of files does: errors, doubts and limits."""
@@ -107,7 +117,7 @@ class _FormatReader:
         if walked.next != len(events.items) or np.count_nonzero(walked.is_valid) != count:
             return None
         try:
-            decoded = (self._decoder or self._new_decoder()).decode(walked.starts, walked.ends)
+            decoded = self._find_decoder(events).decode(walked.starts, walked.ends)
         except (OverflowError, MemoryError, PbioError):
             return None
         if len(decoded.status) != count or np.count_nonzero(decoded.status):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Iterator
 from itertools import pairwise
 from typing import Annotated, TypeAlias
@@ -161,11 +162,11 @@ decode = msgspec.msgpack.Decoder(Message).decode
 
 def prepared_to_messages(events: Prepared, time: int) -> Iterator[Events]:
     """The messages of each group, not yet numbered. Raises PBIO_BAD_VALUE for an event that none can hold."""
-    data, offsets = memoryview(events.encoded.buffer).cast("B"), events.encoded.offsets
+    data, offsets = memoryview(events.encoded.buffer).cast("B"), events.encoded.offsets.data
     for group in events.groups:
         first, stop = group.ordinal, group.ordinal + group.count
         while first < stop:
-            end = int(offsets.searchsorted(offsets[first] + MESSAGE_BYTES, "right")) - 1
+            end = bisect_right(offsets, offsets[first] + MESSAGE_BYTES) - 1
             end = min(max(end, first + 1), stop)
             items, ordinals = data[offsets[first] : offsets[end]], np.arange(first, end)
             check_size(len(items))

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from typing import Any
 
 import pyarrow as pa
 
@@ -18,7 +19,8 @@ FEW_EVENTS = 64
 """The most events of a message that cost less one by one than as columns."""
 
 
-class RowReader(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class RowReader:
     """`read` answers as `SingleConverter.convert` does; `type` is as in `Event`."""
 
     read: Callable[[Item], Any]

@@ -358,7 +358,8 @@ class Preparer:
         column = submission.columns.channel
         if column is None:
             info, batch = find(submission.channel or ""), rows_to_batch(submission.events, None)
-            yield _Alike([info], [batch.num_rows], batch, np.broadcast_to(np.int64(info.id), batch.num_rows))
+            same: Int64s = np.ndarray(batch.num_rows, np.int64, np.array([info.id], np.int64), strides=0)
+            yield _Alike([info], [batch.num_rows], batch, same)
             return
         batch = rows_to_batch(submission.events, None)
         codes, infos = named_channels(batch, column, submission.channel, find)

@@ -368,6 +368,17 @@ def test_single_events_and_batches_share_one_cursor(live):
             assert seen == list(range(count))
 
 
+def test_batches_of_changing_sizes_keep_their_values_and_little_memory(live):
+    sent = [[sample(n, size) for n in range(count)] for count, size in ((3, 5), (1, 500_000), (900, 2), (2, 7))]
+    with live.subscribe() as mine:
+        for rows in sent:
+            live.submit(rows)
+        before = pa.total_allocated_bytes()
+        batches = [delivery.batch for delivery in mine.deliveries()]
+    assert [batch.to_pylist() for batch in batches] == sent
+    assert pa.total_allocated_bytes() - before < 5_000_000
+
+
 def test_closing_reports_what_was_not_delivered(live):
     gaps = []
     with live.subscribe(on_gap=gaps.append) as mine:

@@ -182,6 +182,20 @@ def test_a_process_that_has_dropped_its_space_still_waits_for_its_events_to_arri
     assert sink("take(mine, 201)") == list(range(201))
 
 
+def test_a_subscriber_that_is_behind_gets_bursts_of_two_channels_in_order(space, live, peer):
+    other = space.create_channel("other", SAMPLE, live=True)
+    sink = peer()
+    sink("first, second = live.subscribe(), space.channel('other').subscribe()")
+    live.submit(sample(0))
+    sink.start("[take(first, 500), take(second, 499), first.lost, second.lost]")
+    os.kill(sink.process.pid, signal.SIGSTOP)
+    for n in range(1, 500):
+        live.submit(sample(n))
+        other.submit(sample(n))
+    os.kill(sink.process.pid, signal.SIGCONT)
+    assert sink.result() == [[*range(500)], [*range(1, 500)], 0, 0]
+
+
 def test_ctrl_c_within_a_message_costs_no_other(runtime):
     os.mkdir(runtime)
     receiver = Receiver(f"{runtime}/own", None, None)

@@ -491,7 +491,8 @@ def test_peers_that_know_no_grants_get_none_and_are_held_back(live, peer):
         one("node.PACED = 1; import msgspec; from pbio_spark.channels.live import inlet, messages as m")
         one("node.decode = msgspec.msgpack.Decoder(m.Events|m.Hello|m.Want|m.Starts|m.Ping|m.Answer|m.Bye).decode")
     source("from pbio_spark.channels.live import outlet; outlet.Tap.limit = property(lambda _: 1e99, lambda *_: 0)")
-    sink("inlet.Want = lambda *said: m.Want(*said[:3]); inlet.Inlet.receive_events = inlet.Inlet.deliver")
+    sink("inlet.Want = lambda *said: m.Want(*said[:3])")
+    sink("inlet.Inlet.receive_events = lambda *said: inlet.Inlet.deliver(*said) and False  # it never reads ahead")
     with live.subscribe(capacity="10k", max_wait=60) as mine:
         source.start("len([live.submit(sample(n, 1000)) for n in range(1000)])")
         assert take(mine, 1000) == list(range(1000))

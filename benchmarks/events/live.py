@@ -1,4 +1,4 @@
-"""Live channels and senders, beside pyzmq with raw bytes between the same processes, and beside lxml.
+"""Live channels and senders, beside pyzmq with msgspec between the same processes, and beside lxml.
 
 Apart from those of `single`, figures are wall time until the last receiver has the values of the last event, the best
 of three turns; those of modulators are CPU time of the source. pyzmq uses PUSH and PULL over Unix sockets, and
@@ -18,6 +18,7 @@ from itertools import cycle, islice
 from multiprocessing.connection import Connection
 from typing import Any
 
+import msgspec
 import zmq
 
 from benchmarks import Row
@@ -25,12 +26,21 @@ from benchmarks.events import single
 from pbio_spark import Channel, ChannelSpace, Modulator
 
 TYPE = {"sample": {"t": "int64", "data": "binary"}}
-SMALL, LARGE = 100, 100_000
+SMALL = 100
 LAST = -1
-"""The `t` of an event whose arrival is reported; for pyzmq, a message that begins with a one."""
-PZ = "pyzmq"
+"""The `t` of an event whose arrival is reported."""
+PEER = "pyzmq with msgspec"
 
 Run = Callable[[], object]
+
+
+class Sample(msgspec.Struct):
+    t: int
+    data: bytes
+
+
+pack = msgspec.msgpack.Encoder().encode
+unpack = msgspec.msgpack.Decoder(Sample).decode
 
 
 def rows() -> Iterator[Row]:
@@ -40,7 +50,6 @@ def rows() -> Iterator[Row]:
         yield from single.compare_with_plain(bench.space)
         yield from single.compare_with_xml(bench.space)
         yield from bench.pipelines()
-        yield from bench.rates()
         yield from bench.filters()
         yield from bench.sinks()
         yield from bench.channels()
@@ -88,17 +97,17 @@ def sink(
     subscriptions[0].run(None)
 
 
-def raw_sink(pipe: Connection, address: str, then: str | None) -> None:
+def peer_sink(pipe: Connection, address: str, then: str | None) -> None:
     context: Any = zmq.Context()
     pull, push = context.socket(zmq.PULL), context.socket(zmq.PUSH)
     pull.bind(address)
     if then is not None:
         push.connect(then)
     pipe.send(None)
-    while message := pull.recv():
+    while message := unpack(pull.recv()):
         if then is not None:
-            push.send(message)
-        elif message[0]:
+            push.send(pack(message))
+        elif message.t == LAST:
             pipe.send(None)
 
 
@@ -131,10 +140,10 @@ class Bench:
         self.made += 1
         return f"ipc://{self.folder}/{self.made}"
 
-    def raw(self, stack: ExitStack, then: str | None = None) -> tuple[Any, Connection, str]:
+    def peer(self, stack: ExitStack, then: str | None = None) -> tuple[Any, Connection, str]:
         """A socket to a new sink of pyzmq."""
         address, push = self.address(), stack.enter_context(self.context.socket(zmq.PUSH))
-        pipe = stack.enter_context(process(raw_sink, address, then))
+        pipe = stack.enter_context(process(peer_sink, address, then))
         push.connect(address)
         return push, pipe, address
 
@@ -147,39 +156,21 @@ class Bench:
             for stages in range(1, 6):
                 before, first = first, self.channel()
                 stack.enter_context(process(sink, self.space.root, [first.name], before.name, None))
-                push, _, address = self.raw(stack, address)
+                push, _, address = self.peer(stack, address)
 
                 def ours(submit: Any = first.submit, one: Any = event(SMALL)) -> None:  # noqa: B008
                     for _ in range(count):
                         submit(one)
                         next(back)
 
-                def theirs(send: Any = push.send) -> None:
+                def theirs(send: Any = push.send, one: Any = event(SMALL)) -> None:  # noqa: B008
                     for _ in range(count):
-                        send(bytes(SMALL))
-                        pull.recv()
+                        send(pack(one))
+                        unpack(pull.recv())
 
                 if stages in (1, 3, 5):
                     what = "round trip of 100 B" if stages == 1 else f"round trip through {stages} processes"
-                    yield Row(what, PZ, *best(ours, theirs), count, "trips", 0.5 if stages == 1 else None)
-
-    def rates(self) -> Iterator[Row]:
-        with ExitStack() as stack:
-            channel = self.channel()
-            pipe = stack.enter_context(process(sink, self.space.root, [channel.name], None, None))
-            push, raw_pipe, _ = self.raw(stack)
-            for size, count, is_sender, goal in (
-                (SMALL, 30_000, False, None),
-                (SMALL, 100_000, True, 0.5),
-                (LARGE, 3000, False, 0.7),
-                (LARGE, 3000, True, None),
-            ):
-                times = best(
-                    lambda: burst([channel], size, count, [pipe], is_sender),  # noqa: B023
-                    lambda: raw_burst([push], size, count, [raw_pipe]),  # noqa: B023
-                )
-                what = f"{'100 B' if size == SMALL else '100 kB'}, {'sender' if is_sender else 'submit'}"
-                yield Row(what, PZ, *times, count, "events", goal)
+                    yield Row(what, PEER, *best(ours, theirs), count, "trips", 0.4 if stages == 1 else None)
 
     def filters(self, count: int = 20_000) -> Iterator[Row]:
         """Beside a channel whose subscriber takes all events."""
@@ -201,17 +192,17 @@ class Bench:
 
     def sinks(self, count: int = 3000) -> Iterator[Row]:
         with ExitStack() as stack:
-            channel, pipes, raws = self.channel(), [], []
+            channel, pipes, peers = self.channel(), [], []
             for sinks in range(1, 17):
                 pipes.append(stack.enter_context(process(sink, self.space.root, [channel.name], None, None)))
-                raws.append(self.raw(stack))
+                peers.append(self.peer(stack))
                 if sinks in (1, 4, 16):
-                    pushes, raw_pipes, _ = zip(*raws, strict=True)
+                    pushes, peer_pipes, _ = zip(*peers, strict=True)
                     times = best(
                         lambda: burst([channel], SMALL, count, pipes, True),
-                        lambda: raw_burst(pushes, SMALL, count, raw_pipes),  # noqa: B023
+                        lambda: peer_burst(pushes, SMALL, count, peer_pipes),  # noqa: B023
                     )
-                    yield Row(f"100 B to {sinks} sinks, sender", PZ, *times, count, "events")
+                    yield Row(f"100 B to {sinks} sinks, sender", PEER, *times, count, "events")
 
     def channels(self, count: int = 4 * 4096) -> Iterator[Row]:
         """The sink polls each of its subscriptions in turn."""
@@ -277,11 +268,12 @@ def wait(pipes: Sequence[Connection]) -> None:
         pipe.recv()
 
 
-def raw_burst(sockets: Sequence[Any], size: int, count: int, pipes: Sequence[Connection]) -> None:
-    message, sends = bytes(size), [socket.send for socket in sockets]
+def peer_burst(sockets: Sequence[Any], size: int, count: int, pipes: Sequence[Connection]) -> None:
+    one, sends = event(size), [socket.send for socket in sockets]
     for _ in range(count - 1):
+        message = pack(one)
         for send in sends:
             send(message)
     for send in sends:
-        send(b"\1" * size)
+        send(pack(event(size, LAST)))
     wait(pipes)

@@ -14,16 +14,19 @@ import zmq
 from benchmarks.events import gateways, single
 from benchmarks.events.live import (
     LAST,
+    PEER,
     SMALL,
     Bench,
     best,
     burst,
     event,
     flood,
+    pack,
+    peer_burst,
     process,
-    raw_burst,
     rejecting,
     sink,
+    unpack,
     wait,
 )
 from benchmarks.events.single import least, time_calls
@@ -86,11 +89,13 @@ def measure_round_trips(bench: Bench, count: int = 200) -> Curves:
         stack.enter_context(process(sink, bench.space.root, [there.name], back.name, None))
         pull = stack.enter_context(bench.context.socket(zmq.PULL))
         pull.bind(address)
-        push, _, _ = bench.raw(stack, address)
+        push, _, _ = bench.peer(stack, address)
         for size in SIZES:
             ours = partial(_ask, there.submit, event(size), answers.__next__, count)
-            times = best(ours, partial(_ask, push.send, bytes(size), pull.recv, count))
-            curves["a live channel"][size], curves["raw ZeroMQ"][size] = (one / count * _MICRO for one in times)
+            times = best(
+                ours, partial(_ask, lambda row: push.send(pack(row)), event(size), lambda: unpack(pull.recv()), count)
+            )
+            curves["a live channel"][size], curves[PEER][size] = (one / count * _MICRO for one in times)
     return curves
 
 
@@ -106,12 +111,12 @@ def measure_bandwidth(bench: Bench) -> Curves:
     with ExitStack() as stack:
         channel = bench.channel()
         pipe = stack.enter_context(process(sink, bench.space.root, [channel.name], None, None))
-        push, raw_pipe, _ = bench.raw(stack)
+        push, peer_pipe, _ = bench.peer(stack)
         for size in SIZES:
             count = min(20_000, 50_000_000 // size)
             ours = partial(burst, [channel], size, count, [pipe], is_sender=True)
-            times = best(ours, partial(raw_burst, [push], size, count, [raw_pipe]))
-            curves["a live channel"][size], curves["raw ZeroMQ"][size] = (size * count / 1e6 / one for one in times)
+            times = best(ours, partial(peer_burst, [push], size, count, [peer_pipe]))
+            curves["a live channel"][size], curves[PEER][size] = (size * count / 1e6 / one for one in times)
     return curves
 
 

@@ -5,14 +5,14 @@ and operators, in which a pair of brackets counts as one token. Each run is spli
 and the rule of those operators looks at the operands. So no rule sees through brackets.
 
 >>> (suspect,) = find_suspects("{ return 10 < input.price < 20; }")
->>> print(suspect.column, suspect.hint)
-10 write `10 < input.price && input.price < 20` for `10 < input.price < 20`; or add brackets to keep C's meaning
+>>> print(suspect.column, suspect.hint.partition(";")[0])
+10 write `10 < input.price && input.price < 20` for `10 < input.price < 20`
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import islice, pairwise
 from typing import TypeAlias
 
@@ -39,7 +39,7 @@ _BIT_PATTERN = re.compile(r"\b0[xXbB]")
 _LINE_COMMENT = re.compile(r"[ \t]*(//)[ \t]*(.*)")
 _PROSE = re.compile(r"\w[,:]?\s+\w")
 _MAX_EXPONENT = 64
-ADD_BRACKETS = "; or add brackets to keep C's meaning"
+ADD_BRACKETS = "; or put an operand in brackets to keep C's meaning"
 
 
 def find_suspects(source: str, *, is_expression: bool = False, constants: Collection[str] = ()) -> list[Diagnostic]:
@@ -63,6 +63,8 @@ class _Checker:
         self._constants = constants
         self._truths: set[Lexeme] = set()
         """The brackets that hold a condition."""
+        self._choices: dict[Lexeme, list[str]] = {}
+        """The brackets that list constants, as `(4 || 15)` and `(4, 15)` do."""
 
     def check(self, tokens: list[Lexeme]) -> Iterator[Diagnostic]:
         levels: list[list[Lexeme]] = [[]]
@@ -89,6 +91,9 @@ class _Checker:
         group = Lexeme(kind, self._spell([opening, closing]), opening.at)
         if inner and self._is_truth(inner):
             self._truths.add(group)
+        separators, items = _split(inner, ("||", ","))
+        if separators and all(map(self._is_constant, items)):
+            self._choices[group] = list(map(self._spell, items))
         return group
 
     def _check_level(self, tokens: list[Lexeme]) -> Iterator[Diagnostic]:
@@ -105,12 +110,14 @@ class _Checker:
             yield from self._check_run(run)
 
     def _check_run(self, run: _Run) -> Iterator[Diagnostic]:
-        rules = (
+        rules: tuple[tuple[Collection[str], Callable[..., Iterable[Diagnostic]]], ...] = (
             (("||",), self._check_logic),
             (("&&",), self._check_logic),
             (_BITWISE, self._check_bits),
             (_COMPARISONS, self._check_comparisons),
             (_SHIFTS, self._check_shifts),
+            (_SUMS, lambda *_: ()),
+            (("*", "/", "%"), self._check_fraction),
         )
         for kinds, rule in rules:
             operators, operands = _split(run, kinds)
@@ -124,6 +131,8 @@ class _Checker:
 
     def _check_logic(self, run: _Run, operators: list[str], operands: list[_Run]) -> Iterator[Diagnostic]:
         """Finds `qty == 4 || 15` and `flags && 4`."""
+        if all(map(self._is_constant, operands)):
+            return  # the comparison around them knows what is meant
         texts = list(map(self._spell, operands))
         meant = texts.copy()
         operator, subject = operators[0], ""
@@ -147,9 +156,13 @@ class _Checker:
         """Finds `10^3`, `qty & 1 == 0` and `!flags & 4`. Between conditions, as in pandas, `&` and `|` are right."""
         if all(map(self._is_truth, operands)) and "^" not in operators:
             return
+        equalities, sides = _split(operands[0], _EQUALITIES)
+        others = list(map(self._spell, operands[1:]))
         pairs = (pair for operator, pair in zip(operators, pairwise(operands), strict=True) if operator == "^")
         if powers := [power for left, right in pairs for power in self._check_power(left, right)]:
             yield from powers
+        elif set(operators) == {"|"} and len(equalities) == 1 and all(map(_read_decimal, others)):
+            yield self._warn_of_choices(run, sides[0], equalities[0], [self._spell(sides[1]), *others])
         elif _split(run, _COMPARISONS)[0] and not all(map(self._is_truth, operands)):
             yield self._warn(run, f"C compares before it applies {operators[0]}", self._regroup(run, _COMPARISONS))
         elif run[0].kind == "!" and operators == ["&"] and self._is_constant(operands[1]):
@@ -184,6 +197,8 @@ class _Checker:
         if len(operators) > 1:
             meant = " && ".join(self._spell(left + right) for left, right in pairwise(operands))
             yield self._warn(run, "comparisons do not chain in C: one gets the 0 or 1 of the other", meant)
+        elif equalities and len(sides[1]) == 1 and sides[1][0] in self._choices:
+            yield self._warn_of_choices(run, sides[0], equalities[0], self._choices[sides[1][0]])
         elif run[0].kind == "!" and run[1].kind != "!" and not _split(operands[0], _ARITHMETIC)[0]:
             yield self._warn_of_negation(run)
 
@@ -191,6 +206,13 @@ class _Checker:
         """Finds `high << 8 + low`."""
         if _split(run, _SUMS)[0]:
             yield self._warn(run, f"C adds and subtracts before it applies {operators[0]}", self._regroup(run, _SUMS))
+
+    def _check_fraction(self, _run: _Run, operators: list[str], operands: list[_Run]) -> Iterator[Diagnostic]:
+        """Finds `9 / 5 * celsius`, in which C divides two integers first."""
+        dividend, divisor = (_read_decimal(self._spell(operand)) for operand in operands[:2])
+        if operators[0] == "/" and divisor and dividend % divisor:
+            reason = "C cuts off the fraction when it divides integers"
+            yield self._warn(operands[0] + operands[1], reason, f"{dividend}.0 / {divisor}")
 
     def _check_assignment(self, condition: list[Lexeme]) -> Iterator[Diagnostic]:
         """Finds `if (count = 3)`."""
@@ -242,6 +264,12 @@ class _Checker:
 
     def _spell(self, run: _Run) -> str:
         return self._source[run[0].at : run[-1].at + len(run[-1].text)]
+
+    def _warn_of_choices(self, run: _Run, subject: _Run, equality: str, values: list[str]) -> Diagnostic:
+        """For `qty == 4 | 15` and `qty == (4 || 15)`."""
+        joint = " || " if equality == "==" else " && "
+        meant = joint.join(f"{self._spell(subject)} {equality} {value}" for value in values)
+        return self._warn(run, "C does not compare with each of several values", f"({meant})")
 
     def _warn_of_negation(self, run: _Run) -> Diagnostic:
         return self._warn(run, "! negates only the first operand", f"!({self._spell(run[1:])})")

@@ -63,6 +63,10 @@ def with_units(type_: str = "float64", **units: str) -> dict[str, Any]:
         ("10 < x < 20", [0, 0, 1, 0]),
         ("x == 4 || 15", [0, 1, 1, 0]),
         ("x != 4 || 15 || 0", [0, 0, 0, 1]),
+        ("x == (4 || 15)", [0, 1, 1, 0]),
+        ("x != (4, 15)", [1, 0, 0, 1]),
+        ("x == 4 | 15 && y > 3", [0, 0, 0, 0]),
+        ("x == 4 | 15", [0, 1, 1, 0]),
         ("x & 1 == 0", [1, 1, 0, 1]),
         ("x && 4", [0, 4, 4, 0]),
         ("x || 7", [7, 4, 15, 26]),
@@ -83,7 +87,14 @@ def test_the_hint_for_suspect_changes_gives_what_was_meant(tmp_path: Path, text:
         *("(10 < x) < 20", "x & (1 == 0)", "x == 4 || (15)", "(!x) == 4", "x << (8 + y)", "~(int) (x > 4)"),
         *("x ^ 0x3", "0xA ^ 3", "x /* 1000 */", "x * 1000 // to grams", "x ^ y", "x ^ 1", "x ^ 255", "x >> 2 ^ y"),
         *("x > 1 & y < 2", "(x > 1) | y < 2", "x < 0 == y < 0", "!x == !y", "x > 2 ^ y > 2", "(long) -x << 2"),
-        *("x < 1 ? y < 2 : y > 3", 'strlen("1 < 2 < 3 // 4") + x'),
+        *(
+            "x * 9 / 5",
+            "10 / 5 * x",
+            "x == (4 | 8)",
+            "x == pow(2, 3)",
+            "x < 1 ? y < 2 : y > 3",
+            'strlen("1 < 2 < 3 // 4") + x',
+        ),
     ],
 )
 def test_right_and_silenced_expressions_are_quiet(text: str, caplog: Log) -> None:
@@ -144,8 +155,11 @@ def test_each_entry_warns_once_and_fails_only_under_all(
     assert "&&" in hint_of(CODE, lambda: enter(entry, tmp_path_factory.mktemp("all"), "all"))
 
 
-def test_the_hint_for_an_assignment_in_a_condition_compares(tmp_path: Path) -> None:
-    path, text = write(tmp_path / "1.ffs", NEW, ROWS), "{ long n = input.x; if (n = 4) return 1; return 0; }"
+@pytest.mark.parametrize(
+    "text", ["{ long n = input.x; if (n = 4) return 1; return 0; }", "{ return input.x * (3 / 2) == 6; }"]
+)
+def test_the_hint_for_an_assignment_or_a_fraction_in_a_filter_selects_what_was_meant(tmp_path: Path, text: str) -> None:
+    path = write(tmp_path / "1.ffs", NEW, ROWS)
     hint = hint_of(CODE, lambda: pbio.scan(path, filter=text, strict="all").to_arrow())
     assert pbio.scan(path, filter=follow(hint, text), strict="all").to_arrow()["x"].to_pylist() == [4]
 

@@ -16,15 +16,15 @@ from dataclasses import dataclass, replace
 from ecode.types import CHAR, Basic, Field, Record, references
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, effect_at, effect_to_assignment, unwritten_paths
+from morph.equivalence import find_original
 from morph.errors import Problem
 from morph.evolution.changes import NO_RENAMES, TOO_WIDE, ChangeKind, FieldChange, field_changes, value_changes
 from morph.evolution.renames import known_renames
 from morph.field_map import can_fill
 from morph.history import History
 from morph.linear import narrowest
-from morph.namesakes import find_original
+from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.planning.planner import Decision, FormatPlanner
-from morph.planning.plans import ColumnSource, FormatPlan
 from morph.planning.reader import ReaderSpec
 from morph.refusals import MISFIT, NOT_NULLABLE, RESULT_MISFIT, list_refusals
 from morph.resolution import Rejection, Resolution
@@ -71,7 +71,7 @@ def _compatibility(old: Key, decision: Decision, graph: TransformGraph) -> Compa
     rejection = answer.reason if isinstance(answer, Rejection) else ""
     if not answer.considered:
         rejection = f"the record is called {plan.record.name}, not {wanted.name}"
-    return Compatibility(plan.hops, tuple(changes), rejection, problems, answer)
+    return Compatibility(plan.steps, tuple(changes), rejection, problems, answer)
 
 
 def _of_plan(plan: FormatPlan, wanted: Record, graph: TransformGraph) -> Iterator[FieldChange]:

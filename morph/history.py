@@ -19,8 +19,8 @@ from functools import cached_property
 from itertools import permutations
 
 from ecode.types import Record
+from morph.equivalence import means_same
 from morph.errors import MorphError
-from morph.namesakes import means_same
 from morph.transforms import Key, Route, Transform, TransformGraph, find_priors, list_hops
 from morph.versions import Version, VersionFinder
 

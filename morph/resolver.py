@@ -26,7 +26,7 @@ from morph.errors import MorphError, Problem
 from morph.history import History
 from morph.planning.planner import FormatPlanner
 from morph.planning.reader import ReaderSpec
-from morph.planning.scoring import NO_PROBLEMS, SHOWN, Scorer, is_accepted
+from morph.planning.scoring import MAX_CANDIDATES, NO_PROBLEMS, Scorer, is_accepted
 from morph.policy import PAPER, Criterion, Policy, Rule
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.transforms import Key, Route, Transform, TransformGraph, nominal_cost
@@ -177,9 +177,9 @@ class Resolver:
         # The order of a format's candidates does not depend on the distance, so the best ones belong to the best
         # formats.
         best = []
-        for head, others in nsmallest(SHOWN, heads, key=lambda pair: self._scorer.matcher.rank(pair[0])):
+        for head, others in nsmallest(MAX_CANDIDATES, heads, key=lambda pair: self._scorer.matcher.rank(pair[0])):
             best += [head, *(replace(other, hops=head.hops) for other in others)]
-        best = nsmallest(SHOWN, best, key=self._scorer.matcher.rank)
+        best = nsmallest(MAX_CANDIDATES, best, key=self._scorer.matcher.rank)
         return tuple(best), total - len(best)
 
     def _unusable(self, route: Route) -> dict[Transform, Problem]:

@@ -13,8 +13,8 @@ from functools import lru_cache
 from itertools import combinations
 
 from ecode.types import Record, Struct
+from morph.equivalence import have_same_effects, means_same
 from morph.errors import MorphError
-from morph.namesakes import do_same, means_same
 from morph.transforms import (
     Key,
     Transform,
@@ -184,7 +184,7 @@ class VersionFinder:
         steps, other_steps = self._find_steps(one), self._find_steps(other)
         try:
             return steps.keys() == other_steps.keys() and all(
-                do_same(self._graph, step, other_steps[parent]) for parent, step in steps.items()
+                have_same_effects(self._graph, step, other_steps[parent]) for parent, step in steps.items()
             )
         except MorphError:  # a route that needs the program reports it
             return False

@@ -18,12 +18,12 @@ from dataclasses import replace
 import ecode
 from ecode.typed import CopyRecord, walk
 from ecode.types import Basic, Pointer, Record, Struct, references
-from morph.chains.route import RecordRoute
+from morph.chains.record_route import RecordRoute
 from morph.effects import Computed, parameter_type, programs_to_effects
-from morph.planning.plans import FormatPlan
+from morph.planning.format_plan import FormatPlan
 from morph.units import Path, record_to_fields, record_to_leaves, struct_at
 
-MANY = 4
+MIN_PASSED_FIELDS = 4
 """So many fields that are only passed on cost more time to compile than it takes to leave them out."""
 
 _PASSING = re.compile(
@@ -44,23 +44,23 @@ def narrow(route: RecordRoute, shown: Collection[Path]) -> RecordRoute:
     plan = route.plan
     if plan is None:
         return route
-    programs = {program for _, program in route.steps.values()}
+    programs = {program for _, program in route.step_programs.values()}
     idle = set(_list_unneeded(plan, shown))
-    for program in programs if len(idle) >= MANY else ():
+    for program in programs if len(idle) >= MIN_PASSED_FIELDS else ():
         idle -= _find_used(program, idle)
     types = [plan.record, plan.reached, *(param.type for program in programs for param in program.params)]
     idle = {path for path in idle if all(isinstance(type_, Record) and _can_drop(type_, path) for type_ in types)}
-    if len(idle) < MANY:
+    if len(idle) < MIN_PASSED_FIELDS:
         return route
     narrowed = {program: found for program in programs if (found := _narrow_program(program, idle))}
     if len(narrowed) < len(programs):
         return route
-    steps = {hop: (name, narrowed[program]) for hop, (name, program) in route.steps.items()}
+    steps = {hop: (name, narrowed[program]) for hop, (name, program) in route.step_programs.items()}
     transforms = tuple(steps[hop] for hop in plan.route)
     sources = {path: source for path, source in plan.sources.items() if path not in idle}
     end = plan.end and (_without(plan.end[0], idle), plan.end[1])
     plan = FormatPlan(_without(plan.record, idle), sources, plan.route, end)
-    return replace(route, transforms=transforms, steps=steps, plan=plan, reached=plan.reached)
+    return replace(route, transforms=transforms, step_programs=steps, plan=plan, reached=plan.reached)
 
 
 def _list_unneeded(plan: FormatPlan, shown: Collection[Path]) -> Iterator[Path]:

@@ -6,7 +6,7 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from ecode.types import Field, Notes, Record
-from morph.chains.route import ColumnGapError, RecordRoute
+from morph.chains.record_route import ColumnGapError, RecordRoute
 from morph.comparison.convertible import DECIMAL
 from morph.grafts import Donor, graft
 from morph.shortform.factors import SAME

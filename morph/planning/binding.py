@@ -16,14 +16,15 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property, lru_cache
+from functools import cached_property
 
-from ecode.types import Basic, Field, Kind, Record
+from ecode.types import Record
 from morph.comparison.convertible import shape
+from morph.equivalence import Equivalence, find_equivalences
 from morph.errors import MorphError
 from morph.history import History
 from morph.matcher import Matcher
-from morph.namesakes import Kinship, find_kinships
+from morph.planning.columns import field_to_kind, fold, record_to_folded
 from morph.planning.reader import ReaderSpec
 from morph.policy import PAPER, Policy
 from morph.resolution import Candidate, Verdict
@@ -59,14 +60,14 @@ class Conflict:
 class Binder:
     """
     Attributes:
-        doubts: the unlinked formats that join no version, since they fit two.
+        conflicts: the unlinked formats that join no version, since they fit two.
     """
 
     def __init__(self, history: History, reader: ReaderSpec) -> None:
         self._history, self._reader = history, reader
         self._bindings: dict[tuple[object, ...], BoundColumns] = {}
         self._entries: dict[Key, Route] = {}
-        self.doubts: dict[Key, Conflict] = {}
+        self.conflicts: dict[Key, Conflict] = {}
 
     def bind(self, wanted: Key | None, relatives: Collection[Version], key: Key) -> BoundColumns:
         """The columns of a wanted type, or with None those of the table, among the relatives of a format."""
@@ -106,7 +107,7 @@ class Binder:
         if not nearest:
             return ()
         if conflict := self._find_conflict(record, nearest):
-            self.doubts[key] = conflict
+            self.conflicts[key] = conflict
             return ()
         entry = copy_by_name(graph, key, nearest[0].key)
         graph.program(entry)
@@ -229,28 +230,10 @@ class Binder:
         routes = history.find_routes(first.key) if others else {}
         for other in others:
             with suppress(MorphError):  # the route reports it
-                kinships = find_kinships(history.graph, routes.get(other, ()), record_to_leaves(record))
-                if fields := tuple(path for path in kinships if kinships[path] is Kinship.REDEFINED):
+                equivalences = find_equivalences(history.graph, routes.get(other, ()), record_to_leaves(record))
+                if fields := tuple(path for path in equivalences if equivalences[path] is Equivalence.REDEFINED):
                     return Conflict(first, other, fields)
         return None
 
     def _record_of(self, version: Version) -> Record:
         return self._history.graph.known(version.key)
-
-
-def fold(path: Path) -> Path:
-    return tuple(map(str.lower, path))
-
-
-@lru_cache(maxsize=1 << 10)
-def record_to_folded(record: Record) -> Mapping[Path, Field]:
-    """The visible fields by their paths in lower case, as columns find them."""
-    return {fold(path): field for path, field in record_to_fields(record).items()}
-
-
-def field_to_kind(field: Field) -> tuple[str, int]:
-    """What sort of column a field makes, whatever its width, and its number of dimensions."""
-    form = shape(field.type)
-    kinds = {Kind.FLOAT: "float", Kind.STRING: "text", Kind.CHAR: "text"}
-    kind = kinds.get(form.core.kind, "whole") if isinstance(form.core, Basic) else "structure"
-    return kind, len(form.dims) - (isinstance(form.core, Basic) and form.core.kind is Kind.CHAR)

@@ -25,14 +25,15 @@ from morph.effects import unwritten_paths
 from morph.errors import Problem
 from morph.field_map import fills_by_name
 from morph.history import History
-from morph.planning.binding import Binder, BoundColumns, fold, record_to_folded
-from morph.planning.passages import FlawedStepError, Passages
+from morph.planning.binding import Binder, BoundColumns
+from morph.planning.columns import fold, record_to_folded
+from morph.planning.format_plan import FormatPlan
+from morph.planning.partial_types import without_fields
 from morph.planning.pins import PinnedSources
-from morph.planning.plans import FormatPlan
 from morph.planning.reader import ReaderSpec
-from morph.planning.scoring import NO_PROBLEMS, SHOWN, Scorer
+from morph.planning.routes import FlawedStepError, RouteFinder
+from morph.planning.scoring import MAX_CANDIDATES, NO_PROBLEMS, Scorer
 from morph.planning.sources import Fits, SourceFinder
-from morph.planning.written import without_fields
 from morph.policy import PAPER
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.shortform.numbers import count_decimals
@@ -85,7 +86,7 @@ class FormatPlanner:
         flaws = {hop: FlawedStepError(hop, problem, is_wrong=False) for hop, problem in unrunnable.items()}
         while case not in self._decisions:
             entry = self.binder.find_entry(key)
-            passages = Passages(self.history, key, entry, self._named, flaws, self._reader.policy.max_cost)
+            passages = RouteFinder(self.history, key, entry, self._named, flaws, self._reader.policy.max_cost)
             problems = tuple(flaw.problem for flaw in flaws.values())
             try:
                 plan = self._plan_types if self._reader.types else self._plan_table
@@ -101,7 +102,7 @@ class FormatPlanner:
         parents = (hop.target for _, key in self._reader.named for hop in self._graph.transforms_of(key))
         return set(find_priors(self._graph, [*self._reader.chosen, *parents, *filter(None, [self._reader.channel])]))
 
-    def _plan_table(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
+    def _plan_table(self, key: Key, passages: RouteFinder, problems: tuple[Problem, ...]) -> Decision:
         binding, asked = self.binder.bind(None, passages.routes, key), self._reader.columns
         references = binding.references
         own = record_to_fields(passages.direct.record)
@@ -115,14 +116,14 @@ class FormatPlanner:
             problems += self._find_problems(key, passages)
         return Decision(plan, binding, (*problems, *passages.find_disputes()))
 
-    def _plan_pins(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
+    def _plan_pins(self, key: Key, passages: RouteFinder, problems: tuple[Problem, ...]) -> Decision:
         pins, version_of = self._reader.pins, self.history.version_of
         sources = PinnedSources(self.history, self.binder, passages, key, self._table).find(pins)
         binding = BoundColumns({pin.column: version_of(pin.key) for pin in pins}, version_of(key))
         problems += (*self._find_problems(key, passages), *passages.find_disputes())
         return Decision(FormatPlan(passages.direct.record, sources), binding, problems)
 
-    def _plan_types(self, key: Key, passages: Passages, problems: tuple[Problem, ...]) -> Decision:
+    def _plan_types(self, key: Key, passages: RouteFinder, problems: tuple[Problem, ...]) -> Decision:
         scorer, direct = self._scorer, FormatPlan(passages.direct.record)
         offers = [offer for wanted, _ in self._reader.types if (offer := self._make_offer(key, wanted, passages))]
         offers.sort(key=self._rank)
@@ -138,7 +139,9 @@ class FormatPlanner:
             offers[0] if offers else (None, direct, BoundColumns({}, next(iter(passages.routes))), (), ())
         )
         donors = (version.key for version in binding.references.values())
-        answer = scorer.answer(key, considered[:SHOWN], len(considered[SHOWN:]), problems, route, unwritten, donors)
+        answer = scorer.answer(
+            key, considered[:MAX_CANDIDATES], len(considered[MAX_CANDIDATES:]), problems, route, unwritten, donors
+        )
         return Decision(plan, binding, problems, scorer.with_versions(answer))
 
     def _rank(self, offer: _Offer) -> tuple[object, ...]:
@@ -150,7 +153,7 @@ class FormatPlanner:
         verdict, first, *others = self._scorer.matcher.rank(candidate)
         return verdict, first, is_derived, *others
 
-    def _make_offer(self, key: Key, wanted: Key, passages: Passages) -> _Offer | None:
+    def _make_offer(self, key: Key, wanted: Key, passages: RouteFinder) -> _Offer | None:
         """None if no version has the name of the type."""
         binding = self.binder.bind(wanted, passages.routes, key)
         by_name = self._scorer.compare(key, passages.direct.record, wanted)
@@ -173,7 +176,7 @@ class FormatPlanner:
         return offer
 
     def _follow(
-        self, key: Key, wanted: Key, passages: Passages, binding: BoundColumns, *, prefers_own: bool
+        self, key: Key, wanted: Key, passages: RouteFinder, binding: BoundColumns, *, prefers_own: bool
     ) -> _Offer | None:
         """Steps that would only copy fields by name are idle, and left out."""
         passage, record = passages.to(binding.nearest), self._scorer.matcher.wanted[wanted]
@@ -198,7 +201,7 @@ class FormatPlanner:
             None if candidate is None else _Offer(replace(candidate, hops=len(route)), plan, binding, route, unwritten)
         )
 
-    def _find_problems(self, key: Key, passages: Passages) -> tuple[Problem, ...]:
+    def _find_problems(self, key: Key, passages: RouteFinder) -> tuple[Problem, ...]:
         routes = {route[-1].target: route for route in passages.routes.values() if route and not route[0].is_derived}
         problems = self._graph.problems_from({key: (), **routes})  # `find_disputes` says which differences matter
         return tuple(problem for problem in problems if not problem.reason.startswith((LOOP, OTHER_PROGRAMS)))

@@ -17,7 +17,7 @@ from morph.evolution.suggest import changes_to_json, suggest_changes
 from morph.explain import FIELDS_SHOWN, describe
 from morph.field_map import StructMap, map_fields
 from morph.matcher import Matcher
-from morph.planning.written import without_fields
+from morph.planning.partial_types import without_fields
 from morph.policy import Policy
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.transforms import Key, Route, Transform, TransformGraph
@@ -25,7 +25,7 @@ from morph.units import Path, Units, record_to_fields, record_to_paths
 
 NO_PROBLEMS: Mapping[Transform, Problem] = MappingProxyType({})
 
-SHOWN = 8
+MAX_CANDIDATES = 8
 """The number of candidates that an answer keeps."""
 
 CHANGES_SHOWN = 20
@@ -50,7 +50,7 @@ class Scorer:
         """The best candidates of a format, of which some fields are not written, and their total number."""
         if (key, unwritten) not in self._scores:
             record = without_fields(self.graph.known(key), unwritten) if unwritten else self.graph.known(key)
-            self._scores[key, unwritten] = self.matcher.best(key, record, SHOWN)
+            self._scores[key, unwritten] = self.matcher.best(key, record, MAX_CANDIDATES)
         return self._scores[key, unwritten]
 
     def compare(self, key: Key, record: Record, wanted: Key) -> Candidate | None:

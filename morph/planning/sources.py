@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from ecode.types import Basic, Field, Kind, Record, references
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Effect, Linear, Unwritten, effect_at, effect_to_assignment, find_exact_source
+from morph.equivalence import Equivalence, find_equivalence, find_original
 from morph.grafts import Donor, graft
 from morph.linear import Operation, may_lose
-from morph.namesakes import Kinship, find_kinship, find_original
-from morph.planning.binding import field_to_kind, fold, record_to_folded
-from morph.planning.passages import Passage, Passages
-from morph.planning.plans import ColumnSource
+from morph.planning.columns import field_to_kind, fold, record_to_folded
+from morph.planning.format_plan import ColumnSource
+from morph.planning.routes import ComposedRoute, RouteFinder
 from morph.shortform.numbers import count_decimals
 from morph.transforms import WAYPOINT, TransformGraph
 from morph.units import Path, record_to_fields, record_to_leaves, units_differ, units_match
@@ -33,7 +33,7 @@ class SourceFinder:
     """
 
     graph: TransformGraph
-    passages: Passages
+    passages: RouteFinder
     fits: Fits
     columns: Record | None
     prefers_own: bool
@@ -44,7 +44,7 @@ class SourceFinder:
         self._own = record_to_fields(self._record)
 
     def find(self, references_: Mapping[Path, Version]) -> dict[Path, ColumnSource]:
-        """Raises what `Passages.to` raises."""
+        """Raises what `RouteFinder.to` raises."""
         sources: dict[Path, ColumnSource] = {}
         entered: set[Path] = {()}
         for path, version in references_.items():
@@ -83,10 +83,10 @@ class SourceFinder:
         source = ColumnSource(effect, passage.route if passage.can_run else None, passage.record, None, is_optional)
         return self._straighten(path, source, given, column)
 
-    def _passes_by_name(self, path: Path, passage: Passage, effect: Effect, own: Field, given: Field) -> bool:
+    def _passes_by_name(self, path: Path, passage: ComposedRoute, effect: Effect, own: Field, given: Field) -> bool:
         if not (self.prefers_own or passage.is_detour):
             return False
-        kinship, is_empty = find_kinship(self.graph, passage.route, path), not effect.sources
+        equivalence, is_empty = find_equivalence(self.graph, passage.route, path), not effect.sources
         if not self.fits(self._record, passage.record, path):
             # Where no step converts it, the conflict of units or shapes stays, and is an error.
             is_unconverted = effect == Copy(path) and units_differ(own.notes.units, given.notes.units)
@@ -96,14 +96,14 @@ class SourceFinder:
             return self.asked is not None and (is_unconverted or (is_left_out and is_kept))
         if any(path not in record_to_fields(self.graph.known(hop.target)) for hop in self.passages.entry):
             return True  # no step speaks of this field of an unlinked type
-        if kinship is Kinship.REBUILT:
+        if equivalence is Equivalence.REBUILT:
             return is_empty and record_to_shape(self._record) == record_to_shape(passage.record)
-        if kinship is Kinship.INTERRUPTED:
+        if equivalence is Equivalence.INTERRUPTED:
             return passage.is_detour and (is_empty or units_match(own.notes.units, given.notes.units))
         # An expression that keeps the scale may still replace the values that the reader's version lacks.
         is_chosen = isinstance(effect, Computed) and not (is_empty or effect.exact or effect.is_in_place)
         is_chosen |= isinstance(effect, Linear) and bool(own.notes.symbols)  # by their numbers, not their names
-        return kinship is Kinship.SAME and not (is_chosen and self.asked is None and not passage.is_detour)
+        return equivalence is Equivalence.SAME and not (is_chosen and self.asked is None and not passage.is_detour)
 
     def _straighten(self, path: Path, source: ColumnSource, given: Field, place: Path) -> ColumnSource:
         """A copy goes straight into the column's type, never through a narrower one."""
@@ -128,7 +128,7 @@ class SourceFinder:
         return ColumnSource(copy, None, source.reference, number)
 
 
-def _find_effect(passage: Passage, path: Path) -> Effect:
+def _find_effect(passage: ComposedRoute, path: Path) -> Effect:
     effect = effect_at(passage.effects, path)
     return Unwritten() if isinstance(effect, Computed) and not passage.can_run else effect
 

@@ -11,11 +11,11 @@ import typer
 
 from ecode.suggest import did_you_mean
 from morph import MorphError, Transform
-from morph.chains.recover import warn_of_scales
 from morph.compatibility import compatibility
 from morph.evolution.complete import complete_transform
 from morph.evolution.renames import known_renames
 from morph.evolution.suggest import changes_to_json, suggest_changes
+from morph.shortform.recovery import warn_of_scales
 from morph.suspects.find import check_step, check_stored
 from morph.units import record_to_paths
 from pbio_spark.cli.console import printable, printable_lines, report

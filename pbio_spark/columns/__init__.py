@@ -22,8 +22,8 @@ from typing import TYPE_CHECKING
 from ecode.exports import lazy_exports
 
 if TYPE_CHECKING:
-    from morph.chains.hops import Hop as Hop
-    from morph.chains.route import RecordRoute as RecordRoute
+    from morph.chains.record_route import RecordRoute as RecordRoute
+    from morph.chains.steps import ChainStep as ChainStep
     from pbio_spark.columns.checksums import checksum_kernel as checksum_kernel
     from pbio_spark.columns.checksums import record_checksums as record_checksums
     from pbio_spark.columns.decode.converter import AnyDecoder as AnyDecoder

@@ -25,8 +25,8 @@ from ecode.syntax_to_typed.record_types import qualify_struct
 from ecode.types import Notes
 from morph import MorphError, compile_transform
 from morph.analysis.slots import FOR_NULLABLE_TWINS
+from morph.equivalence import means_same
 from morph.evolution.complete import complete_transform
-from morph.namesakes import means_same
 from morph.shortform.exact import ScaleDoubt
 from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.inverse import draft_upgrade, find_field

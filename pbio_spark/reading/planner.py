@@ -37,7 +37,7 @@ import pyarrow as pa
 
 from ecode.types import Record
 from morph import Rejection, Route
-from morph.planning.plans import FormatPlan
+from morph.planning.format_plan import FormatPlan
 from morph.units import NO_UNITS, Path, Units, has_units
 from pbio_spark.columns import AnyConverter, RecordRoute, SharedPlans, schema_to_symbols
 from pbio_spark.doubts import Doubt
@@ -400,7 +400,7 @@ def _add_formats(plan: ReadPlan, formats: Sequence[Format], size: int, is_strict
 
 def _find_hops(plan: ReadPlan, form: Format) -> Route:
     route = route_in_plan(plan, form)
-    return () if isinstance(route, Rejection) else route.hops
+    return () if isinstance(route, Rejection) else route.steps
 
 
 def _is_fused(size: int, columns: pa.Schema) -> bool:

@@ -16,14 +16,14 @@ import pyarrow as pa
 from ecode.types import Basic, Field, Kind, Record
 from morph.comparison.convertible import shape
 from morph.effects import Copy, Unwritten
-from morph.planning.binding import fold
+from morph.planning.columns import fold
 from morph.units import Path, record_to_leaves, units_differ
 from pbio_spark.doubts import Doubt, report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.metadata import nested_fields
 
 if TYPE_CHECKING:
-    from morph.planning.plans import FormatPlan
+    from morph.planning.format_plan import FormatPlan
     from pbio_spark.columns import Item
     from pbio_spark.reading.plan import ReadPlan
     from pbio_spark.reading.request import Selection

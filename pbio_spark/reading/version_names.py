@@ -11,8 +11,8 @@ from itertools import combinations
 from ecode.errors import valid_text
 from ecode.suggest import did_you_mean
 from morph import Key
+from morph.equivalence import means_same
 from morph.history import History
-from morph.namesakes import means_same
 from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.twins import count_nullable
@@ -76,7 +76,7 @@ def _order_by_extension(ends: list[Version], history: History, *, is_latest: boo
     binder, linked = Binder(history, ReaderSpec()), [end for end in ends if end in history.linked]
     joined = {end: binder.find_joined(end.key) for end in ends if end not in linked}
     has_two_units = any(NO_UNITS.stated_by(a.shape).conflict(b.shape) for a, b in combinations(joined, 2))
-    if binder.doubts or len({end.stem for end in linked}) > 1 or (has_two_units and not linked):
+    if binder.conflicts or len({end.stem for end in linked}) > 1 or (has_two_units and not linked):
         return ends
 
     def reaches(version: Version, other: Version) -> bool:

@@ -19,8 +19,8 @@ from functools import cached_property
 from ecode.types import Record
 from morph import MorphError, compile_transform
 from morph.effects import Computed, programs_to_effects
+from morph.equivalence import Equivalence, find_equivalences, means_same
 from morph.history import History
-from morph.namesakes import Kinship, find_kinships, means_same
 from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.transforms import Route, record_to_meaning
@@ -152,14 +152,14 @@ class KnownVersions:
             return []
         if version not in self._routes:
             self._routes[version] = self.history.find_routes(version.key)
-        kinships = {}
+        equivalences = {}
         with suppress(MorphError):  # readers report the program
-            kinships = find_kinships(self.history.graph, self._routes[version].get(other, ()), shared)
-        unchanged = (Kinship.SAME,) if counts_gaps else (Kinship.SAME, Kinship.INTERRUPTED)
+            equivalences = find_equivalences(self.history.graph, self._routes[version].get(other, ()), shared)
+        unchanged = (Equivalence.SAME,) if counts_gaps else (Equivalence.SAME, Equivalence.INTERRUPTED)
         return [
             path
             for path in shared
-            if kinships.get(path, Kinship.SAME) not in unchanged
+            if equivalences.get(path, Equivalence.SAME) not in unchanged
             or units_differ(ours[path].notes.units, theirs[path].notes.units)
         ]
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from morph.namesakes import find_original
+from morph.equivalence import find_original
 from morph.units import record_to_leaves
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.log.state import ChannelInfo

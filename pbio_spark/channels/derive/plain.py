@@ -15,7 +15,7 @@ from ecode.in_a_row import EACH, Inputs
 from ecode.interpreter.convert import NULL
 from ecode.types import Array, Basic, Default, Field, Pointer, Record, Ref, Struct, Type, item_type
 from pbio_spark.channels.commits.derivation import block_to_inputs
-from pbio_spark.columns import Encoded, Hop, RecordRoute, hops_before
+from pbio_spark.columns import ChainStep, Encoded, RecordRoute, hops_before
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.names import Names
 from pbio_spark.reading.request import PARAMETERS
@@ -44,7 +44,7 @@ class PlainProgram:
         return ecode.Row(tuple(programs.values()), tuple(programs) if len(programs) > 1 else ())
 
     @cached_property
-    def hops(self) -> list[Hop]:
+    def hops(self) -> list[ChainStep]:
         """What they need of the transforms before them."""
         return hops_before(self.row.programs, self.format.record, self.route, Names())
 

@@ -25,10 +25,10 @@ from ecode.native.table import TableEntry
 from ecode.outcome import Statics
 from ecode.typed_to_numba.kernel import PROGRESS
 from ecode.types import Record
-from morph.chains.conform import conform
-from morph.chains.hops import Hop, route_to_hops, with_presence
+from morph.chains.assembly import assemble_chain
 from morph.chains.narrowing import narrow
-from morph.chains.route import RecordRoute
+from morph.chains.record_route import RecordRoute
+from morph.chains.steps import ChainStep, route_to_steps, with_presence
 from morph.effects import programs_to_effects, unwritten_paths
 from morph.refusals import NOT_NULLABLE, find_refusal
 from pbio_spark.columns.decode.converter import AnyDecoder, CompiledPlan, Converter, Decoded, SharedPlans
@@ -116,9 +116,9 @@ def _without_own_programs(
 
 @reporting_gaps()
 def _group_to_converter(form: Format, route: RecordRoute, group: ColumnGroup) -> ProgramConverter:
-    route, fields = conform(narrow(route, group.fields), group.fields), {path[0] for path in group.fields}
+    route, fields = assemble_chain(narrow(route, group.fields), group.fields), {path[0] for path in group.fields}
     assert route.reached is not None
-    hops = route_to_hops(form.record, route, fields, fills_columns=True)
+    hops = route_to_steps(form.record, route, fields, fills_columns=True)
     filled = _output(hops[-1].program)  # which may be a twin of the type that is reached
     hops, presence = with_presence(hops, fields)
     unwritten = unwritten_paths(programs_to_effects(route.programs), route.reached)
@@ -203,14 +203,14 @@ def _own_programs(
     form: Format, route: RecordRoute, own: Mapping[str, ecode.Program | None], spec: ColumnSpec
 ) -> Programs:
     """Programs of the reader, after what they need of the transforms of a route."""
-    steps = [Hop(name, program, {}) for name, program in own.items() if program is not None]
+    steps = [ChainStep(name, program, {}) for name, program in own.items() if program is not None]
     hops = hops_before([step.program for step in steps], form.record, route, Names(spec.aliases))
     return _programs(form, [*hops, *steps], len(hops), spec.aliases, has_output=TRANSFORM in own)
 
 
 def _programs(
     form: Format,
-    steps: Sequence[Hop],
+    steps: Sequence[ChainStep],
     morphs: int,
     aliases: Mapping[str, str],
     *,

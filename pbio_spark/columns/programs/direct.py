@@ -15,10 +15,10 @@ import pyarrow as pa
 from ecode.in_a_row import EACH
 from ecode.types import Array, Basic, Field, Pointer, Ref, Struct, Type
 from morph.analysis.slots import record_to_slots
-from morph.chains.narrowing import MANY
-from morph.chains.route import RecordRoute
+from morph.chains.narrowing import MIN_PASSED_FIELDS
+from morph.chains.record_route import RecordRoute
 from morph.effects import Copy, Linear, Unwritten, can_trap, origins
-from morph.planning.plans import FormatPlan
+from morph.planning.format_plan import FormatPlan
 from morph.units import Path
 from pbio_spark.columns.decode.plan import Plan
 from pbio_spark.columns.decode.planner import format_to_plan
@@ -109,9 +109,9 @@ def _divide(node: Mapped, field: Path, tracer: _Tracer) -> tuple[list[Path], dic
     The programs still decide what is null and how long lists are, so they keep at least one value.
     """
     leaves = list(_find_leaves(node, field, {}))
-    passed = [leaf for leaf in leaves if len(leaves) > MANY and tracer.is_passed(leaf)]
+    passed = [leaf for leaf in leaves if len(leaves) > MIN_PASSED_FIELDS and tracer.is_passed(leaf)]
     passed = passed[1:] if len(passed) == len(leaves) else passed
-    if len(passed) < MANY:
+    if len(passed) < MIN_PASSED_FIELDS:
         return [], {node.path: field}
     others = {part: own for leaf in leaves if leaf not in passed for part, own in leaf.parts.items()}
     return [part for leaf in passed for part in leaf.parts], others
@@ -146,7 +146,7 @@ def find_fallible(plan: FormatPlan, route: RecordRoute) -> list[Path]:
     return [
         path
         for path, source in plan.foreign.items()
-        if source.is_optional and can_trap([route.steps[hop][1] for hop in source.route or ()], [path])
+        if source.is_optional and can_trap([route.step_programs[hop][1] for hop in source.route or ()], [path])
     ]
 
 

@@ -20,10 +20,10 @@ from ecode.analysis.bounds import Bound, program_to_bounds
 from ecode.semantics.arithmetic import limits
 from ecode.typed import FieldOf, Read, TypedProgram, static_path, walk
 from ecode.types import FLOAT32, Array, Basic, Kind, Record
-from morph.chains.route import RecordRoute
+from morph.chains.record_route import RecordRoute
 from morph.effects import Computed, Copy, Effect, Linear
 from morph.linear import Operations
-from morph.planning.plans import FormatPlan
+from morph.planning.format_plan import FormatPlan
 from pbio_spark.columns.defaults import default_of
 from pbio_spark.columns.numbers import field_to_conversion
 from pbio_spark.columns.programs.scaling import can_scale, scaled_statistics

@@ -8,10 +8,10 @@ from contextlib import contextmanager
 import ecode
 from ecode.typed import CopyRecord, FieldOf, Parameter, walk
 from ecode.types import Record
-from morph.chains.conform import conform
-from morph.chains.hops import Hop, route_to_hops
+from morph.chains.assembly import assemble_chain
+from morph.chains.record_route import ColumnGapError, RecordRoute
 from morph.chains.renumbering import renumber
-from morph.chains.route import ColumnGapError, RecordRoute
+from morph.chains.steps import ChainStep, route_to_steps
 from morph.effects import (
     parameter_type,
 )
@@ -30,16 +30,16 @@ def reporting_gaps() -> Iterator[None]:
 
 
 @reporting_gaps()
-def hops_before(programs: Sequence[ecode.Program], record: Record, route: RecordRoute, names: Names) -> list[Hop]:
+def hops_before(programs: Sequence[ecode.Program], record: Record, route: RecordRoute, names: Names) -> list[ChainStep]:
     """The transforms of a route, as far as programs of the reader need them.
 
     Raises PBIO_AMBIGUOUS_NAME, PBIO_INCOMPATIBLE_TYPE.
     """
     fields = fields_read_by(programs, route.reached or record, names)
     if route.plan is not None and route.plan.foreign:
-        route = conform(route, list(_parts_read_by(programs, route.plan.reached, fields, names)))
+        route = assemble_chain(route, list(_parts_read_by(programs, route.plan.reached, fields, names)))
     route = renumber(route, record, fields)
-    return route_to_hops(record, route, fields, fills_columns=False)
+    return route_to_steps(record, route, fields, fills_columns=False)
 
 
 def _parts_read_by(

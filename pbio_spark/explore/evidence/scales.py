@@ -11,7 +11,7 @@ from itertools import product
 from typing import NamedTuple
 
 from morph.evolution.names import split_name
-from morph.planning.binding import field_to_kind
+from morph.planning.columns import field_to_kind
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import SAME, units_to_scale
 from pbio_spark.explore.evidence.profiles import Profile, compare_quantiles

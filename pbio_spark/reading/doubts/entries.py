@@ -13,7 +13,7 @@ from ecode.types import Field
 from morph.effects import Copy, Effect, Linear, Unwritten, effect_to_assignment
 from morph.errors import MorphError
 from morph.evolution.complete import complete_transform
-from morph.planning.passages import find_differences
+from morph.planning.conflicts import find_differences
 from morph.transforms import Route, Transform, TransformGraph
 from morph.units import Path, record_to_fields, record_to_leaves, units_differ
 

@@ -17,9 +17,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from morph.equivalence import Equivalence, find_equivalences
 from morph.errors import MorphError
-from morph.namesakes import Kinship, find_kinships
-from morph.planning.binding import fold
+from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ, units_match
 from morph.versions import Version
 from pbio_spark.doubts import Doubt
@@ -90,9 +90,11 @@ def _find_changes(query: ReadQuery, version: Version, paths: Sequence[Path]) -> 
     rivals: dict[Path, list[Version]] = {}
     for other in others if paths else ():
         with suppress(MorphError):  # a route that needs the program reports it
-            for path, kinship in find_kinships(history.graph, routes.get(other, ()), paths).items():
+            for path, equivalence in find_equivalences(history.graph, routes.get(other, ()), paths).items():
                 unit, other_unit = _unit_of(version, path), _unit_of(other, path)
-                is_redefined = kinship in (Kinship.REDEFINED, Kinship.REBUILT) or units_differ(unit, other_unit)
+                is_redefined = equivalence in (Equivalence.REDEFINED, Equivalence.REBUILT) or units_differ(
+                    unit, other_unit
+                )
                 is_told_apart = fold(path) in stated and unit is not None and not units_match(unit, other_unit)
                 if is_redefined and not is_told_apart:
                     rivals.setdefault(path, []).append(other)

@@ -10,9 +10,9 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from morph.equivalence import means_same
 from morph.errors import MorphError
 from morph.history import History
-from morph.namesakes import means_same
 from morph.units import record_to_leaves
 from morph.versions import Version
 from pbio_spark.doubts import Doubt

@@ -10,7 +10,7 @@ from functools import cached_property
 import pyarrow as pa
 
 from morph.history import History
-from morph.planning.binding import fold
+from morph.planning.columns import fold
 from morph.planning.planner import FormatPlanner
 from morph.transforms import Key
 from morph.units import Path, record_to_leaves

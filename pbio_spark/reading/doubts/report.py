@@ -10,7 +10,7 @@ from dataclasses import replace
 import pyarrow as pa
 
 from morph import Rejection
-from morph.planning.passages import CIRCLE
+from morph.planning.conflicts import CIRCLE
 from morph.units import Path
 from pbio_spark.doubts import Doubt, report_doubt
 from pbio_spark.formats import Format
@@ -77,7 +77,7 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
     for form in query.formats:
         key = form.id.hex()
         problems = query.planner.plan(key).problems
-        conflict = query.planner.binder.doubts.get(key)
+        conflict = query.planner.binder.conflicts.get(key)
         if conflict is not None and (column := next(filter(query.needs, conflict.fields), None)):
             labels = query.label(conflict.first.key), query.label(conflict.second.key)
             reason = (

@@ -16,7 +16,7 @@ from contextlib import suppress
 from morph.errors import MorphError
 from morph.evolution.complete import complete_transform
 from morph.evolution.entries import EntryRule, parse_rules
-from morph.planning.passages import find_differences
+from morph.planning.conflicts import find_differences
 from morph.transforms import Key, Route, Transform, TransformGraph, find_priors
 from morph.units import Path, record_to_fields
 from pbio_spark.doubts import Doubt

@@ -37,13 +37,13 @@ from morph import Key, Problem, Rejection, Transform
 from morph.effects import Unwritten, effect_to_assignment
 from morph.grafts import Donor, graft
 from morph.history import History
-from morph.planning.binding import field_to_kind, fold, record_to_folded
-from morph.planning.passages import CIRCLE, RIVALS
-from morph.planning.pins import find_new_fields
+from morph.planning.columns import field_to_kind, fold, record_to_folded
+from morph.planning.conflicts import CIRCLE, CONFLICTING_CODE
+from morph.planning.format_plan import FormatPlan
+from morph.planning.new_fields import find_new_fields
+from morph.planning.partial_types import without_fields
 from morph.planning.planner import FormatPlanner
-from morph.planning.plans import FormatPlan
 from morph.planning.scoring import NO_PROBLEMS
-from morph.planning.written import without_fields
 from morph.units import Path, field_at, record_to_fields, struct_at
 from pbio_spark.columns import RecordRoute
 from pbio_spark.errors import PbioError
@@ -163,17 +163,17 @@ def make_planner(request: BoundRequest, catalogue: Catalogue) -> FormatPlanner |
 
 def _is_doubt(problem: Problem) -> bool:
     """Whether `reading.doubts` reports a problem, which leaves the meaning of a column open."""
-    is_between_formats = problem.reason == CIRCLE or problem.reason.startswith(RIVALS)
+    is_between_formats = problem.reason == CIRCLE or problem.reason.startswith(CONFLICTING_CODE)
     return is_between_formats or problem.code == "MORPH_MISSING_BODY"
 
 
 def _plan_to_route(plan: FormatPlan, history: History) -> RecordRoute:
-    steps = {hop: (_name_step(hop, history), history.graph.program(hop)) for hop in plan.hops}
+    steps = {hop: (_name_step(hop, history), history.graph.program(hop)) for hop in plan.steps}
     text = (
-        f"via {', '.join(hop.target for hop in plan.hops if hop.target in history.labels)}" if plan.hops else "direct"
+        f"via {', '.join(hop.target for hop in plan.steps if hop.target in history.labels)}" if plan.steps else "direct"
     )
     transforms = tuple(steps[hop] for hop in plan.route)
-    return RecordRoute(text, None, transforms, hops=plan.hops, reached=plan.reached, plan=plan, steps=steps)
+    return RecordRoute(text, None, transforms, steps=plan.steps, reached=plan.reached, plan=plan, step_programs=steps)
 
 
 def _name_step(hop: Transform, history: History) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 import pyarrow as pa
 
-from morph.planning.binding import fold
+from morph.planning.columns import fold
 from morph.units import Path, record_to_leaves
 from pbio_spark.doubts import Doubt
 from pbio_spark.formats import Format

@@ -8,7 +8,7 @@ from functools import cache
 
 import msgspec
 
-from morph.planning.binding import fold
+from morph.planning.columns import fold
 from morph.units import Path, Units, units_differ
 from pbio_spark.doubts import Doubt
 from pbio_spark.formats import Format

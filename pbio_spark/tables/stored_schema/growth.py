@@ -12,9 +12,9 @@ import pyarrow as pa
 from ecode.types import Basic, Field, Kind
 from morph.comparison.convertible import shape
 from morph.effects import Copy, effect_to_assignment, find_exact_source
-from morph.planning.binding import field_to_kind, fold
-from morph.planning.pins import find_new_fields
-from morph.planning.plans import FormatPlan
+from morph.planning.columns import field_to_kind, fold
+from morph.planning.format_plan import FormatPlan
+from morph.planning.new_fields import find_new_fields
 from morph.units import Path, record_to_fields
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json

@@ -23,7 +23,7 @@ import pyarrow as pa
 from ecode.types import FLOAT64, INT8, INT16, INT32, INT64, Basic, Kind, Record, Struct
 from morph.comparison.convertible import shape
 from morph.grafts import Donor, graft
-from morph.planning.binding import field_to_kind, fold
+from morph.planning.columns import field_to_kind, fold
 from morph.planning.pins import SharedPin
 from morph.planning.reader import Pin
 from morph.units import Path, record_to_fields, record_to_leaves

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from morph.effects import Copy
-from morph.planning.binding import field_to_kind
+from morph.planning.columns import field_to_kind
 from morph.planning.planner import FormatPlanner
 from morph.planning.reader import ReaderSpec
 from morph.units import Path, record_to_fields, record_to_leaves

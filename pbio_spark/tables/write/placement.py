@@ -22,7 +22,7 @@ import pyarrow as pa
 from ecode.types import STRING, Field, Pointer, Record, Struct
 from morph import MorphError
 from morph.evolution.complete import write_program
-from morph.planning.binding import field_to_kind
+from morph.planning.columns import field_to_kind
 from morph.shortform.numbers import is_moment_and_number
 from morph.twins import is_nullable, with_null_bit, with_null_elements
 from morph.units import Path, field_at, record_to_fields, struct_at

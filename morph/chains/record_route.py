@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 import ecode
 from ecode.types import Default, Record
-from morph.planning.plans import FormatPlan
+from morph.planning.format_plan import FormatPlan
 from morph.transforms import Route, Transform
 from morph.units import Path
 
@@ -23,7 +23,7 @@ class RecordRoute:
         text: for the metadata column: `direct`, or `via` and the IDs of the formats on it.
         target: the name of the wanted type that is reached; None without targets.
         transforms: programs in a chain that fill all columns, if there are such; each with a name for error messages.
-        plan: where each column comes from; `hops` are its transforms, and `steps` their named programs.
+        plan: where each column comes from; `steps` are its transforms, and `step_programs` their named programs.
         filter, transform: the caller's programs, which run after them, in this order.
         seen: the record type that `filter` and `transform` see.
         defaults: of the fields that may be missing at the end, by path.
@@ -39,12 +39,12 @@ class RecordRoute:
     transform: ecode.Program | None = None
     seen: Record | None = None
     defaults: Mapping[str, Default] = field(default_factory=dict)
-    hops: Route = ()
+    steps: Route = ()
     counts: Mapping[str, tuple[tuple[str, int], ...]] = field(default_factory=dict)
     reached: Record | None = None
     warnings: tuple[str, ...] = ()
     plan: FormatPlan | None = None
-    steps: Mapping[Transform, tuple[str, ecode.Program]] = field(default_factory=dict)
+    step_programs: Mapping[Transform, tuple[str, ecode.Program]] = field(default_factory=dict)
 
     @property
     def is_direct(self) -> bool:

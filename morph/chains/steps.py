@@ -15,9 +15,9 @@ from ecode.in_a_row import Absences
 from ecode.typed import walk
 from ecode.types import UINT8, Default, Field, Notes, Pointer, Record, Struct, Type
 from morph.analysis.slots import list_fields
-from morph.chains.absences import HopInput, NullPassage
-from morph.chains.recover import rewrite_for_twins
-from morph.chains.route import RecordRoute
+from morph.chains.nullable_variants import rewrite_for_nulls
+from morph.chains.nulls import InputNulls, NullPropagation
+from morph.chains.record_route import RecordRoute
 from morph.comparison.convertible import DECIMAL
 from morph.effects import (
     Effects,
@@ -32,7 +32,7 @@ from morph.units import Path, record_to_fields
 
 
 @dataclass(frozen=True, slots=True)
-class Hop:
+class ChainStep:
     """A program in a chain.
 
     Attributes:
@@ -45,21 +45,25 @@ class Hop:
     absences: Absences
 
 
-def route_to_hops(record: Record, route: RecordRoute, fields: Collection[str], *, fills_columns: bool) -> list[Hop]:
+def route_to_steps(
+    record: Record, route: RecordRoute, fields: Collection[str], *, fills_columns: bool
+) -> list[ChainStep]:
     """The transforms of a route from a stored record type, as far as some outermost fields at its end need them."""
-    hops: list[Hop] = []
+    hops: list[ChainStep] = []
     before: Effects = {}
-    arrival = HopInput(record)
+    arrival = InputNulls(record)
     running = _find_running(route.programs, fields)
     for number, (name, program) in enumerate(route.transforms):
         after = compose_effects(before, program) if number else programs_to_effects([program])
         if number in running:
             names = running[number]
-            passage = NullPassage(program, len(hops), names, arrival, before, after)
+            passage = NullPropagation(program, len(hops), names, arrival, before, after)
             if passage.loses_elements:
-                passage = NullPassage(rewrite_for_twins(program, names), len(hops), names, arrival, before, after)
+                passage = NullPropagation(rewrite_for_nulls(program, names), len(hops), names, arrival, before, after)
             guarded = passage.guard(fills_columns=fills_columns and number == len(route.transforms) - 1)
-            hops.append(Hop(name, guarded, {path: causes for path, causes in passage.null_with.items() if causes}))
+            hops.append(
+                ChainStep(name, guarded, {path: causes for path, causes in passage.null_with.items() if causes})
+            )
             arrival = passage.departure
         if number + 1 in running or number + 1 == len(route.transforms):
             unwritten = _list_unwritten(parameter_type(program, ecode.Mode.OUT), after, names)
@@ -118,7 +122,7 @@ def _default_to_stored(default: Default, notes: Notes) -> Default:
     return default
 
 
-def with_presence(hops: Sequence[Hop], fields: Collection[str]) -> tuple[list[Hop], Mapping[Path, str]]:
+def with_presence(hops: Sequence[ChainStep], fields: Collection[str]) -> tuple[list[ChainStep], Mapping[Path, str]]:
     """Hops whose output shows the nulls of some outermost fields, which its type may have no place for.
 
     Returns the hops, and for each field that may be null the name of a pointer that is null with it. A last program
@@ -135,4 +139,4 @@ def with_presence(hops: Sequence[Hop], fields: Collection[str]) -> tuple[list[Ho
     shown = Struct(top.name, (*kept, *(Field(name, pointer, Notes(hidden=True)) for name in flags.values())))
     program = ecode.compile("{ }", [ecode.Param("input", Record((shown, *inner)))], None)
     absences: Absences = {(name,): last.absences[path] for path, name in flags.items()}
-    return [*earlier, replace(last, absences=absences), Hop(last.name, program, {})], flags
+    return [*earlier, replace(last, absences=absences), ChainStep(last.name, program, {})], flags

@@ -18,7 +18,7 @@ from morph.transforms import Route, Transform, TransformGraph, Upgrade
 from morph.units import Path, record_to_leaves, same_unit
 
 
-class Kinship(Enum):
+class Equivalence(Enum):
     SAME = auto()
     """It arrives under its name and in its scale; or would, had a program not forgotten it."""
     INTERRUPTED = auto()
@@ -50,7 +50,7 @@ class _Step(NamedTuple):
     used: frozenset[Path]
 
 
-def find_kinship(graph: TransformGraph, route: Route, path: Path) -> Kinship:
+def find_equivalence(graph: TransformGraph, route: Route, path: Path) -> Equivalence:
     """Of a field that holds values, not parts. Raises what `TransformGraph.effects` raises."""
     return _follow([_find_step(graph, hop) for hop in route], path)
 
@@ -97,17 +97,19 @@ def _cancel(links: Iterable[FieldLink], tolerance: float) -> bool:
     return math.isclose(factor, 1, rel_tol=tolerance) and abs(offset) < tolerance
 
 
-def _follow(steps: Sequence[_Step], path: Path) -> Kinship:
+def _follow(steps: Sequence[_Step], path: Path) -> Equivalence:
     if (is_same := _arrives(steps, path, path)) is not None:
-        return Kinship.SAME if is_same else Kinship.REDEFINED
+        return Equivalence.SAME if is_same else Equivalence.REDEFINED
     keeping = [step for step in steps if path in step.before and path in step.after]
     if changes := sum(not step.links.get(path, FieldLink(())).keeps(path) for step in keeping):
-        return Kinship.REBUILT if changes == len(steps) == 2 else Kinship.REDEFINED
+        return Equivalence.REBUILT if changes == len(steps) == 2 else Equivalence.REDEFINED
     is_used = any(path in step.used for step in steps if (path in step.before) != (path in step.after))
-    return Kinship.REBUILT if is_used else Kinship.INTERRUPTED
+    return Equivalence.REBUILT if is_used else Equivalence.INTERRUPTED
 
 
-def find_kinships(graph: TransformGraph, route: Route, paths: Iterable[Path] | None = None) -> dict[Path, Kinship]:
+def find_equivalences(
+    graph: TransformGraph, route: Route, paths: Iterable[Path] | None = None
+) -> dict[Path, Equivalence]:
     """Of the fields that both ends of a route have: all, or those among some."""
     if not route:
         return {}
@@ -118,10 +120,10 @@ def find_kinships(graph: TransformGraph, route: Route, paths: Iterable[Path] | N
 
 def means_same(graph: TransformGraph, route: Route) -> bool:
     """Whether no step of a route is known to give a name another meaning."""
-    return Kinship.REDEFINED not in find_kinships(graph, route).values()
+    return Equivalence.REDEFINED not in find_equivalences(graph, route).values()
 
 
-def do_same(graph: TransformGraph, one: Transform, other: Transform) -> bool:
+def have_same_effects(graph: TransformGraph, one: Transform, other: Transform) -> bool:
     """Whether two transforms between types with the same fields give each field the same values.
 
     Programs with different texts do if they only copy, scale or leave out fields. Raises MorphError.

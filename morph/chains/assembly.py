@@ -15,11 +15,11 @@ from ecode.limits import Limits
 from ecode.syntax.lexer import Lexer
 from ecode.types import Kind, Record, Struct
 from morph.analysis.slots import FOR_NULLABLE_TWINS
-from morph.chains.route import ColumnGapError, RecordRoute
+from morph.chains.record_route import ColumnGapError, RecordRoute
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, effect_to_assignment, parameter_type
 from morph.grafts import Donor, graft
-from morph.planning.plans import ColumnSource, FormatPlan
+from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.shortform.expressions import Formula, Mention
 from morph.shortform.factors import SAME
 from morph.shortform.numbers import type_to_c
@@ -32,7 +32,7 @@ _OWN = "carried "
 _LAST = "transform to the table's columns"
 
 
-def conform(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
+def assemble_chain(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
     """A route whose `transforms` fill some fields of its `reached`.
 
     Raises ColumnGapError if E-code cannot express that.
@@ -46,7 +46,7 @@ def conform(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
     is_bound = all(plan.select([path]).sources for path in paths)
     has_emptied = any(route.plan.sources[path].route is None for path in route.plan.unwritten)  # which hops would fill
     if hops and is_bound and not has_emptied and all(source.route is hops for source in plan.sources.values()):
-        transforms = tuple(route.steps[hop] for hop in hops)
+        transforms = tuple(route.step_programs[hop] for hop in hops)
         transforms += tuple(_rename(plan, parameter_type(transforms[-1][1], ecode.Mode.OUT)))
     else:
         transforms = tuple(_gather(plan, route))
@@ -76,7 +76,7 @@ def _gather(plan: FormatPlan, route: RecordRoute) -> Iterator[tuple[str, ecode.P
     packing: dict[Path, Fill] = {place: Take(donor.path, SAME) for place, donor in carried.items()}
     for number, (hops, paths) in enumerate(computed.items()):
         yield name, _write(source, graft(record, carried), tuple(packing.items()))
-        for step, program in map(route.steps.__getitem__, hops):
+        for step, program in map(route.step_programs.__getitem__, hops):
             yield step, _carry(program, tuple(carried.items()))
         end = parameter_type(program, ecode.Mode.OUT)
         source, results = graft(end, carried), "" if number == len(computed) - 1 else f"{_OWN}{number}: "

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from ecode.types import Basic, Default, Record
 from morph.effects import Copy, Effect, Effects, Linear, Unwritten, effect_at
 from morph.grafts import Donor, graft
-from morph.planning.binding import fold, record_to_folded
+from morph.planning.columns import fold, record_to_folded
 from morph.transforms import Route
 from morph.twins import has_null_elements, is_nullable, with_null_bit, with_null_elements
 from morph.units import Path, field_at, record_to_fields
@@ -68,7 +68,7 @@ class FormatPlan:
         return not (self.route or self.foreign)
 
     @cached_property
-    def hops(self) -> Route:
+    def steps(self) -> Route:
         """All transforms that columns depend on."""
         routes = {id(source.route): source.route for source in self.foreign.values() if source.route}
         return self.route or tuple({id(hop): hop for route in routes.values() for hop in route}.values())

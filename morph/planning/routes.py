@@ -1,4 +1,4 @@
-"""`Passages`: the routes from one format to its relatives, and what each does to the fields."""
+"""`RouteFinder`: the routes from one format to its relatives, and what each does to the fields."""
 
 from __future__ import annotations
 
@@ -9,22 +9,17 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from ecode.types import Record
-from morph.effects import Computed, Effects, Linear, compose_effects, effect_to_assignment, programs_to_effects
+from morph.effects import Effects, compose_effects, programs_to_effects
+from morph.equivalence import Equivalence, find_equivalences, means_same
 from morph.errors import MorphError, Problem
 from morph.history import History
-from morph.namesakes import Kinship, find_kinships, means_same
-from morph.transforms import WAYPOINT, Key, Route, Transform, TransformGraph, nominal_cost
-from morph.units import Path, record_to_leaves
+from morph.planning.conflicts import CIRCLE, CONFLICTING_CODE, find_differences
+from morph.transforms import WAYPOINT, Key, Route, Transform, nominal_cost
 from morph.versions import Version
-
-CIRCLE = "its transforms lead back to its own type with another meaning, and do not show which of the two came first"
-"""The reason of a problem. It arises if a format is evolved from a bare type, and not from the format before it."""
-RIVALS = "formats of one version carry different E-code"
-"""How the reason of a problem begins if a step has two programs."""
 
 
 @dataclass(slots=True)
-class Passage:
+class ComposedRoute:
     """A route with the record type at its end, and its effects; an empty route has none.
 
     Attributes:
@@ -37,7 +32,7 @@ class Passage:
     effects: Effects
     is_detour: bool = False
     can_run: bool = True
-    longer: dict[int, Passage] = field(default_factory=dict, repr=False)
+    longer: dict[int, ComposedRoute] = field(default_factory=dict, repr=False)
     """By the identity of the next transform, so that each is composed once."""
 
 
@@ -50,7 +45,7 @@ class FlawedStepError(Exception):
     is_wrong: bool
 
 
-class Passages:
+class RouteFinder:
     """
     Args:
         entry: the step from a format of an unlinked type to its nearest version.
@@ -77,10 +72,10 @@ class Passages:
         if flaws:
             wrong = [transform for transform, flaw in flaws.items() if flaw.is_wrong]
             self.routes = history.find_routes(self._start, wrong, named) | self.routes
-        self.direct = Passage((), self._graph.known(key), {}, is_detour=bool(entry))
-        self._by_version: dict[Version, Passage] = {}
+        self.direct = ComposedRoute((), self._graph.known(key), {}, is_detour=bool(entry))
+        self._by_version: dict[Version, ComposedRoute] = {}
 
-    def to(self, version: Version) -> Passage:
+    def to(self, version: Version) -> ComposedRoute:
         """Raises FlawedStepError, MORPH_TOO_COMPLEX."""
         if version not in self._by_version:
             history, route = self._history, self.routes[version]
@@ -93,7 +88,7 @@ class Passages:
                 self._by_version[version] = self._follow(route)
         return self._by_version[version]
 
-    def between_equals(self, version: Version) -> Passage | None:
+    def between_equals(self, version: Version) -> ComposedRoute | None:
         """The best route if versions of one type count as one, as far as no step redefines a field between them."""
         route = self._merged_routes.get(version) if self._history.has_returns else None
         return self._follow(route) if route else None
@@ -116,7 +111,7 @@ class Passages:
                 if hop in self.entry or hop.is_own or _carrier(hop) == key or _carrier(hop) in self._named:
                     continue
                 if rivals := [_carrier(rival) for rival in self._history.find_rivals(hop) if self._differ(hop, rival)]:
-                    reason = f"{RIVALS}; that of {_carrier(hop)} is used, not that "
+                    reason = f"{CONFLICTING_CODE}; that of {_carrier(hop)} is used, not that "
                     reason += f"of {', '.join(rivals)}. To choose, name a format by its ID"
                     yield Problem("MORPH_TRANSFORMS_DISAGREE", reason, str(hop))
 
@@ -134,21 +129,21 @@ class Passages:
                 ):
                     for hop in route[start:end]:
                         self._check(hop)
-                    kinships = find_kinships(self._graph, route[start:end])
-                    if {*kinships.values()} <= {Kinship.SAME, Kinship.INTERRUPTED}:
+                    equivalences = find_equivalences(self._graph, route[start:end])
+                    if {*equivalences.values()} <= {Equivalence.SAME, Equivalence.INTERRUPTED}:
                         return route[:start] + self._cut_loops(route[end:])
         return route
 
-    def _follow(self, route: Route) -> Passage:
+    def _follow(self, route: Route) -> ComposedRoute:
         passage = self.direct
         for hop in (*self.entry, *route):
             passage = passage.longer.get(id(hop)) or passage.longer.setdefault(id(hop), self._extend(passage, hop))
         return passage
 
-    def _extend(self, passage: Passage, hop: Transform) -> Passage:
+    def _extend(self, passage: ComposedRoute, hop: Transform) -> ComposedRoute:
         self._check(hop)
         program, route = self._graph.program(hop), (*passage.route, hop)
-        return Passage(
+        return ComposedRoute(
             route,
             self._graph.known(hop.target),
             compose_effects(passage.effects, program) if passage.route else programs_to_effects([program]),
@@ -167,32 +162,6 @@ class Passages:
         if program.checked.statics and hop not in self._flaws:  # the records of a read have no order
             reason = f"it keeps state ({', '.join(program.statics)})"
             raise FlawedStepError(hop, Problem("MORPH_BAD_TRANSFORM", reason, str(hop)), is_wrong=False)
-
-
-def find_differences(graph: TransformGraph, route: Route, rival: Route) -> list[Path]:
-    """The fields to which two routes between the same versions may give different values."""
-    if [(hop.ecode, hop.upgrade) for hop in route] == [(hop.ecode, hop.upgrade) for hop in rival]:
-        return []
-    ends = (route[0].source, rival[0].source), (route[-1].target, rival[-1].target)
-    are_twins = any(graph.type_of(a) != graph.type_of(b) for a, b in ends)
-    try:
-        ours, theirs = _summarise(graph, route, are_twins), _summarise(graph, rival, are_twins)
-    except MorphError:
-        return list(record_to_leaves(graph.known(route[-1].target)))
-    return [path for path in ours | theirs if ours.get(path) != theirs.get(path)]
-
-
-def _summarise(graph: TransformGraph, route: Route, is_of_twin: bool) -> dict[Path, object]:
-    """What programs mean. Only the text tells computations apart, and that of twins differs anyway."""
-    effects, inputs = graph.effects(route), record_to_leaves(graph.known(route[0].source))
-    words = [word for hop in route for word in graph.program(hop).source.split()]
-    summary: dict[Path, object] = {}
-    for path in record_to_leaves(graph.known(route[-1].target)):
-        effect = effect_to_assignment(effects[path]) or effects[path]
-        scale = f"{effect.factor:.12g} {effect.offset:.12g}" if isinstance(effect, Linear) else ""
-        text = words if isinstance(effect, Computed) and not is_of_twin else ()
-        summary[path] = effect.sources & inputs.keys(), scale, text
-    return summary
 
 
 def _carrier(hop: Transform) -> Key:

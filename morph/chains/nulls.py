@@ -32,7 +32,7 @@ _NONE: Inputs = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
-class HopInput:
+class InputNulls:
     """Where the records that enter a program may have nulls.
 
     Attributes:
@@ -46,7 +46,7 @@ class HopInput:
     lost: Mapping[Path, Inputs] = field(default_factory=dict)
 
 
-class NullPassage:
+class NullPropagation:
     """How nulls pass through the program that has a number in its chain, into some outermost fields.
 
     Args:
@@ -61,7 +61,7 @@ class NullPassage:
         program: ecode.Program,
         number: int,
         names: Collection[str],
-        arrival: HopInput,
+        arrival: InputNulls,
         before: Effects,
         after: Effects,
     ) -> None:
@@ -97,10 +97,10 @@ class NullPassage:
         return bool(self._lost or self._refused) or refuses
 
     @property
-    def departure(self) -> HopInput:
+    def departure(self) -> InputNulls:
         """What the next program meets; it expects any string to be null."""
         absent = {path for path, causes in self.null_with.items() if causes} - self._strings
-        return HopInput(self._output, absent, self._lost)
+        return InputNulls(self._output, absent, self._lost)
 
     def guard(self, *, fills_columns: bool) -> ecode.Program:
         """The part of the program that the fields need. It ends a record where a null element would count as zero."""

@@ -4,5 +4,7 @@ table     `ChannelTable`
 log       options -> a follower of the log of the named channels
 tasks     events -> tasks -> batches
 follower  from one offset of a stream to the next
+kept_types, unbound_offsets
+          what an offset says that the columns mean
 backlog   how far a stream is behind
 """

@@ -8,6 +8,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+import msgspec
+
 from pbio_spark.channels import (
     ANONYMOUS,
     LogOffset,
@@ -26,26 +28,19 @@ from pbio_spark.reading.request import ReadRequest
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.tables.base import UNREAD, Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.channels.kept_types import (
-    OWN_TYPE,
-    READER_FORMATS,
-    REFERENCES,
-    TYPES,
-    UNION,
-    UNITS,
+    KeptTypes,
     bound_to_json,
     find_input_types,
-    find_meanings,
     find_outdated_tag,
     find_restart_doubts,
-    find_units,
     keep_bound,
     keep_types,
     report_dropped,
-    types_to_json,
+    without_types,
 )
 from pbio_spark.tables.channels.log import ChannelLog
 from pbio_spark.tables.channels.tasks import ChannelTasks, read_events
-from pbio_spark.tables.channels.unbound_offsets import with_binding
+from pbio_spark.tables.channels.unbound_offsets import read_types
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.restart import paths_to_json
 from pbio_spark.tables.stored_schema.tracker import SchemaTracker
@@ -101,13 +96,13 @@ class ChannelFollower(Follower):
                 )
             log, name = ChannelLog(self._root, self._options, self._versions, reader), self._options.subscriber
             try:
-                stored = with_binding(log, stored or {}, self._request)
-                self._keep_types(log, stored)
+                kept = read_types(log, stored or {}, self._request)
+                self._keep_types(log, kept)
                 if self._tracker is not None:
-                    self._tracker.start(find_meanings(log, stored), (), find_units(stored))
+                    self._tracker.start(kept.to_meanings(log.space.formats))
                 elif not (self._request.is_projection or self._types.types):
-                    report_dropped(log, stored)
-                planner = self._start_planning(log, stored)
+                    report_dropped(log, kept)
+                planner = self._start_planning(log, kept)
             except BaseException:
                 if log.eager is not None and log.eager.is_new:
                     log.eager.leave()
@@ -119,12 +114,12 @@ class ChannelFollower(Follower):
                 self.on_attach()
         return self._opened
 
-    def _keep_types(self, log: ChannelLog, offset: Mapping[str, Any] | None) -> bool:
+    def _keep_types(self, log: ChannelLog, kept: KeptTypes) -> bool:
         """Whether a channel has returned to the type of an offset. Later types still say how to fill their columns."""
         is_fixed = bool(self._types.types or self._tracker)
-        return not is_fixed and keep_types(log, offset, is_projection=self._request.is_projection)
+        return not is_fixed and keep_types(log, kept, is_projection=self._request.is_projection)
 
-    def _start_planning(self, log: ChannelLog, offset: Mapping[str, Any]) -> ChannelTasks:
+    def _start_planning(self, log: ChannelLog, kept: KeptTypes) -> ChannelTasks:
         """The planner, for the reader types that an offset has fixed, or else for those of today."""
         if self._tracker is not None:
             schema, bodies = self._tracker.schema, self._options.format_bodies
@@ -132,32 +127,31 @@ class ChannelFollower(Follower):
             return ChannelTasks(log, options, replace(self._request, pins=schema.pins))
         formats = [channel_format(info, log.space.formats) for info in log.infos.values()] if self._types.names else []
         catalogue = Catalogue((*self._options.format_bodies, *formats), log.space.formats)
-        fixed = self._types.fix(_stored_types(offset), catalogue, lambda: self._types.look_up(catalogue, formats))
+        fixed = self._types.fix(kept.reader_formats, catalogue, lambda: self._types.look_up(catalogue, formats))
         self._fixed = {name: form.id.hex() for name, form in fixed.items()}
         for name, form in fixed.items():
             if doubt := find_outdated_tag(form, self._types.inferred.get(name, form), catalogue):
                 report_doubt(doubt, self._options.strict, place=self._root)
         request = replace(self._request, reader_types=self._types.with_fixed(fixed))
-        kept = {} if request.reader_types else keep_bound(log, offset, is_projection=request.is_projection)
-        return ChannelTasks(log, self._options, request, kept)
+        bound = {} if request.reader_types else keep_bound(log, kept, is_projection=request.is_projection)
+        return ChannelTasks(log, self._options, request, bound)
 
     def _to_json(self, offset: LogOffset) -> Offset:
         """An offset, with the name under which sources know the query, so that it is recognised by its checkpoint."""
         log, planner, _ = self._open()
-        stored = offset_to_json(offset, log.space.id) | types_to_json(log, offset)
-        if log.eager is not None and log.eager.is_anonymous:
-            stored[READER] = log.eager.name
-        if self._fixed:
-            stored[READER_FORMATS] = self._fixed
-        elif self._types.types:
-            stored[OWN_TYPE] = True
-        if units := planner.units:
-            stored[UNITS] = paths_to_json(units.items())
-        if planner.bound:
-            stored[UNION] = bound_to_json(planner.bound)
-        if self._tracker is not None:
-            stored[REFERENCES] = paths_to_json(self._tracker.references)
-        return stored
+        channels = sorted(log.infos.keys() & (offset.channels or ()))
+        kept = KeptTypes(
+            channel_types={str(channel): log.infos[channel].format for channel in channels},
+            reader_formats=self._fixed,
+            has_own_type=bool(self._types.types) and not self._fixed,
+            units=paths_to_json(planner.units.items()),
+            union_versions=bound_to_json(planner.bound),
+            column_versions=None if self._tracker is None else paths_to_json(self._tracker.references),
+        )
+        types: Offset = msgspec.to_builtins(kept)
+        reader = {READER: log.eager.name} if log.eager is not None and log.eager.is_anonymous else {}
+        # Spark compares offsets as text, so the keys keep their order.
+        return {**offset_to_json(offset, log.space.id), "channelTypes": kept.channel_types, **reader, **types}
 
     def _compare_meanings(self, stored: Mapping[str, Any]) -> None:
         """Report, once in a run, the columns that it gives another meaning than they have at a stored offset."""
@@ -165,7 +159,8 @@ class ChannelFollower(Follower):
             log, *_ = self._open()
             now, columns = self._to_json(json_to_offset(stored, log.space.id)), self._request.selection.data_schema
             known = (*self._options.format_bodies, *(() if self._tracker is None else self._tracker.schema.formats))
-            for doubt in find_restart_doubts(log, with_binding(log, stored, self._request), now, columns, known):
+            before = read_types(log, stored, self._request)
+            for doubt in find_restart_doubts(log, before, KeptTypes.of(now), columns, known):
                 report_doubt(doubt, self._options.strict, place=self._root)
             self._has_compared = True
 
@@ -217,8 +212,7 @@ class ChannelFollower(Follower):
             self._backoff.reset()
         self._pause = self._backoff.pause() if is_idle else 0.0
         self._made = self._to_json(stored if latest == place else latest)
-        types = dict.fromkeys((TYPES, REFERENCES, UNION, UNITS, OWN_TYPE))
-        if self._made | types == start | types:  # other types alone make no batch
+        if without_types(self._made) == without_types(start):  # other types alone make no batch
             self._made = start
         return self._made
 
@@ -232,12 +226,12 @@ class ChannelFollower(Follower):
 
     def tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None = None, parallelism: int = 0) -> list[Task]:
         log, planner, subscriber = self._open(start)
-        has_other_names = any(self._fixed.get(name, key) != key for name, key in _stored_types(end).items())
-        bound_end = with_binding(log, end, self._request) if planner.bound else end
-        if self._keep_types(log, end) or has_other_names or bound_end is not end:
-            planner = self._start_planning(
-                log, bound_end
-            )  # a batch is run again, after a version or a release has come
+        stated = KeptTypes.of(end)
+        kept = read_types(log, end, self._request) if planner.bound else stated
+        has_other_names = any(self._fixed.get(name, key) != key for name, key in kept.reader_formats.items())
+        if self._keep_types(log, kept) or has_other_names or kept != stated:
+            # A batch is run again, after a version or a release has come.
+            planner = self._start_planning(log, kept)
             self._opened = log, planner, subscriber
         first, last = (json_to_offset(stored, log.space.id) for stored in (start, end))
         if end != self._made:
@@ -260,8 +254,3 @@ class ChannelFollower(Follower):
         """
         if self._opened is not None and self._opened[0].eager is not None and is_final():
             self._opened[0].eager.leave()
-
-
-def _stored_types(offset: object) -> dict[str, str]:
-    stored = offset.get(READER_FORMATS) if isinstance(offset, Mapping) else None  # it may be of another source
-    return {name: str(key) for name, key in stored.items()} if isinstance(stored, Mapping) else {}

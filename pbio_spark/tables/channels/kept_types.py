@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
 from functools import cache
-from typing import Any
+from typing import Annotated, Any, TypeAlias
 
 import msgspec
 import pyarrow as pa
 
-from morph.units import Path, Units, record_to_leaves
-from pbio_spark.channels import ChannelInfo, ChannelSpace, LogOffset, describe_event, find_redefined, stored_format
+from morph.units import Units, record_to_leaves
+from pbio_spark.channels import ChannelInfo, ChannelSpace, describe_event, find_redefined, stored_format
 from pbio_spark.doubts import Doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.store import FormatStore
 from pbio_spark.options.options import Options
 from pbio_spark.pushdown.pruning import leaves
 from pbio_spark.reading.catalogue import Catalogue
@@ -26,52 +28,81 @@ from pbio_spark.versioning.history import KnownVersions
 from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versions import CHANNEL_OFFSET, reading_offset
 
-TYPES = "channelTypes"
-"""The key, in an offset, of the type in which each channel is read. Offsets of release 1.0.0 and earlier lack it."""
-
-READER_FORMATS = "readerFormats"
-"""The key of what the names in `readerFormat` meant at the first start."""
-
-REFERENCES = "columnVersions"
-"""The key of the columns of a stored schema, each with the ID of a format of its version."""
-
-UNION = "unionVersions"
-"""The key of the versions to which the columns of several channels are bound: for each format's ID, its columns."""
-
-UNITS = "units"
-"""The key of the columns that have a unit, each with that unit."""
-
-OWN_TYPE = "hasOwnType"
-"""The key that is present if `readerFormat` is a record type, whose version the offset does not know."""
+_PathAndValue: TypeAlias = Annotated[list[str], msgspec.Meta(min_length=1)]
 
 
-def types_to_json(log: ChannelLog, offset: LogOffset) -> dict[str, Any]:
-    """What a stored offset says of the types of its channels."""
-    channels = sorted(log.infos.keys() & (offset.channels or ()))
-    return {TYPES: {str(channel): log.infos[channel].format for channel in channels}}
+class KeptTypes(msgspec.Struct, rename="camel", omit_defaults=True):
+    """The keys of an offset that say what its columns mean. Formats are given by their IDs.
+
+    Attributes:
+        channel_types: the type in which each channel is read. Offsets of release 1.0.0 and earlier have none.
+        reader_formats: what the names in `readerFormat` meant at the first start.
+        has_own_type: whether `readerFormat` is a record type, whose version the offset does not know.
+        units: the path of each column that has a unit, and then that unit.
+        union_versions: the columns of several channels, by the format that they are bound to.
+        column_versions: the path of each column of a stored schema, and then a format of its version.
+    """
+
+    channel_types: dict[str, str] | None = None
+    reader_formats: dict[str, str] = msgspec.field(default_factory=dict)
+    has_own_type: bool = False
+    units: list[_PathAndValue] = msgspec.field(default_factory=list)
+    union_versions: dict[str, list[str]] = msgspec.field(default_factory=dict)
+    column_versions: list[_PathAndValue] | None = None
+
+    @staticmethod
+    def of(offset: object) -> KeptTypes:
+        """Raises PBIO_BAD_OFFSET."""
+        with _reading(offset):
+            return msgspec.convert(offset, KeptTypes)
+
+    def as_read(self, info: ChannelInfo) -> ChannelInfo:
+        """A channel in the type in which the stream reads it."""
+        return info.as_of((self.channel_types or {}).get(str(info.id)))
+
+    def to_meanings(self, store: FormatStore, known: Iterable[Format] = ()) -> StreamMeanings:
+        """Raises PBIO_UNKNOWN_FORMAT."""
+        by_key = {form.id.hex(): form for form in known}
+
+        def find(key: str) -> Format:
+            return by_key.get(key) or stored_format(key, store)
+
+        units = Units(json_to_paths(self.units))
+        if self.column_versions:
+            return StreamMeanings({path: find(key) for path, key in json_to_paths(self.column_versions)}, units)
+        types = self.reader_formats or self.channel_types or {}
+        bound = {name: find(key) for key, names in self.union_versions.items() for name in names}
+        versions = {
+            path: form for form in map(find, reversed(types.values())) for path in record_to_leaves(form.record)
+        }
+        return StreamMeanings({**versions, **StreamMeanings.of(bound=bound).versions}, units)
 
 
-def keep_types(log: ChannelLog, stored: object, *, is_projection: bool) -> bool:
+def _reading(offset: object) -> AbstractContextManager[None]:
+    return reading_offset(offset, CHANNEL_OFFSET, "is not an offset of channels", "start with a new checkpoint")
+
+
+def without_types(offset: Mapping[str, Any]) -> dict[str, Any]:
+    """The keys of an offset whose change makes a batch."""
+    of_types = set(KeptTypes.__struct_encode_fields__) - {"readerFormats"}
+    return {key: value for key, value in offset.items() if key not in of_types}
+
+
+def keep_types(log: ChannelLog, types: KeptTypes, *, is_projection: bool) -> bool:
     """Return each channel of a log to the type that an offset has, if a field has got another meaning since.
 
     Returns whether any has. Raises PBIO_CANNOT_MERGE if the columns were inferred from the later type.
     """
     has_returned = False
-    types = stored.get(TYPES) if isinstance(stored, Mapping) else None  # it may be of another source
-    if not isinstance(types, Mapping):
-        return has_returned
     for info in list(log.infos.values()):
-        kept = info.as_of(types.get(str(info.id)))
+        kept = types.as_read(info)
         if paths := find_redefined(info, kept.format, log.space.formats):
             if not is_projection:
-                raise PbioError(
-                    "PBIO_CANNOT_MERGE",
+                reason = (
                     f"the type of the channel {info.name!r} has evolved since this stream last ran, and gives a column "
-                    "another unit or meaning",
-                    field=paths[0],
-                    hint=f"keep the meaning with readerFormat={kept.format} or by giving the columns with "
-                    f".schema(...); or change to the new one with readerFormat={info.format}",
+                    "another unit or meaning"
                 )
+                raise _refuse_restart(reason, paths[0], kept.format, info.format)
             log.infos[info.id] = kept
             has_returned = True
     return has_returned
@@ -84,85 +115,55 @@ def bound_to_json(bound: Mapping[str, Format]) -> dict[str, list[str]]:
     return columns
 
 
-def keep_bound(log: ChannelLog, offset: Mapping[str, Any], *, is_projection: bool) -> dict[str, Format]:
+def keep_bound(log: ChannelLog, types: KeptTypes, *, is_projection: bool) -> dict[str, Format]:
     """The versions to which an offset binds the columns of several channels.
 
     Raises PBIO_BAD_OFFSET; PBIO_CANNOT_MERGE if the columns were inferred with another meaning.
     """
-    if not isinstance(offset, Mapping) or UNION not in offset:  # it may be of another source
-        return {}
-    with reading_offset(offset, CHANNEL_OFFSET, "is not an offset of channels", "start with a new checkpoint"):
-        stored = msgspec.convert(offset[UNION], dict[str, list[str]])
-        kept = {name: stored_format(key, log.space.formats) for key, names in stored.items() for name in names}
-    columns = ChannelColumns(log.infos.values(), log.space.formats, set(kept.values()))
-    for name, inferred in () if is_projection else columns.bind().items():
-        paths = [path for path in record_to_leaves(inferred.record) if path[0] == name]
-        if kept.get(name, inferred) != inferred and columns.known.list_redefined(kept[name], inferred, paths):
-            raise PbioError(
-                "PBIO_CANNOT_MERGE",
-                "the channels of this stream now give a column another unit or meaning than when it last ran",
-                field=name,
-                hint=f"keep the meaning with readerFormat={kept[name].id.hex()} or by giving the columns with "
-                f".schema(...); or change to the new one with readerFormat={inferred.id.hex()}",
-            )
+    with _reading(msgspec.to_builtins(types)):
+        kept = {
+            name: stored_format(key, log.space.formats) for key, names in types.union_versions.items() for name in names
+        }
+    if kept and not is_projection:
+        columns = ChannelColumns(log.infos.values(), log.space.formats, set(kept.values()))
+        inferred = StreamMeanings.of(bound=columns.bind())
+        for change in StreamMeanings.of(bound=kept).compare(inferred, columns.known.formats):
+            reason = "the channels of this stream now give a column another unit or meaning than when it last ran"
+            raise _refuse_restart(reason, change.path[0], change.old.id.hex(), change.new.id.hex())
     return kept
 
 
+def _refuse_restart(reason: str, column: str, kept_id: str, inferred_id: str) -> PbioError:
+    hint = (
+        f"keep the meaning with readerFormat={kept_id} or by giving the columns with .schema(...); or change to the "
+        f"new one with readerFormat={inferred_id}"
+    )
+    return PbioError("PBIO_CANNOT_MERGE", reason, field=column, hint=hint)
+
+
 def find_outdated_tag(kept: Format, inferred: Format, catalogue: Catalogue) -> Doubt | None:
-    """Spark infers columns without the checkpoint, so their tags may name a later version than the stream keeps."""
+    """The doubt about columns that were inferred from a version with another meaning than the stream keeps."""
     if inferred == kept:
         return None
-    known = KnownVersions(link_aliases(catalogue.with_stored()))
-    paths = known.list_redefined(kept, inferred, record_to_leaves(kept.record))
-    if not paths:
-        return None
-    column, versions = ".".join(paths[0]), (known.label(kept), known.label(inferred))
-    reason = (
-        f"the column {column!r} keeps the meaning of {versions[0]} in this stream, but its metadata names "
-        f"{versions[1]}, which a write may believe"
-    )
-    return Doubt("PBIO_TAG_CONFLICT", reason, f"give readerFormat={known.name(kept)}", column, versions)
-
-
-def find_meanings(log: ChannelLog, offset: Mapping[str, Any], known: Iterable[Format] = ()) -> dict[Path, Format]:
-    """For each column at an offset, a format of its version. Raises PBIO_BAD_OFFSET, PBIO_UNKNOWN_FORMAT."""
-    with reading_offset(offset, CHANNEL_OFFSET, "is not an offset of channels", "start with a new checkpoint"):
-        stored = msgspec.convert(offset, dict[str, Any])
-        types = msgspec.convert(stored.get(READER_FORMATS) or stored.get(TYPES, {}), dict[str, str])
-        keys = dict(json_to_paths(stored.get(REFERENCES, [])))
-        bound = msgspec.convert(stored.get(UNION, {}), dict[str, list[str]])
-    by_key = {form.id.hex(): form for form in known}
-
-    def find(key: str) -> Format:
-        return by_key.get(key) or stored_format(key, log.space.formats)
-
-    if keys:
-        return {path: find(key) for path, key in keys.items()}
-    meanings = {path: form for form in map(find, reversed(types.values())) for path in record_to_leaves(form.record)}
-    for form, names in ((find(key), set(names)) for key, names in bound.items()):
-        meanings |= {path: form for path in record_to_leaves(form.record) if path[0] in names}
-    return meanings
-
-
-def find_units(offset: Mapping[str, Any]) -> Units:
-    """The units of the columns at an offset. Raises PBIO_BAD_OFFSET."""
-    with reading_offset(offset, CHANNEL_OFFSET, "is not an offset of channels", "start with a new checkpoint"):
-        return Units(json_to_paths(msgspec.convert(offset, dict[str, Any]).get(UNITS, [])))
+    known = link_aliases(catalogue.with_stored())
+    for change in StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), known):
+        return change.doubt_tag("PBIO_TAG_CONFLICT", f"give readerFormat={KnownVersions(known).name(kept)}")
+    return None
 
 
 def find_restart_doubts(
-    log: ChannelLog, before: Mapping[str, Any], after: Mapping[str, Any], columns: pa.Schema, known: Sequence[Format]
+    log: ChannelLog, before: KeptTypes, after: KeptTypes, columns: pa.Schema, known: Sequence[Format]
 ) -> Iterator[Doubt]:
-    """The columns to which a run gives another unit or scale than they have at an offset. Raises PBIO_BAD_OFFSET."""
+    """The columns to which a run gives another unit or scale than they have at an offset."""
 
-    def read(offset: Mapping[str, Any]) -> StreamMeanings:
-        units = find_units(offset)
+    def read(types: KeptTypes) -> StreamMeanings:
+        units_alone = StreamMeanings({}, Units(json_to_paths(types.units)))
         try:
-            return StreamMeanings({} if OWN_TYPE in offset else find_meanings(log, offset, known), units)
+            return units_alone if types.has_own_type else types.to_meanings(log.space.formats, known)
         except PbioError as error:
             if error.code != "PBIO_UNKNOWN_FORMAT":
                 raise
-            return StreamMeanings({}, units)  # an earlier `readerFormat` is from a store that the query no longer names
+            return units_alone  # an earlier `readerFormat` is from a store that the query no longer names
 
     old, new = read(before), read(after)
     if old != new:
@@ -170,11 +171,11 @@ def find_restart_doubts(
         yield from find_changes(old, new, leaves(columns), formats)
 
 
-def report_dropped(log: ChannelLog, offset: Mapping[str, Any]) -> None:
+def report_dropped(log: ChannelLog, types: KeptTypes) -> None:
     """For inferred columns: warn of those at an offset that the types of today lack."""
     formats = (stored_format(info.format, log.space.formats) for info in log.infos.values())
     fields = {path for form in formats for path in record_to_leaves(form.record)}
-    warn_of_dropped([path for path in find_meanings(log, offset) if path not in fields])
+    warn_of_dropped([path for path in types.to_meanings(log.space.formats).versions if path not in fields])
 
 
 def find_input_types(space: ChannelSpace, events: Iterable[tuple[ChannelInfo, str]], options: Options) -> InputTypes:

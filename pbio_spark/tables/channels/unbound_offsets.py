@@ -15,24 +15,25 @@ from pbio_spark.channels import ChannelInfo, LogOffset, Position, json_to_offset
 from pbio_spark.formats import Format
 from pbio_spark.reading.request import ReadRequest
 from pbio_spark.tables.channels.columns import ChannelColumns
-from pbio_spark.tables.channels.kept_types import OWN_TYPE, READER_FORMATS, REFERENCES, TYPES, UNION, bound_to_json
+from pbio_spark.tables.channels.kept_types import KeptTypes, bound_to_json
 from pbio_spark.tables.channels.log import ChannelLog
 
 
-def with_binding(log: ChannelLog, offset: Mapping[str, Any], request: ReadRequest) -> Mapping[str, Any]:
-    """An offset that binds each column on which the channels disagree, if it has had one meaning in the stream.
+def read_types(log: ChannelLog, offset: Mapping[str, Any], request: ReadRequest) -> KeptTypes:
+    """The types of an offset, which bind each column on which the channels disagree if it has had one meaning.
 
     Raises PBIO_BAD_OFFSET.
     """
-    types = offset.get(TYPES) if isinstance(offset, Mapping) else None  # it may be of another source
-    if not isinstance(types, Mapping) or offset.keys() & {UNION, READER_FORMATS, REFERENCES, OWN_TYPE}:
-        return offset
-    infos = [info.as_of(types.get(str(info.id))) for info in log.infos.values()]
+    types = KeptTypes.of(offset)
+    is_bound = types.union_versions or types.reader_formats or types.has_own_type or types.column_versions is not None
+    if types.channel_types is None or is_bound:
+        return types
+    infos = list(map(types.as_read, log.infos.values()))
     columns = ChannelColumns(infos, log.space.formats)
     if len(columns.types) == 1 or not (conflicts := columns.list_disputed(columns.bind())):
-        return offset
+        return types
     place = json_to_offset(offset, log.space.id)
-    read = [info for info in infos if str(info.id) in types]
+    read = [info for info in infos if str(info.id) in types.channel_types]
     delivered = ChannelColumns((info for info in read if _has_delivered(log, info, place)), log.space.formats)
     meanings = delivered.bind()
     for path in delivered.list_disputed(meanings):
@@ -43,7 +44,8 @@ def with_binding(log: ChannelLog, offset: Mapping[str, Any], request: ReadReques
             if first := _find_leading_unit(formats, path):
                 meanings[path[0]] = first
     bound = {path[0]: meanings[path[0]] for path in conflicts if path[0] in meanings}
-    return {**offset, UNION: bound_to_json(bound)} if bound else offset
+    types.union_versions = bound_to_json(bound)
+    return types
 
 
 def _has_delivered(log: ChannelLog, info: ChannelInfo, place: LogOffset) -> bool:

@@ -225,7 +225,7 @@ class FileStream(Follower):
         """Hold the columns of this run to what they have meant. Raises what `SchemaTracker.start` raises."""
         self._check_units(progress)
         if self._tracker is not None and not self._has_started:
-            self._tracker.start(find_meanings(progress, self._tracker.schema.formats), progress.bodies, progress.units)
+            self._tracker.start(find_meanings(progress, self._tracker.schema.formats), progress.bodies)
             self._catalogue.add(self._tracker.schema.formats)
             self._has_started = True
 

@@ -1,30 +1,76 @@
-"""The doubts of a restart that gives a column of a stream another meaning, over files and channels alike."""
+"""What the columns of a stream mean, and the doubts of a restart that changes it, over files and channels alike.
+
+Each kind of stream stores the meanings in its offsets in its own way, and reads them into `StreamMeanings`. A restart
+compares that record with the one of the new run, and with the version tags that Spark has inferred.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
+from typing import NamedTuple
 
 import msgspec
 
 from morph.planning.columns import fold
-from morph.units import Path, Units, units_differ
+from morph.units import NO_UNITS, Path, Units, record_to_leaves, units_differ
 from pbio_spark.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.versioning.history import KnownVersions
 
 
+class Redefinition(NamedTuple):
+    """A column that means one thing in the format `old`, and another in `new`. `labels` are their versions."""
+
+    path: Path
+    old: Format
+    new: Format
+    labels: tuple[str, str]
+
+    def doubt_tag(self, code: str, hint: str) -> Doubt:
+        """Spark infers columns without the checkpoint, so their tags may name `new` while the rows keep `old`."""
+        column = ".".join(self.path)
+        reason = (
+            f"the column {column!r} keeps the meaning of {self.labels[0]} in this stream, but its metadata names "
+            f"another version, {self.labels[1]}, which a write may believe"
+        )
+        return Doubt(code, reason, hint, column, self.labels)
+
+
 @dataclass(frozen=True, slots=True)
 class StreamMeanings:
-    """What an offset says of the columns of a stream.
+    """What the columns of a stream mean at one offset.
 
     Attributes:
         versions: for each column, a format of its version.
     """
 
     versions: Mapping[Path, Format]
-    units: Units
+    units: Units = NO_UNITS
+
+    @staticmethod
+    def of(
+        formats: Iterable[Format] = (), bound: Mapping[str, Format] | None = None, units: Units = NO_UNITS
+    ) -> StreamMeanings:
+        """Each column means the field of the format that it is `bound` to, or else of the first format that has it."""
+        versions: dict[Path, Format] = {}
+        for format_ in formats:
+            for path in record_to_leaves(format_.record):
+                versions.setdefault(path, format_)
+        bound = bound or {}
+        for format_ in dict.fromkeys(bound.values()):
+            versions |= {path: format_ for path in record_to_leaves(format_.record) if bound.get(path[0]) == format_}
+        return StreamMeanings(versions, units)
+
+    def compare(self, later: StreamMeanings, known: Sequence[Format]) -> Iterator[Redefinition]:
+        """Give the columns that mean something else in the later record. `known` has the steps between the two."""
+        among = cache(lambda *formats: KnownVersions((*known, *formats)))
+        for path, old in self.versions.items():
+            new = later.versions.get(path, old)
+            if new != old and among(old, new).list_redefined(new, old, [path]):
+                labels = among(old, new).history.labels
+                yield Redefinition(path, old, new, (labels[old.id.hex()], labels[new.id.hex()]))
 
 
 def paths_to_json(values: Iterable[tuple[Path, str]]) -> list[list[str]]:
@@ -49,7 +95,7 @@ def find_changes(
     converted = [path for path, unit in new_units.items() if units_differ(old_units.get(path), unit)]
     read = with_parents(columns)
     kept = {path: form for path, form in before.versions.items() if fold(path) in read}
-    redefined = label_redefined(kept, after.versions, known)
+    redefined = {change.path: change.labels for change in StreamMeanings(kept).compare(after, known)}
     for path in dict.fromkeys((*converted, *redefined)):
         column = ".".join(path)
         if path in converted:
@@ -68,21 +114,6 @@ def find_changes(
         keep = "state it in the schema" if old is None else f"give readerFormat={old.id.hex()}"
         hint = f"to keep the meaning, {keep}; to change it, use a new checkpoint, or run one batch with strict=false"
         yield Doubt("PBIO_MEANING_CHANGED", reason, hint, column, labels)
-
-
-def label_redefined(
-    old: Mapping[Path, Format], new: Mapping[Path, Format], known: Sequence[Format]
-) -> dict[Path, tuple[str, ...]]:
-    """The columns whose new format gives them another meaning, each with the labels of the old and the new one."""
-    among = cache(lambda *formats: KnownVersions((*known, *formats)))
-    labels = {}
-    for path, form in old.items():
-        if (later := new.get(path, form)) != form:
-            versions = among(form, later)
-            ends = (versions.history.version_of(end.id.hex()) for end in (later, form))
-            if versions.find_redefined(next(ends), next(ends), [path]) is not None:
-                labels[path] = tuple(versions.history.labels[end.id.hex()] for end in (form, later))
-    return labels
 
 
 def with_parents(columns: Iterable[Path]) -> set[Path]:

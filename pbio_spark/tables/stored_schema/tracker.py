@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 import pyarrow as pa
 
 from morph.effects import find_exact_source
-from morph.units import NO_UNITS, Path, Units, record_to_leaves
+from morph.units import Path, Units, record_to_leaves
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
@@ -20,6 +20,7 @@ from pbio_spark.options.options import Options
 from pbio_spark.reading.names import new_columns
 from pbio_spark.reading.planning.own_transforms import list_linked_names
 from pbio_spark.tables.query.request import presentation_of
+from pbio_spark.tables.query.restart import StreamMeanings
 from pbio_spark.tables.query.schema import several_formats
 from pbio_spark.tables.stored_schema.growth import field_to_column, grow, plan_format, with_folders, with_formats
 from pbio_spark.tables.stored_schema.location import update_schema
@@ -72,11 +73,12 @@ class SchemaTracker:
         """For offsets: each column with the ID of a format of its version."""
         return tuple((pin.column, pin.key) for pin in self.schema.pins)
 
-    def start(self, meanings: Mapping[Path, Format], described: Sequence[Format], units: Units = NO_UNITS) -> None:
+    def start(self, kept: StreamMeanings, described: Sequence[Format] = ()) -> None:
         """Begin a run. A schema that no query has used takes over what the columns have meant in the checkpoint.
 
         Raises PBIO_CANNOT_MERGE if they disagree, and PBIO_NEW_COLUMNS if that has changed the columns.
         """
+        meanings = kept.versions
 
         def adopt(stored: StoredSchema) -> StoredSchema:
             stored = with_formats(stored if stored.columns else self.schema, (*described, *meanings.values()))
@@ -94,7 +96,7 @@ class SchemaTracker:
                     self._location,
                     ", ".join(f"{c.name!r} {c.type}" for c in stored.to_arrow(presentation_of(self._options))),
                 )
-            self._check_meanings(stored, meanings, units)
+            self._check_meanings(stored, meanings, kept.units)
             return replace(stored, is_in_use=True)
 
         loaded, stored = self.columns, update_schema(self._location, adopt)

@@ -21,7 +21,10 @@ def check_units(question: Mapping[str, Any]) -> None:
     """
     name, path = question["table"], question["path"]
     table = f"spark.table({name!r})" if name else f"spark.read.format('delta').load({path!r})"
-    hint = f"read with .schema({table}.schema), in place of any readerFormat or pbio.schemaLocation"
+    hint = (
+        f"read with .schema({table}.schema), in place of any readerFormat or pbio.schemaLocation; or, if no history "
+        "leads to the table's name and unit, convert the column in the query"
+    )
     reported: set[Doubt] = set()
     for column in question["columns"]:
         if not units_differ(column["unit"], column["stated"]):

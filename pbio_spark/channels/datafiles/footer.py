@@ -18,8 +18,10 @@ from dataclasses import dataclass
 from hashlib import blake2b
 from typing import Any
 
+import msgspec
 import numpy as np
 
+from pbio_spark.channels.commits.checked import Size
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.versions import FOOTER
 from pbio_spark.wire import ItemKind
@@ -128,22 +130,26 @@ def _from_json(data: bytes) -> Footer:
         unpacker = zlib.decompressobj()
         said = json.loads(unpacker.decompress(b64decode(data, validate=True), MOST_BYTES))
         FOOTER.version_of(said)
-        return _footer(said)
+        return _footer(msgspec.convert(said, _StoredFooter))
     except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError, zlib.error) as error:
         raise DamagedFooterError("does not hold values") from error
 
 
-def _footer(said: dict[str, Any]) -> Footer:
-    places = [said["offsets"], said["ordinals"]]
-    if any(type(one) is not int or not 0 <= one < 2**62 for place in places for one in place):
-        raise ValueError(places)
-    offsets, ordinals = (np.array(place, np.int64) for place in places)
-    formats = tuple(map(str, said["formats"]))
+class _StoredFooter(msgspec.Struct):
+    offsets: list[Size]
+    ordinals: list[Size]
+    formats: tuple[str, ...]
+    ranges: list[Any]
+
+
+def _footer(stored: _StoredFooter) -> Footer:
+    offsets = np.array(stored.offsets, np.int64)
+    ordinals = np.array(stored.ordinals, np.int64)
     blocks = len(offsets) - 1
-    ranges = [ranges_from_json(one, blocks) for one in said["ranges"]]
+    ranges = [ranges_from_json(one, blocks) for one in stored.ranges]
     known = tuple(one for one in ranges if one is not None)
-    is_sound = blocks > 0 and len(ordinals) == len(offsets) and len(known) == len(ranges) == len(formats)
+    is_sound = blocks > 0 and len(ordinals) == len(offsets) and len(known) == len(ranges) == len(stored.formats)
     is_ascending = (np.diff(offsets) > 0).all() and (np.diff(ordinals) >= 0).all()
     if not is_sound or not is_ascending or any((one.records < 0).any() for one in known):
         raise ValueError(blocks)
-    return Footer(offsets, ordinals, formats, known)
+    return Footer(offsets, ordinals, stored.formats, known)

@@ -226,18 +226,27 @@ def _create(fs: AbstractFileSystem, root: str, name: str, receipt: BatchReceipt)
     return create_file(fs, f"{root}/{STREAMS}/{name}", [json.dumps(stored).encode()])
 
 
+class _StoredReceipt(msgspec.Struct):
+    """`files` has the name, the number of records and the sidecar index of each."""
+
+    staging: str
+    name: str
+    shape: str
+    files: list[tuple[str, int, str | None]]
+
+
 def _read(fs: AbstractFileSystem, path: str) -> BatchReceipt:
     """A stored receipt. Raises FileNotFoundError and PBIO_BAD_LOG."""
     with opened_in(fs, path) as source:
         text = source.read()
     try:
-        stored = json.loads(text)
-        RECEIPT.version_of(stored)
+        RECEIPT.version_of(parsed := json.loads(text))
+        stored = msgspec.convert(parsed, _StoredReceipt)
         files = tuple(
             StagedFile(name, records, index=None if index is None else file_index_from_json(index))
-            for name, records, index in msgspec.convert(stored["files"], list[tuple[str, int, str | None]])
+            for name, records, index in stored.files
         )
-        receipt = BatchReceipt(stored["staging"], stored["name"], stored["shape"], files)
+        receipt = BatchReceipt(stored.staging, stored.name, stored.shape, files)
         if not _NAME.fullmatch(receipt.staging) or any(".." in file.path.split("/") for file in files):
             raise ValueError("it names a file outside the folder")
     except PbioError as error:

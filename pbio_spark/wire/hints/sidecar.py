@@ -13,7 +13,7 @@ from __future__ import annotations
 import json
 import logging
 import zlib
-from base64 import b64decode, b64encode
+from base64 import b64encode
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -278,6 +278,27 @@ def _digest(said: dict[str, Any]) -> str:
     return sha256(json.dumps(said, sort_keys=True).encode()).hexdigest()[:32]
 
 
+class _StoredFormat(msgspec.Struct):
+    id: str
+    body: bytes
+    records: int
+
+
+class _StoredIndex(msgspec.Struct):
+    """The JSON of a `FileIndex`. Ranges that do not fit are left out, and do not make it corrupt."""
+
+    size: int
+    modified: float
+    formats: list[_StoredFormat]
+    points: list[tuple[int, int]]
+    whole: bool
+    samples: tuple[int, ...] = ()
+    sums: tuple[int, ...] = ()
+    ranges: Any = None
+    frames: dict[str, Any] | None = None
+    stream: StoredDigest | None = None
+
+
 def file_index_from_json(text: str | bytes) -> FileIndex | None:
     """The file index, or None if the text is corrupt. Raises LaterVersionError."""
     try:
@@ -285,18 +306,19 @@ def file_index_from_json(text: str | bytes) -> FileIndex | None:
         has_digest = SIDECAR.version_of(said) > 1 or "digest" in said
         if has_digest and said.pop("digest") != _digest(said):
             return None
+        stored = msgspec.convert(said, _StoredIndex)
         file_index = FileIndex(
-            size=int(said["size"]),
-            modified=float(said["modified"]),
-            formats=tuple(Format.from_body(b64decode(f["body"]), bytes.fromhex(f["id"])) for f in said["formats"]),
-            counts=tuple(int(f["records"]) for f in said["formats"]),
-            points=tuple(SplitPoint(int(offset), int(ordinal)) for offset, ordinal in said["points"]),
-            is_whole=bool(said["whole"]),
-            samples=tuple(int(sample) for sample in said.get("samples", ())),
-            sums=tuple(int(found) for found in said.get("sums", ())),
-            ranges=_ranges(said.get("ranges"), len(said["formats"]), len(said["points"]) + 1),
-            frames=checked_frames(int(said["size"]), **said["frames"]) if "frames" in said else None,
-            digest=msgspec.convert(said.get("stream"), StoredDigest | None),
+            size=stored.size,
+            modified=stored.modified,
+            formats=tuple(Format.from_body(entry.body, bytes.fromhex(entry.id)) for entry in stored.formats),
+            counts=tuple(entry.records for entry in stored.formats),
+            points=tuple(SplitPoint(*point) for point in stored.points),
+            is_whole=stored.whole,
+            samples=stored.samples,
+            sums=stored.sums,
+            ranges=_ranges(stored.ranges, len(stored.formats), len(stored.points) + 1),
+            frames=None if stored.frames is None else checked_frames(stored.size, **stored.frames),
+            digest=stored.stream,
         )
         for format in file_index.formats:  # noqa: A001
             format.verify_id()

@@ -127,7 +127,7 @@ def test_nanoseconds_are_not_cut_off(tmp_path: Path) -> None:
         ("days", [date(2020, 1, 1), 5], "is a number, not a date", "date(2026, 1, 31)"),
         ("local", datetime(2026, 1, 1, tzinfo=UTC), "has a time zone", "value.replace(tzinfo=None)"),
         ("tags", "abc", "is not a list", "[value]"),
-        ("tags", {"a", "b"}, "is not a list", "[value]"),
+        ("tags", {"a", "b"}, "is not a list", "sorted(value)"),
         ("ns", b"12", "is not a list", "[value]"),
         ("in", {"at": 5}, "is a number, not a time", "datetime"),
     ],

@@ -20,7 +20,8 @@ SUPERSEDED = {
 
 
 def breaks(release):
-    offered = json.loads(SNAPSHOTS[release].read_text())
+    # Up to 1.4.0, the reference printed the seven days of maxFileAge in seconds.
+    offered = json.loads(SNAPSHOTS[release].read_text().replace("default 604800.0", "default 7d"))
     now = surface(name for name in offered if name.partition(":")[2].isidentifier())
     found = {(name, "gone") for name in offered.keys() - now.keys()}
     for name in offered.keys() & now.keys():

@@ -148,4 +148,4 @@ def test_no_other_module_makes_rows_of_batches() -> None:
     package = Path(pbio_spark.__file__).parent
     whole = re.compile(r"\b(batch|table|reader)(\([^()]*(\([^()]*\))?[^()]*\))?\.to_pylist\(")
     found = {str(path.relative_to(package)) for path in package.rglob("*.py") if whole.search(path.read_text())}
-    assert found == {"values/python_rows.py"}
+    assert found == {"values/python_rows.py", "cli/delta_log.py"}  # the actions of a log are no records

@@ -8,8 +8,6 @@ from dataclasses import is_dataclass, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
 
-import pyarrow as pa
-
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.reports import DerivationVersion, versions_of
@@ -17,7 +15,6 @@ from pbio_spark.channels.display import show_channel
 from pbio_spark.channels.log.root import look
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.named import AnyChannel
-from pbio_spark.channels.numbers import doubt_number
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.retired import forget_retired, reinstate
 from pbio_spark.channels.presence.returning import find_last_position
@@ -43,11 +40,10 @@ from pbio_spark.channels.subscribe.eager import EagerSubscription
 from pbio_spark.channels.subscribe.options import DEFAULT_START, OnError, Start, Subscribing, SubscriptionOptions
 from pbio_spark.channels.subscribe.subscription import Subscription
 from pbio_spark.channels.types import AnyType, channel_format, event_format, is_event_type
-from pbio_spark.channels.versions import as_read, find_labelled
+from pbio_spark.channels.versions import as_read
 from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
-from pbio_spark.formats.arrow.tags import list_carried
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.keywords import suggesting
@@ -141,17 +137,11 @@ class Channel:
         return known[1]
 
     def _to_format(self, type_: AnyType | None, schema: object = None) -> Format | None:
-        """The format that the keyword `format` gives, in any spelling. Raises PBIO_BAD_TYPE, PBIO_UNKNOWN_FORMAT.
-
-        The tags of an Arrow `schema` may describe a version that the space lacks.
-        """
+        """The format that the keyword `format` gives, in any spelling. Raises PBIO_BAD_TYPE, PBIO_UNKNOWN_FORMAT."""
         if type_ is None:
             return None
         if is_label(type_):
-            carried = list_carried(schema) if isinstance(schema, pa.Schema) else []
-            labelled = find_labelled(type_, [self._info], self.space.formats, carried)
-            self.space.preparer.report(doubt_number(type_, labelled, self._info.lineage, self.space.formats), self.name)
-            return labelled
+            return self.space.preparer.label_to_format(type_, [self._info], schema)
         if not is_event_type(type_):
             check_format(type_)
         return event_format(type_)

@@ -18,13 +18,14 @@ from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.prepared import Prepared, by_channel, split
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.named import AnyChannel
+from pbio_spark.channels.numbers import doubt_number
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.grouping import Find, column_of, group, in_runs, named_channels, names_of, one_group
 from pbio_spark.channels.publish.row_versions import HandleVersion, RowVersions
 from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
 from pbio_spark.channels.publish.tagged import TagVerdict, doubt_conversion, heed_tags, judge_named, list_missing
 from pbio_spark.channels.types import channel_format, stored_format
-from pbio_spark.channels.versions import ChannelVersions, load_versions
+from pbio_spark.channels.versions import ChannelVersions, find_labelled, load_versions
 from pbio_spark.columns import (
     Encoders,
     NullValue,
@@ -38,13 +39,14 @@ from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.arrow.tags import Trust, had_steps, list_tags
+from pbio_spark.formats.arrow.tags import Trust, had_steps, list_carried, list_tags
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
 from pbio_spark.formats.evolve import evolve, with_base
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.versioning.forks import doubt_new_format
@@ -151,6 +153,17 @@ class Preparer:
         version = load_versions(info.types, self._formats).find(form)
         return version if version is not None and version.machine == form.machine else form
 
+    def label_to_format(self, label: str, infos: Sequence[ChannelInfo], schema: object) -> Format:
+        """The format that `name@N` or an ID means for some channels. Reports a doubtful number.
+
+        The tags of an Arrow `schema` may describe a version that the space lacks. Raises PBIO_UNKNOWN_FORMAT.
+        """
+        carried = list_carried(schema) if isinstance(schema, pa.Schema) else []
+        format_ = find_labelled(label, infos, self._formats, carried)
+        for info in infos:
+            self.report(doubt_number(label, format_, info.lineage, self._formats), info.name)
+        return format_
+
     def prepare(self, submission: Submission, find: Find) -> list[Prepared]:
         """Encode the events of a submission, for all channels of one type together.
 
@@ -160,6 +173,13 @@ class Preparer:
                 `format_to_encoder` and `Encoder.encode` raise.
         """
         check_submission(submission)
+        if is_label(label := submission.format):
+            if (column := submission.columns.channel) is None:
+                infos = [find(submission.channel or "")]
+            else:
+                _, infos = named_channels(rows_to_batch(submission.events, None), column, submission.channel, find)
+            format_ = self.label_to_format(label, infos, getattr(submission.events, "schema", None))
+            submission = replace(submission, format=format_)
         if not isinstance(submission.events, pa.RecordBatch | pa.Table):
             return self._of_mappings(find(submission.channel or ""), submission)
 

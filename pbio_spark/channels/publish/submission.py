@@ -17,6 +17,7 @@ from pbio_spark.columns import Rows
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.arrow.tags import mark_as_untouched
+from pbio_spark.formats.spellings import is_label
 from pbio_spark.keywords import suggesting_class
 from pbio_spark.values.frames import FormatOf, as_rows, count_bytes
 
@@ -63,7 +64,7 @@ class Submission:
         channel: a channel or its name; with `columns.channel`, for events that name none.
         events: rows (mappings, or instances of Python types) or a table (of Arrow, pandas, numpy, or anything with
             `__arrow_c_stream__`); there may be more columns than the channel's type has fields.
-        format: the format to write them in, or their type.
+        format: the format to write them in, their type, or a version as `name@N` or its ID.
             By default the channel's own, or one made from the columns if these differ
             from the channel's.
         producer: the name of their producer.
@@ -86,7 +87,8 @@ class Submission:
         if self.format is not None and is_event_type(self.format):
             object.__setattr__(self, "format", event_format(self.format))
         target = str(getattr(self.channel, "name", self.channel or "channels"))
-        object.__setattr__(self, "events", read_rows(self.events, lambda: self.format, target))
+        format_ = self.format if isinstance(self.format, Format) else None
+        object.__setattr__(self, "events", read_rows(self.events, lambda: format_, target))
 
 
 def read_rows(events: Any, format_of: FormatOf, target: str) -> Rows:
@@ -127,7 +129,7 @@ def check_submission(submission: Submission) -> None:
     columns = submission.columns
     named = columns.names if isinstance(columns, Columns) else (columns,)
     for name in named:
-        if not isinstance(name, str):
+        if not (isinstance(columns, Columns) and isinstance(name, str)):
             reason = f"columns cannot be {str(name)[:80]!r}"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="such as Columns(producer='feed', sequence='number')")
     if submission.producer is not None:
@@ -140,7 +142,7 @@ def check_submission(submission: Submission) -> None:
         raise PbioError(
             "PBIO_BAD_OPTION", "the submission does not name a channel", hint="give channel=, or a column of channels"
         )
-    if submission.format is not None:
+    if submission.format is not None and not is_label(submission.format):
         check_format(submission.format)
     if submission.sequence is not None:
         if columns.names:

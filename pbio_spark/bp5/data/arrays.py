@@ -176,9 +176,11 @@ def _sizes(blocks: Blocks, shapes: Int64s, steps: Sequence[Step], folder: Datase
     size = max(blocks.variable.size, 1)
     claimed = np.maximum(shapes, 1).astype(np.float64).prod(axis=1) * size  # lists without elements cost memory, too
     wrong = claimed > MOST_BYTES
+    is_sparse = np.zeros(len(shapes), bool)
     if blocks.variable.shape is not Shape.LOCAL_ARRAY:
         covered = np.bincount(blocks.row, blocks.elements * size, len(shapes))
-        wrong |= claimed > np.maximum(ROOM, EXPANSION * covered)
+        is_sparse = claimed > np.maximum(ROOM, EXPANSION * covered)
+        wrong |= is_sparse
     if claimed.sum() > MOST_BYTES:
         wrong |= claimed == claimed.max()
     if wrong.any():
@@ -192,7 +194,7 @@ def _sizes(blocks: Blocks, shapes: Int64s, steps: Sequence[Step], folder: Datase
             variable=blocks.variable.name,
             code="PBIO_ARRAY_TOO_LARGE",
         )
-        error.hint = "read it with rows=elements or rows=blocks"
+        error.hint = "read it with rows=blocks" if is_sparse[array] else "read it with rows=elements or rows=blocks"
         raise error
     return shapes.prod(axis=1) if shapes.shape[1] else np.ones(len(shapes), np.int64) * blocks.present
 

@@ -227,7 +227,10 @@ def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> Doubt 
         if version.name != DEFAULT_NAME or version in columns.known.history.linked:
             label = columns.known.history.label(version.stem)
             reason = f"the rows are not {label} but a type of their own, which later versions may leave behind"
-            hint = f"to link them, give {suggest_version(version, columns)}"
+            remedy = f"give {suggest_version(version, columns)}"
+            if len({tagged.stem for tagged in columns.tagged_versions.values()}) > 1:
+                remedy = f"read them as one version, with readerFormat={label}, and {remedy}"
+            hint = f"to link them, {remedy}"
             return Doubt("PBIO_HISTORY_LOST", reason, hint, versions=(label,))
     return None
 

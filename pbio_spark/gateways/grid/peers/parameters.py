@@ -65,7 +65,7 @@ def value_to_text(value: Any, name: str) -> str:
     )
 
 
-_EXAMPLE = "example: 600 sec"
+_EXAMPLE = "give a number of seconds, such as 600"
 
 
 def seconds_of(node: XmlElement) -> float:

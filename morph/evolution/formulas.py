@@ -7,18 +7,16 @@ busy / 100; celsius * 1.8 + 32
 from __future__ import annotations
 
 import math
-from collections import Counter
 from contextlib import suppress
 
 from ecode import Mode, Program
 from ecode.syntax import tree as syntax
-from ecode.syntax.text_to_syntax import text_to_syntax
 from ecode.types import Basic, Kind, Record
-from morph.analysis.assignments import program_to_writes
 from morph.comparison.convertible import shape
 from morph.effects import parameter_type
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.numbers import count_decimals
+from morph.shortform.recovery import count_writes, find_outermost, node_to_path
 from morph.transforms import FFS_NAMES
 from morph.units import Path, field_at
 
@@ -54,15 +52,14 @@ def program_to_formulas(program: Program) -> dict[Path, str]:
     new, old = parameter_type(program, Mode.IN), parameter_type(program, Mode.OUT)
     if "return" in program.source or "goto" in program.source:
         return {}
-    writes = Counter(write.path for write in program_to_writes(program.checked) if write.null_with is None)
+    writes = count_writes(program)
     formulas = {}
-    for statement in text_to_syntax(program.source, program.type_names, program.limits).body.items:
-        match statement:
-            case syntax.ExpressionStatement(expression=syntax.Assign(op="", target=target, value=value)):
-                with suppress(NotExpressibleError):
-                    path, text = _to_path(target, _OLD, old), _spell(value, new)
-                    if sum(writes[path[:depth]] for depth in range(len(path) + 1)) == 1 and len(text) <= LONGEST:
-                        formulas[path] = text
+    for path, assignment in find_outermost(program).items():
+        is_only_write = sum(writes[path[:depth]] for depth in range(len(path) + 1)) == 1
+        with suppress(NotExpressibleError):
+            text = _spell(assignment.node.value, new)
+            if is_only_write and len(text) <= LONGEST:
+                formulas[_to_path(assignment.node.target, _OLD, old)] = text
     return formulas
 
 
@@ -107,10 +104,8 @@ def _only_widens(cast: syntax.Cast, new: Record) -> bool:
 
 def _to_path(node: syntax.Expression, parameter: str, record: Record) -> Path:
     """Raises NotExpressibleError for what is no field, and for a decimal, of which a program sees only the digits."""
-    path: Path = ()
-    while isinstance(node, syntax.Member):
-        path, node = (node.name, *path), node.record
-    field = field_at(record, path) if isinstance(node, syntax.Name) and node.name == parameter else None
+    path = node_to_path(node, parameter)
+    field = field_at(record, path)
     if field is None or field.notes.hidden or count_decimals(field.notes):
         raise NotExpressibleError("it has no short formula", "")
     return path

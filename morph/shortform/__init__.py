@@ -9,6 +9,7 @@ exact        a user's expression -> one that gives the value that was meant
 writer       what fills each field -> E-code
 fills        `changes` and `upgrade` -> what fills each field
 inverse      a transform -> the program towards the newer version
+recovery     a stored program -> the expression of each field
 scales       whether an expression has the scale of its field
 upgrades     the inverses that are stored with a transform
 """

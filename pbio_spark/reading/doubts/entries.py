@@ -1,19 +1,20 @@
 """Spells stored steps as the `changes` of an entry of `transforms`, for hints that say how to replace them.
 
 A format stores only the program of a step. Renames and linear functions are written from its effects; another
-expression is taken from the text, if one plain statement has it.
+expression is recovered from the program, if one plain statement has it.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping
 
+from ecode import Program
 from ecode.types import Field
 from morph.effects import Copy, Effect, Linear, Unwritten, effect_to_assignment
 from morph.errors import MorphError
 from morph.evolution.complete import complete_transform
 from morph.planning.conflicts import find_differences
+from morph.shortform.recovery import count_writes, find_outermost
 from morph.transforms import Route, Transform, TransformGraph
 from morph.units import Path, record_to_fields, record_to_leaves, units_differ
 
@@ -25,7 +26,7 @@ def route_to_changes(graph: TransformGraph, route: Route) -> dict[str, str | Non
     """The `changes` that do what some written steps do. Raises what `TransformGraph.effects` raises."""
     new, old = record_to_fields(graph.known(route[0].source)), graph.known(route[-1].target)
     effects = graph.effects(route)
-    program = route[0].ecode if len(route) == 1 else ""
+    expressions = _find_plain_expressions(graph.program(route[0])) if len(route) == 1 else {}
     changes: dict[Path, str | None] = {}
     conversions: dict[Path, Effect] = {}
     for path, field in record_to_fields(old).items():
@@ -43,7 +44,7 @@ def route_to_changes(graph: TransformGraph, route: Route) -> dict[str, str | Non
             if _is_converted(new[assigned.source], field):
                 conversions[path] = assigned
         else:
-            changes[path] = _find_statement(program, path) or _spell_line(assigned)
+            changes[path] = expressions.get(path) or _spell_line(assigned)
     # A step may convert with another factor than the units give. A copy would then not do what it does.
     for path in _find_deviations(graph, route, changes) if conversions else ():
         if path in conversions:
@@ -71,13 +72,15 @@ def _is_converted(source: Field, target: Field) -> bool:
     return units_differ(source.notes.units, target.notes.units) or source.notes.logical != target.notes.logical
 
 
-def _find_statement(program: str, path: Path) -> str | None:
-    """The expression of the only statement that writes a field, if that is unconditional and needs no variable."""
-    target = re.escape(".".join(("old", *path)))
-    statement = re.search(rf"^    {target} = ([^;?]+);$", program, re.MULTILINE)
-    if statement is None or len(re.findall(rf"{target}\b", program)) > 1 or re.search(r"\bv\d+\b", statement[1]):
-        return None
-    return re.sub(r"\bnew\.", "", statement[1])
+def _find_plain_expressions(program: Program) -> dict[Path, str]:
+    """The expression of each field that one generated line writes, without a condition, a check or a variable."""
+    writes = count_writes(program)
+    expressions = {}
+    for path, assignment in find_outermost(program, enters_blocks=True).items():
+        is_plain = assignment.line == f"    old.{'.'.join(path)} = {assignment.spell()};" and "?" not in assignment.line
+        if is_plain and writes[path] == 1 and not assignment.reads_variable:
+            expressions[path] = assignment.spell_short()
+    return expressions
 
 
 def _spell_line(effect: Effect | None) -> str:

@@ -76,7 +76,11 @@ def _compatibility(old: Key, decision: Decision, graph: TransformGraph) -> Compa
 
 def _of_plan(plan: FormatPlan, wanted: Record, graph: TransformGraph) -> Iterator[FieldChange]:
     """The fields that transforms never write, may refuse, copy unconverted, or pass through too narrow a type."""
-    empty = unwritten_paths(plan.end[1], plan.reached) if plan.end else [p for p in plan.foreign if p in plan.unwritten]
+    empty = (
+        unwritten_paths(plan.end.effects, plan.reached)
+        if plan.end
+        else [p for p in plan.foreign if p in plan.unwritten]
+    )
     for path in empty:
         if (field := field_at(wanted, path)) is not None:
             yield FieldChange(ChangeKind.UNWRITTEN, path, field, None, "the transform gives it no value")

@@ -1,10 +1,31 @@
-"""The one test of meaning: what the steps of a route say of a field that has the same name at both ends."""
+"""Decides whether a field that has one name at both ends of a route also has one meaning there.
+
+1. Each step is reduced to its *links*: for a field before it, the field that has its values afterwards, with the factor
+   and the offset between the two.
+2. The field is followed from link to link. If it arrives under its name, and the scalings cancel, it is the same. If it
+   arrives elsewhere or in another scale, it is redefined.
+3. If a step has no link for it, the verdict depends on what else the steps do with its name.
+
+Here `size` is renamed and scaled, and then restored; `load` is scaled for good; and version 2 lacks `note`:
+
+>>> from ecode.types import FLOAT64, record
+>>> names = {"v1": "size load note", "v2": "half load", "v3": "size load note"}
+>>> types = {key: record("node", [Field(name, FLOAT64) for name in names[key].split()]) for key in names}
+>>> route = (
+...     Transform("v3", "v2", "old.half = new.size / 2; old.load = new.load / 100;"),
+...     Transform("v2", "v1", "old.size = new.half * 2; old.load = new.load;"),
+... )
+>>> for (name,), equivalence in find_equivalences(TransformGraph(types, route), route).items():
+...     print(name, equivalence.name)
+size SAME
+load REDEFINED
+note INTERRUPTED
+"""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from enum import Enum, auto
 from functools import lru_cache
 from typing import NamedTuple
@@ -19,6 +40,8 @@ from morph.units import Path, record_to_leaves, same_unit
 
 
 class Equivalence(Enum):
+    """What a route says of a field that both its ends have."""
+
     SAME = auto()
     """It arrives under its name and in its scale; or would, had a program not forgotten it."""
     INTERRUPTED = auto()
@@ -26,22 +49,32 @@ class Equivalence(Enum):
     REBUILT = auto()
     """Steps make other fields of it, and make it anew; they do not show whether it is the same."""
     REDEFINED = auto()
+    """Its name stands for other values at the end of the route."""
 
 
 class FieldLink(NamedTuple):
-    """The field that has the values of another after a step. Between `units`, its line is NaN if it is unknown."""
+    """The field that has the values of another after a step.
+
+    Attributes:
+        factor, offset: the linear function between the two; NaN for a conversion of units that shows none.
+        units: the unit before and after the step, if it changes.
+    """
 
     path: Path
     factor: float = 1.0
     offset: float = 0.0
     units: tuple[str, str] = ("", "")
 
+    def reverse(self, origin: Path) -> FieldLink:
+        """Return the link back to the field at which this one starts."""
+        return FieldLink(origin, 1 / self.factor, -self.offset / self.factor, self.units[::-1])
+
     def keeps(self, path: Path) -> bool:
         """Whether it does nothing to a field that the types do not show."""
         return self.path == path and (any(self.units) or (self.factor, self.offset) == (1, 0))
 
 
-class _Step(NamedTuple):
+class _LinkedStep(NamedTuple):
     """The fields before and after a transform, its links, and the fields that it reads or writes."""
 
     before: Mapping[Path, Field]
@@ -49,73 +82,44 @@ class _Step(NamedTuple):
     links: Mapping[Path, FieldLink]
     used: frozenset[Path]
 
+    def changes(self, path: Path) -> bool:
+        """Whether a field is on both sides of the step, but does not keep its values."""
+        is_kept = path in self.links and self.links[path].keeps(path)
+        return path in self.before and path in self.after and not is_kept
+
+    def replaces(self, path: Path) -> bool:
+        """Whether a field is on one side only, and the step makes it of other fields, or other fields of it."""
+        return path in self.used and (path in self.before) != (path in self.after)
+
+
+class _Directions(NamedTuple):
+    """One written step, taken towards the older version and towards the newer one."""
+
+    down: _LinkedStep
+    up: _LinkedStep
+
+
+class _SimpleEffect(NamedTuple):
+    sources: frozenset[Path]
+    factor: float
+    offset: float
+
 
 def find_equivalence(graph: TransformGraph, route: Route, path: Path) -> Equivalence:
-    """Of a field that holds values, not parts. Raises what `TransformGraph.effects` raises."""
-    return _follow([_find_step(graph, hop) for hop in route], path)
-
-
-def find_original(graph: TransformGraph, route: Route, path: Path, candidates: Iterable[Path]) -> Path | None:
-    """The one of some fields that a route only renames or retypes to a field."""
-    steps = [_find_step(graph, hop) for hop in route]
-    return next((origin for origin in sorted(candidates) if _arrives(steps, origin, path)), None)
-
-
-def find_links(graph: TransformGraph, hop: Transform) -> Mapping[Path, FieldLink]:
-    """By the fields of a transform's source, the field that has their values after it. Raises MorphError."""
-    return _find_step(graph, hop).links
-
-
-def _arrives(steps: Sequence[_Step], origin: Path, path: Path) -> bool | None:
-    """Whether the values of a field end up in another, in their scale; None if their trace is lost."""
-    place, links = origin, []
-    for step in steps:
-        if (link := step.links.get(place)) is None:
-            return None
-        place = link.path
-        links.append(link)
-    conversions = [link for link in links if any(link.units)]
-    if place != path or not _returns_to_unit(conversions):
-        return False
-    is_trusted = any(math.isnan(link.factor) for link in conversions)
-    others = [link for link in links if not any(link.units)]
-    return _cancel(others, 1e-9) and (is_trusted or _cancel(conversions, 1e-2))  # people round a unit's constants
-
-
-def _returns_to_unit(conversions: Sequence[FieldLink]) -> bool:
-    """Whether some conversions enter each unit as often as they leave it."""
-    return all(
-        sum(same_unit(unit, link.units[0]) - same_unit(unit, link.units[1]) for link in conversions) == 0
-        for unit, _ in (link.units for link in conversions)
-    )
-
-
-def _cancel(links: Iterable[FieldLink], tolerance: float) -> bool:
-    factor, offset = 1.0, 0.0
-    for link in links:
-        factor, offset = factor * link.factor, offset * link.factor + link.offset
-    return math.isclose(factor, 1, rel_tol=tolerance) and abs(offset) < tolerance
-
-
-def _follow(steps: Sequence[_Step], path: Path) -> Equivalence:
-    if (is_same := _arrives(steps, path, path)) is not None:
-        return Equivalence.SAME if is_same else Equivalence.REDEFINED
-    keeping = [step for step in steps if path in step.before and path in step.after]
-    if changes := sum(not step.links.get(path, FieldLink(())).keeps(path) for step in keeping):
-        return Equivalence.REBUILT if changes == len(steps) == 2 else Equivalence.REDEFINED
-    is_used = any(path in step.used for step in steps if (path in step.before) != (path in step.after))
-    return Equivalence.REBUILT if is_used else Equivalence.INTERRUPTED
+    """Classify one field, which is no structure. Raises what `TransformGraph.effects` raises."""
+    return _classify([_link_step(graph, step) for step in route], path)
 
 
 def find_equivalences(
     graph: TransformGraph, route: Route, paths: Iterable[Path] | None = None
 ) -> dict[Path, Equivalence]:
-    """Of the fields that both ends of a route have: all, or those among some."""
+    """Classify the fields that both ends of a route have: all, or those among some."""
     if not route:
         return {}
-    first, last = (record_to_leaves(graph.known(key)) for key in (route[0].source, route[-1].target))
-    steps = [_find_step(graph, hop) for hop in route]
-    return {path: _follow(steps, path) for path in paths or last if path in first and path in last}
+    first = record_to_leaves(graph.known(route[0].source))
+    last = record_to_leaves(graph.known(route[-1].target))
+    steps = [_link_step(graph, step) for step in route]
+    return {path: _classify(steps, path) for path in paths or last if path in first and path in last}
 
 
 def means_same(graph: TransformGraph, route: Route) -> bool:
@@ -130,7 +134,8 @@ def have_same_effects(graph: TransformGraph, one: Transform, other: Transform) -
     """
     if one.ecode.split() == other.ecode.split():
         return True
-    ours, theirs = (programs_to_effects([graph.program(hop)]) for hop in (one, other))
+    ours = programs_to_effects([graph.program(one)])
+    theirs = programs_to_effects([graph.program(other)])
     for path in record_to_leaves(graph.known(one.target)):
         described = _describe_simple(ours[path])
         if described is None or path not in theirs or described != _describe_simple(theirs[path]):
@@ -138,38 +143,116 @@ def have_same_effects(graph: TransformGraph, one: Transform, other: Transform) -
     return True
 
 
-def _describe_simple(effect: Effect) -> tuple[frozenset[Path], float, float] | None:
-    """The source, factor and offset of an effect; None if it is any other computation."""
+def find_original(graph: TransformGraph, route: Route, path: Path, candidates: Iterable[Path]) -> Path | None:
+    """Find the candidate that a route only renames or retypes to the field `path`."""
+    steps = [_link_step(graph, step) for step in route]
+    return next((origin for origin in sorted(candidates) if _arrives(steps, origin, path)), None)
+
+
+def find_links(graph: TransformGraph, step: Transform) -> Mapping[Path, FieldLink]:
+    """By the fields of a transform's source, the field that has their values after it. Raises MorphError."""
+    return _link_step(graph, step).links
+
+
+def _arrives(steps: Sequence[_LinkedStep], origin: Path, path: Path) -> bool | None:
+    """Whether the values of a field end up in another, in their scale; None if their trace is lost."""
+    current = origin
+    links = []
+    for step in steps:
+        if (link := step.links.get(current)) is None:
+            return None
+        current = link.path
+        links.append(link)
+    conversions = [link for link in links if any(link.units)]
+    if current != path or not _returns_to_unit(conversions):
+        return False
+    is_trusted = any(math.isnan(link.factor) for link in conversions)
+    others = [link for link in links if not any(link.units)]
+    return _cancel(others, 1e-9) and (is_trusted or _cancel(conversions, 1e-2))  # people round a unit's constants
+
+
+def _returns_to_unit(conversions: Sequence[FieldLink]) -> bool:
+    """Whether some conversions enter each unit as often as they leave it."""
+    pairs = [link.units for link in conversions]
+    for unit, _ in pairs:
+        left = sum(same_unit(unit, before) for before, _ in pairs)
+        entered = sum(same_unit(unit, after) for _, after in pairs)
+        if left != entered:
+            return False
+    return True
+
+
+def _cancel(links: Iterable[FieldLink], tolerance: float) -> bool:
+    factor = 1.0
+    offset = 0.0
+    for link in links:
+        factor = factor * link.factor
+        offset = offset * link.factor + link.offset
+    return math.isclose(factor, 1, rel_tol=tolerance) and abs(offset) < tolerance
+
+
+def _classify(steps: Sequence[_LinkedStep], path: Path) -> Equivalence:
+    arrives = _arrives(steps, path, path)
+    if arrives is not None:
+        return Equivalence.SAME if arrives else Equivalence.REDEFINED
+    changes = sum(step.changes(path) for step in steps)
+    if changes == len(steps) == 2:  # the second step may undo the first
+        return Equivalence.REBUILT
+    if changes:
+        return Equivalence.REDEFINED
+    return Equivalence.REBUILT if any(step.replaces(path) for step in steps) else Equivalence.INTERRUPTED
+
+
+def _describe_simple(effect: Effect) -> _SimpleEffect | None:
+    """Describe an effect that copies, scales or leaves out a field; return None for any other."""
     if isinstance(effect, Computed):
         is_copy = effect.exact is not None or effect.is_checked
         return _describe_simple(effect.assigned) if is_copy and effect.assigned else None
-    return (effect.sources, effect.factor, effect.offset) if isinstance(effect, Linear) else (effect.sources, 1, 0)
+    if isinstance(effect, Linear):
+        return _SimpleEffect(effect.sources, effect.factor, effect.offset)
+    return _SimpleEffect(effect.sources, factor=1, offset=0)
 
 
-def _find_step(graph: TransformGraph, hop: Transform) -> _Step:
-    return _program_to_steps(graph.program(hop.invert() if hop.is_derived else hop), hop.upgrade)[hop.is_derived]
+def _link_step(graph: TransformGraph, step: Transform) -> _LinkedStep:
+    """The links of a derived step are those of the written one, reversed."""
+    if step.is_derived:
+        return _link_program(graph.program(step.invert()), step.upgrade).up
+    return _link_program(graph.program(step), step.upgrade).down
 
 
 @lru_cache(maxsize=1 << 10)
-def _program_to_steps(program: ecode.Program, upgrade: Upgrade) -> tuple[_Step, _Step]:
-    """The step down and the step up."""
-    source, effects = parameter_type(program, ecode.Mode.IN), programs_to_effects([program])
-    new, old = record_to_leaves(source), record_to_leaves(parameter_type(program, ecode.Mode.OUT))
-    used = {read for path in old for read in effects[path].sources}
-    used |= {path for path in old if not isinstance(effects[path], Unwritten)}
-    down, up = dict[Path, FieldLink](), dict[Path, FieldLink]()
+def _link_program(program: ecode.Program, upgrade: Upgrade) -> _Directions:
+    source = parameter_type(program, ecode.Mode.IN)
+    new = record_to_leaves(source)
+    old = record_to_leaves(parameter_type(program, ecode.Mode.OUT))
+    effects = programs_to_effects([program])
+    read = frozenset(origin for path in old for origin in effects[path].sources)
+    used = read | {path for path in old if not isinstance(effects[path], Unwritten)}
+    inverses = dict(upgrade)
+
+    down: dict[Path, FieldLink] = {}
+    up: dict[Path, FieldLink] = {}
     for path, field in old.items():
-        is_given_up = any((".".join(path[: depth + 1]), None) in upgrade for depth in range(len(path)))
-        if path in new and path not in used and not is_given_up:
-            down[path] = up[path] = FieldLink(path)
-        elif (origin := _find_origin(effects[path], source)) is not None:
-            inverse = dict(upgrade).get(".".join(origin))
-            is_copied_back = None if inverse is None else inverse == ".".join(path)
-            if (link := _link(path, effects[path], new[origin], field, is_copied_back)) is not None:
-                up[path] = FieldLink(origin, 1 / link.factor, -link.offset / link.factor, link.units[::-1])
-                if origin == path or origin not in down:
-                    down[origin] = link
-    return _Step(new, old, down, frozenset(used)), _Step(old, new, up, frozenset(used))
+        if path in new and path not in used and not _is_given_up(path, upgrade):
+            down[path] = up[path] = FieldLink(path)  # the program has only forgotten it
+            continue
+        origin = _find_origin(effects[path], source)
+        if origin is None:
+            continue
+        inverse = inverses.get(".".join(origin))
+        is_copied_back = None if inverse is None else inverse == ".".join(path)
+        link = _effect_to_link(path, effects[path], new[origin], field, is_copied_back)
+        if link is None:
+            continue
+        up[path] = link.reverse(origin)
+        if origin == path or origin not in down:  # of several copies, the one with the same name counts
+            down[origin] = link
+    return _Directions(down=_LinkedStep(new, old, down, used), up=_LinkedStep(old, new, up, used))
+
+
+def _is_given_up(path: Path, upgrade: Upgrade) -> bool:
+    """Whether an `upgrade` says that a field, or a structure around it, cannot be had from the old version."""
+    return any((".".join(path[: depth + 1]), None) in upgrade for depth in range(len(path)))
 
 
 def _find_origin(effect: Effect, source: Record) -> Path | None:
@@ -183,21 +266,33 @@ def _find_origin(effect: Effect, source: Record) -> Path | None:
     return min(read) if len(read) == 1 else None
 
 
-def _link(path: Path, effect: Effect, new: Field, old: Field, is_copied_back: bool | None) -> FieldLink | None:
-    """None if the old field is no copy or linear function of the new one. In doubt, an `upgrade` decides."""
+def _effect_to_link(
+    path: Path, effect: Effect, new: Field, old: Field, is_copied_back: bool | None
+) -> FieldLink | None:
+    """Link a new field to the old field `path`, if that is a copy or a linear function of it.
+
+    Args:
+        is_copied_back: whether the step's `upgrade` simply copies the old field to the new one; None if it is silent.
+    """
+    assigned = effect_to_assignment(effect)
     if new.notes.units and old.notes.units and not same_unit(new.notes.units, old.notes.units):
-        line, new_one, old_one = effect_to_assignment(effect), *(10 ** count_decimals(f.notes) for f in (new, old))
         units = new.notes.units, old.notes.units
-        if isinstance(line, Linear) and line.factor:
-            return FieldLink(path, line.factor * new_one / old_one, line.offset / old_one, units)
-        return FieldLink(path, math.nan, math.nan, units)
-    with suppress(NotExpressibleError):
-        # Columns have the names of enumerated values and whole decimals, whatever numbers stand for them.
-        digits = notes_to_scale(Notes(new.notes.logical), Notes(old.notes.logical)).factor
-        is_doubtful = isinstance(effect, Computed) and not (effect.is_in_place or effect.exact)
-        if is_doubtful or (assigned := effect_to_assignment(effect)) is None:
-            is_renumbered = digits != 1 or (new.notes.symbols and old.notes.symbols)
-            return FieldLink(path) if (is_renumbered if is_copied_back is None else is_copied_back) else None
-        factor, offset = (assigned.factor, assigned.offset) if isinstance(assigned, Linear) else (1.0, 0.0)
-        return FieldLink(path, factor / digits, offset) if factor else None
-    return None
+        if not (isinstance(assigned, Linear) and assigned.factor):
+            return FieldLink(path, math.nan, math.nan, units)
+        new_scale = 10 ** count_decimals(new.notes)
+        old_scale = 10 ** count_decimals(old.notes)
+        return FieldLink(path, assigned.factor * new_scale / old_scale, assigned.offset / old_scale, units)
+
+    # Columns have the names of enumerated values and whole decimals, whatever numbers stand for them.
+    try:
+        storage_factor = notes_to_scale(Notes(new.notes.logical), Notes(old.notes.logical)).factor
+    except NotExpressibleError:
+        return None
+    is_opaque = isinstance(effect, Computed) and not (effect.is_in_place or effect.exact)
+    if is_opaque or assigned is None:
+        is_renumbered = storage_factor != 1 or bool(new.notes.symbols and old.notes.symbols)
+        is_copy = is_renumbered if is_copied_back is None else is_copied_back
+        return FieldLink(path) if is_copy else None
+    if not isinstance(assigned, Linear):
+        return FieldLink(path, 1.0 / storage_factor)
+    return FieldLink(path, assigned.factor / storage_factor, assigned.offset) if assigned.factor else None

@@ -1,12 +1,21 @@
-"""The programs in a chain that fill some columns of a plan, for a reader's program or for a group of columns.
+"""Assembles one chain of programs for some columns of a plan.
 
-Columns that share a route take its transforms. Otherwise the routes run one after the other, carrying the record's own
-fields and the results so far along, and a last program puts the columns together.
+Columns that share a route take its steps. Otherwise the routes run one after the other. Since a program sees only the
+output of the one before, the stored fields and the results so far are *carried* along under other names. For a stored
+field `x`, and columns `a` and `b` that two routes compute from it, the programs and their outputs are:
+
+    start the first route      x, carried x
+    its steps                  a, carried x
+    start the second route     x, carried x, carried 0: a
+    its steps                  b, carried x, carried 0: a
+    collect the columns        x, a, b
+
+A column that only copies or scales a stored field needs no route: the last program computes it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache
 
@@ -15,7 +24,7 @@ from ecode.limits import Limits
 from ecode.syntax.lexer import Lexer
 from ecode.types import Kind, Record, Struct
 from morph.analysis.slots import FOR_NULLABLE_TWINS
-from morph.chains.record_route import ColumnGapError, RecordRoute
+from morph.chains.record_route import ColumnGapError, NamedProgram, RecordRoute
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, effect_to_assignment, parameter_type
 from morph.grafts import Donor, graft
@@ -28,12 +37,13 @@ from morph.transforms import Route, compile_transform
 from morph.twins import to_nullable_twin
 from morph.units import Path, field_at
 
-_OWN = "carried "
-_LAST = "transform to the table's columns"
+_CARRIED = "carried "
+_GLUE_NAME = "transform to the table's columns"
+"""What error messages call the programs that are written here."""
 
 
 def assemble_chain(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
-    """A route whose `transforms` fill some fields of its `reached`.
+    """Return a route whose `transforms` fill some fields of its `reached`.
 
     Raises ColumnGapError if E-code cannot express that.
     """
@@ -42,57 +52,86 @@ def assemble_chain(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
     plan = route.plan.select(paths)
     if plan.is_direct:
         return replace(route, reached=plan.record)
-    hops = next(iter(plan.foreign.values())).route
-    is_bound = all(plan.select([path]).sources for path in paths)
-    has_emptied = any(route.plan.sources[path].route is None for path in route.plan.unwritten)  # which hops would fill
-    if hops and is_bound and not has_emptied and all(source.route is hops for source in plan.sources.values()):
-        transforms = tuple(route.step_programs[hop] for hop in hops)
-        transforms += tuple(_rename(plan, parameter_type(transforms[-1][1], ecode.Mode.OUT)))
+    # A column that was emptied on purpose must not be filled by the steps of another.
+    has_emptied = any(route.plan.sources[path].route is None for path in route.plan.unwritten)
+    if not has_emptied and (steps := _find_shared_route(plan, paths)):
+        chain = [route.step_programs[step] for step in steps]
+        chain += _rename(plan, _output_of(chain))
     else:
-        transforms = tuple(_gather(plan, route))
-    return replace(route, transforms=transforms, reached=parameter_type(transforms[-1][1], ecode.Mode.OUT))
+        chain = _join_routes(plan, route)
+    return replace(route, transforms=tuple(chain), reached=_output_of(chain))
 
 
-def _rename(plan: FormatPlan, end: Record) -> Iterator[tuple[str, ecode.Program]]:
-    """The program that gives the fields at the end of a route the names of their columns, if these differ."""
-    fields = {path: source.field or path for path, source in plan.sources.items()}
-    if any(path != field for path, field in fields.items()):
-        table = graft(Record((Struct(end.name, ()),)), {path: Donor(end, field) for path, field in fields.items()})
-        fills = {path[:n]: Take(field[:n], SAME) for path, field in fields.items() for n in range(1, len(path) + 1)}
-        yield _LAST, _write(end, table, tuple(fills.items()))
+def _output_of(chain: Sequence[NamedProgram]) -> Record:
+    return parameter_type(chain[-1].program, ecode.Mode.OUT)
 
 
-def _gather(plan: FormatPlan, route: RecordRoute) -> Iterator[tuple[str, ecode.Program]]:
-    record, name = plan.record, _LAST
-    computed: dict[Route, list[Path]] = {}
-    for path, column in plan.foreign.items():
-        if isinstance(column.effect, Computed) and column.route:
-            computed.setdefault(column.route, []).append(path)
-    prefix = _OWN if computed else ""
-    restoring: dict[Path, Fill] = {(own,): Take((prefix + own,), SAME) for own in _visible_names(record)}
-    fills = restoring | {path: _to_fill(column, prefix) for path, column in plan.foreign.items()}
-    source = record
-    carried: dict[Path, Donor] = {(_OWN + own,): Donor(record, (own,)) for own in _visible_names(record)}
-    packing: dict[Path, Fill] = {place: Take(donor.path, SAME) for place, donor in carried.items()}
-    for number, (hops, paths) in enumerate(computed.items()):
-        yield name, _write(source, graft(record, carried), tuple(packing.items()))
-        for step, program in map(route.step_programs.__getitem__, hops):
-            yield step, _carry(program, tuple(carried.items()))
-        end = parameter_type(program, ecode.Mode.OUT)
-        source, results = graft(end, carried), "" if number == len(computed) - 1 else f"{_OWN}{number}: "
-        fields = {path: plan.sources[path].field or path for path in paths}
-        fills |= {path: Take((results + field[0], *field[1:]), SAME) for path, field in fields.items()}
-        carried |= {(results + field[0],): Donor(end, field[:1]) for field in fields.values()}
-        packing = restoring | {(results + field[0],): Take(field[:1], SAME) for field in fields.values()}
-    _add_structures(fills, record, source, plan.reached)
-    yield name, _write(source, plan.reached, tuple(fills.items()))
+def _find_shared_route(plan: FormatPlan, paths: Collection[Path]) -> Route | None:
+    steps = next(iter(plan.foreign.values())).route
+    all_have_sources = all(plan.select([path]).sources for path in paths)
+    is_shared = all(source.route is steps for source in plan.sources.values())
+    return steps if all_have_sources and is_shared else None
 
 
-def _visible_names(record: Record) -> list[str]:
-    return [field.name for field in record.fields if not field.notes.hidden]
+def _rename(plan: FormatPlan, end: Record) -> list[NamedProgram]:
+    """Write a program that gives the fields at the end of a route the names of their columns, if these differ."""
+    fields = {column: source.field or column for column, source in plan.sources.items()}
+    if all(column == field for column, field in fields.items()):
+        return []
+    donors = {}
+    fills = {}
+    for column, field in fields.items():
+        donors[column] = Donor(end, field)
+        for depth in range(1, len(column) + 1):
+            fills[column[:depth]] = Take(field[:depth], SAME)
+    table = graft(Record((Struct(end.name, ()),)), donors)
+    return [_write_glue(end, table, tuple(fills.items()))]
+
+
+def _join_routes(plan: FormatPlan, route: RecordRoute) -> list[NamedProgram]:
+    """Chain the routes of the computed columns, as the module's docstring shows."""
+    columns_by_route = _group_computed(plan)
+    stored_prefix = _CARRIED if columns_by_route else ""
+    names = [field.name for field in plan.record.fields if not field.notes.hidden]
+    carried: dict[Path, Donor] = {(_CARRIED + name,): Donor(plan.record, (name,)) for name in names}
+    restoring: dict[Path, Fill] = {(name,): Take((stored_prefix + name,), SAME) for name in names}
+    # These say what fills each field in the program that starts the next route, and in the last program.
+    starting: dict[Path, Fill] = {path: Take(donor.path, SAME) for path, donor in carried.items()}
+    collecting = restoring | {path: _to_fill(source, stored_prefix) for path, source in plan.foreign.items()}
+
+    chain = []
+    current = plan.record
+    for number, (steps, columns) in enumerate(columns_by_route.items()):
+        chain.append(_write_glue(current, graft(plan.record, carried), tuple(starting.items())))
+        programs = [route.step_programs[step] for step in steps]
+        for name, program in programs:
+            chain.append(NamedProgram(name, _carry(program, tuple(carried.items()))))
+        end = _output_of(programs)
+        current = graft(end, carried)
+
+        is_last = number == len(columns_by_route) - 1
+        starting = dict(restoring)
+        for column in columns:
+            outer, *inner = plan.sources[column].field or column
+            result = outer if is_last else f"{_CARRIED}{number}: {outer}"
+            carried[result,] = Donor(end, (outer,))
+            starting[result,] = Take((outer,), SAME)
+            collecting[column] = Take((result, *inner), SAME)
+
+    _add_structures(collecting, plan.record, current, plan.reached)
+    return [*chain, _write_glue(current, plan.reached, tuple(collecting.items()))]
+
+
+def _group_computed(plan: FormatPlan) -> dict[Route, list[Path]]:
+    columns_by_route: dict[Route, list[Path]] = {}
+    for column, source in plan.foreign.items():
+        if isinstance(source.effect, Computed) and source.route:
+            columns_by_route.setdefault(source.route, []).append(column)
+    return columns_by_route
 
 
 def _to_fill(source: ColumnSource, prefix: str) -> Fill:
+    """Express a copied or scaled column by a stored field, whose name has a prefix. Other columns get None."""
     effect = source.effect if source.route else effect_to_assignment(source.effect)
     if not isinstance(effect, Copy | Linear):
         return None
@@ -116,13 +155,19 @@ def _to_fill(source: ColumnSource, prefix: str) -> Fill:
 
 
 def _add_structures(fills: dict[Path, Fill], record: Record, source: Record, table: Record) -> None:
-    """A structure that records lack, and whose parts come from one of theirs, has its nulls and its elements."""
-    above = {path[:depth] for path in fills for depth in range(1, len(path))} - fills.keys()
-    for path in sorted((path for path in above if field_at(record, path) is None), key=len, reverse=True):
+    """Give a structure that the record lacks the nulls and the length of the one that all its parts come from."""
+    structures = {path[:depth] for path in fills for depth in range(1, len(path))} - fills.keys()
+    for path in sorted(structures, key=len, reverse=True):
+        if field_at(record, path) is not None:
+            continue
         origins = {_origin(fill)[:-1] for part, fill in fills.items() if part[:-1] == path}
-        have, want = field_at(source, min(origins, default=())), field_at(table, path)
-        if len(origins) == 1 and have and want and len(shape(have.type).dims) == len(shape(want.type).dims):
-            fills[path] = Take(origins.pop(), SAME)
+        if len(origins) != 1:
+            continue
+        origin = origins.pop()
+        field = field_at(source, origin)
+        column = field_at(table, path)
+        if field and column and len(shape(field.type).dims) == len(shape(column.type).dims):
+            fills[path] = Take(origin, SAME)
 
 
 def _origin(fill: Fill) -> Path:
@@ -130,24 +175,28 @@ def _origin(fill: Fill) -> Path:
 
 
 @lru_cache(maxsize=256)
-def _write(source: Record, target: Record, fills: Sequence[tuple[Path, Fill]]) -> ecode.Program:
+def _write_glue(source: Record, target: Record, fills: Sequence[tuple[Path, Fill]]) -> NamedProgram:
     draft = ZippingDraft(source, target, dict(fills))
     _check_gaps(draft, target)
-    return compile_transform(draft.render(), source, target)
+    return NamedProgram(_GLUE_NAME, compile_transform(draft.render(), source, target))
 
 
 @lru_cache(maxsize=256)
 def _carry(program: ecode.Program, carried: tuple[tuple[Path, Donor], ...]) -> ecode.Program:
-    """A transform that also passes some other fields on."""
-    source, target = (graft(parameter_type(program, mode), dict(carried)) for mode in (ecode.Mode.IN, ecode.Mode.OUT))
-    if head := FOR_NULLABLE_TWINS * program.source.startswith(FOR_NULLABLE_TWINS):
-        source, target = to_nullable_twin(source), to_nullable_twin(target)
+    """Extend the program of a step so that it also copies the carried fields."""
+    source = graft(parameter_type(program, ecode.Mode.IN), dict(carried))
+    target = graft(parameter_type(program, ecode.Mode.OUT), dict(carried))
+    head = FOR_NULLABLE_TWINS if program.source.startswith(FOR_NULLABLE_TWINS) else ""
+    if head:
+        source = to_nullable_twin(source)
+        target = to_nullable_twin(target)
     fills = {path: Take(path, SAME) for path, _ in carried}
     names = program.params[0].name, program.params[1].name
     draft = ProgramDraft(source, target, fills, (), by_name=False, names=names)
     _check_gaps(draft, target, fills)
     lexer = Lexer(program.source, (), Limits().nesting)
-    block = program.source[next(iter(lexer)).at :].rstrip()
+    opening_brace = next(iter(lexer))
+    block = program.source[opening_brace.at :].rstrip()
     return compile_transform(head + draft.render(f"{block}\n", lexer.includes), source, target, is_own=True)
 
 

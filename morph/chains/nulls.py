@@ -1,4 +1,16 @@
-"""Which fields of a transform's output are null for which nulls of its input (docs/internals/decisions/nulls.md)."""
+"""Traces which nulls of a program's input make which fields of its output null (docs/internals/decisions/nulls.md).
+
+E-code reads a null as zero, so nulls are tracked beside the program, once for each field of a record. The *causes* of
+a field are the inputs that it is copied from, or computed from without a test. That cannot express the null of a single
+element of an array. Unless the program handles it, there are these cases:
+
+    old.area = new.w * new.h          `area` is null if `w` or `h` is
+    old.sum += new.v[i]               `sum` is null if an element of `v` is
+    old.u[i] = new.v[i]               the null is *lost*; that is an error if `u` becomes a column
+    old.u[i] = new.v[i] * new.v[i]    the null is *refused*: the record is bad
+
+A *slot* is a path that tells an array from its elements, which it marks with `EACH`.
+"""
 
 from __future__ import annotations
 
@@ -47,9 +59,11 @@ class InputNulls:
 
 
 class NullPropagation:
-    """How nulls pass through the program that has a number in its chain, into some outermost fields.
+    """How nulls pass through one program.
 
     Args:
+        number: the position of the program in its chain.
+        names: the outermost fields of its output that are needed.
         before, after: the effects of the chain without the program, and with it.
 
     Attributes:
@@ -61,45 +75,41 @@ class NullPropagation:
         program: ecode.Program,
         number: int,
         names: Collection[str],
-        arrival: InputNulls,
+        incoming: InputNulls,
         before: Effects,
         after: Effects,
     ) -> None:
-        self._program, self._number, self._names, self._arrival, self._before = program, number, names, arrival, before
-        self._input, self._output = parameter_type(program, ecode.Mode.IN), parameter_type(program, ecode.Mode.OUT)
-        self._inputs, self._effects = dict(list_fields(self._input)), programs_to_effects([program])
+        self._program = program
+        self._number = number
+        self._names = names
+        self._incoming = incoming
+        self._before = before
+        self._input = parameter_type(program, ecode.Mode.IN)
+        self._output = parameter_type(program, ecode.Mode.OUT)
+        self._effects = programs_to_effects([program])
         self.null_with: dict[Path, Inputs] = {}
         self._lost: dict[Path, Inputs] = {}
         self._refused: dict[Path, Inputs] = {}
         self._strings: set[Path] = set()
-        marks = {name for struct in self._output.structs for name in struct.null_marks}
-        structures = {path[:-1] for path in self._inputs}
-        shared: dict[Path, Inputs] = {}
-        for path, own in reversed(list(list_fields(self._output))):
-            if (
-                path[0] not in names
-                or isinstance(after.get(path), Unwritten)
-                or (own.notes.hidden and own.name in marks)
-            ):
-                continue
-            # A structure is null with the one that all its parts come from.
-            wholes = (cause for cause in shared.get(path, ()) if slot_to_path(cause.path) in structures)
-            causes = self.null_with[path] = self._trace(path, is_structure=path in shared).union(wholes)
-            if not own.notes.hidden:
-                shared[path[:-1]] = shared.get(path[:-1], causes) & causes
-            if own.type == STRING:
-                self._strings.add(path)
+        self._trace_outputs(after)
+
+    @property
+    def nullable(self) -> dict[Path, Inputs]:
+        """The fields that have any causes, with these."""
+        return {path: causes for path, causes in self.null_with.items() if causes}
 
     @property
     def loses_elements(self) -> bool:
         """Whether the null of a single element may have no place in the output."""
-        refuses = NOT_NULLABLE in self._program.source and any(map(self._is_single, record_to_slots(self._input)))
+        refuses = NOT_NULLABLE in self._program.source and any(
+            map(self._is_null_per_element, record_to_slots(self._input))
+        )
         return bool(self._lost or self._refused) or refuses
 
     @property
-    def departure(self) -> InputNulls:
+    def output_nulls(self) -> InputNulls:
         """What the next program meets; it expects any string to be null."""
-        absent = {path for path, causes in self.null_with.items() if causes} - self._strings
+        absent = self.nullable.keys() - self._strings
         return InputNulls(self._output, absent, self._lost)
 
     def guard(self, *, fills_columns: bool) -> ecode.Program:
@@ -109,45 +119,73 @@ class NullPropagation:
         required = {f"{TRAP};{remark(path, reason)}": causes for path, causes in refused.items()}
         sliced = self._program.slices.sliced(self._names)
         sliced = sliced if fills_columns else narrow_output(sliced)
-        return replace_tree(self._program, guard_statements(sliced, self._find_needed, required))
+        return replace_tree(self._program, guard_statements(sliced, self._find_preconditions, required))
+
+    def _trace_outputs(self, chain_effects: Effects) -> None:
+        """Find the causes of each needed field, and those of parts before those of their structure."""
+        marks = {name for struct in self._output.structs for name in struct.null_marks}
+        input_structures = {path[:-1] for path, _ in list_fields(self._input)}
+        shared_by_parts: dict[Path, Inputs] = {}
+        for path, output in reversed(list(list_fields(self._output))):
+            is_mark = output.notes.hidden and output.name in marks
+            if is_mark or path[0] not in self._names or isinstance(chain_effects.get(path), Unwritten):
+                continue
+            causes = self._trace(path, is_structure=path in shared_by_parts)
+            # A structure is null with the one that all its parts come from.
+            shared = shared_by_parts.get(path, _NONE)
+            causes = causes.union(cause for cause in shared if slot_to_path(cause.path) in input_structures)
+            self.null_with[path] = causes
+            if not output.notes.hidden:
+                parent = path[:-1]
+                shared_by_parts[parent] = shared_by_parts.get(parent, causes) & causes
+            if output.type == STRING:
+                self._strings.add(path)
 
     def _trace(self, path: Path, *, is_structure: bool) -> Inputs:
-        """The inputs that make a field null. Notes those that are null for single elements of it."""
-        effect, slots = self._effects[path], set[Slot]()
+        """Return the causes of a field, and note the nulls of elements that it loses or refuses."""
+        effect = self._effects[path]
+        slots = set[Slot]()
         if isinstance(effect, Computed):
             slots |= program_to_dependences(self._program).fields[path].strict
-        if source := effect.source if isinstance(effect, Copy | Linear) else find_exact_source(effect):
+        source = effect.source if isinstance(effect, Copy | Linear) else find_exact_source(effect)
+        if source:
             slots.update(list_prefixes(locate_values(self._input).get(source, ())))
-        causes = self._select(slots)
+        causes = self._select_nullable(slots)
         if is_structure and not isinstance(effect, Computed):
             return causes
-        singles = (slot for slot in slots if self._is_single(slot) and not self._keeps_null(path, slot))
+        per_element = (slot for slot in slots if self._is_null_per_element(slot) and not self._keeps_null(path, slot))
         read = program_to_dependences(self._program).fields[path].read if is_structure else effect.sources
-        lost = _NONE.union(*(self._arrival.lost.get(slot_to_path(slot), ()) for slot in read))
-        elements = lost | {InputField(self._number, slot) for slot in singles}
-        if EACH not in locate_values(self._output)[path]:
+        lost = _NONE.union(*(self._incoming.lost.get(slot_to_path(slot), ()) for slot in read))
+        elements = lost | {InputField(self._number, slot) for slot in per_element}
+        if EACH not in locate_values(self._output)[path]:  # outside arrays, any null element makes the field null
             return causes | elements
-        if elements:
-            (self._lost if source else self._refused)[path] = elements
+        if elements and source:
+            self._lost[path] = elements
+        elif elements:
+            self._refused[path] = elements
         return causes
 
-    def _select(self, slots: Iterable[Slot]) -> Inputs:
+    def _select_nullable(self, slots: Iterable[Slot]) -> Inputs:
         """Those slots of the input that may be null, and then in all elements of the arrays around them."""
-        stored, absent = record_to_slots(self._arrival.record), self._arrival.absent
-        fields = (slot for slot in slots if slot[-1] != EACH and not self._is_single(slot))
+        stored = record_to_slots(self._incoming.record)
+        absent = self._incoming.absent
+        fields = (slot for slot in slots if slot[-1] != EACH and not self._is_null_per_element(slot))
         nullable = (slot for slot in fields if stored.get(slot, True) or slot_to_path(slot) in absent)
         return frozenset(InputField(self._number, slot) for slot in nullable)
 
-    def _is_single(self, slot: Slot) -> bool:
+    def _is_null_per_element(self, slot: Slot) -> bool:
         """Whether a slot of the input may be null in one element, and not in the next."""
-        return EACH in slot and record_to_slots(self._arrival.record).get(slot, False)
+        return EACH in slot and record_to_slots(self._incoming.record).get(slot, False)
 
     def _keeps_null(self, path: Path, slot: Slot) -> bool:
         """Whether the program itself gives the nulls of a slot in an array to a field."""
-        dependence, outputs = program_to_dependences(self._program).fields[path], record_to_slots(self._output)
+        dependence = program_to_dependences(self._program).fields[path]
+        outputs = record_to_slots(self._output)
         places = list_prefixes(locate_values(self._output)[path])
-        has_room = any(outputs[place] for place in places if EACH in place or EACH not in places[-1])
-        return has_room and (slot in dependence.tested or (dependence.is_moved and record_to_slots(self._input)[slot]))
+        can_be_null = any(outputs[place] for place in places if EACH in place or EACH not in places[-1])
+        if not can_be_null:
+            return False
+        return slot in dependence.tested or (dependence.is_moved and record_to_slots(self._input)[slot])
 
     @cached_property
     def _dependants(self) -> dict[int, list[Path]]:
@@ -158,7 +196,7 @@ class NullPropagation:
                 dependants.setdefault(at, []).append(path)
         return dependants
 
-    def _find_needed(self, at: int) -> Inputs | None:
+    def _find_preconditions(self, at: int) -> Inputs | None:
         """The inputs without which a statement is of no use; None if it never is of any."""
         if at in self._dependants:
             causes = [self.null_with[path] for path in self._dependants[at] if path in self.null_with]
@@ -166,4 +204,4 @@ class NullPropagation:
         strict = program_to_dependences(self._program).statements[at].strict
         effects = (effect_at(self._before, slot_to_path(slot)) for slot in strict)
         is_dropped = any(isinstance(effect, Unwritten) and effect.default is None for effect in effects)
-        return None if is_dropped else self._select(strict)
+        return None if is_dropped else self._select_nullable(strict)

@@ -1,10 +1,17 @@
-"""`RecordRoute`: the programs that turn records of one format into rows. The read planner finds it."""
+"""`RecordRoute` holds the programs that turn the records of one format into rows:
+
+    stored record -> transforms -> filter -> transform -> columns
+                     (the steps)   (the reader's own programs)
+
+The read planner makes it from a `FormatPlan`. If columns take different routes, `transforms` is empty at first, and
+`assemble_chain` fills it for the columns that are wanted together.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 import ecode
 from ecode.types import Default, Record
@@ -15,26 +22,35 @@ from morph.units import Path
 Spec = TypeVar("Spec", bound=Any)
 
 
+class NamedProgram(NamedTuple):
+    """A program, and the name by which error messages call it."""
+
+    name: str
+    program: ecode.Program
+
+
 @dataclass(frozen=True, slots=True)
 class RecordRoute:
     """How records of one format become rows.
 
     Attributes:
-        text: for the metadata column: `direct`, or `via` and the IDs of the formats on it.
-        target: the name of the wanted type that is reached; None without targets.
-        transforms: programs in a chain that fill all columns, if there are such; each with a name for error messages.
-        plan: where each column comes from; `steps` are its transforms, and `step_programs` their named programs.
-        filter, transform: the caller's programs, which run after them, in this order.
-        seen: the record type that `filter` and `transform` see.
-        defaults: of the fields that may be missing at the end, by path.
-        counts: fields of the wanted type that say how long an array is (see `record_to_counts`).
-        reached: the record type whose fields fill the columns; None without a plan.
-        warnings: about transforms that could have been on the route, and cannot be used.
+        text: what the metadata column shows: `direct`, or `via` and the IDs of the formats on the route.
+        target: the name of the reader's type that MaxMatch chose; None if the reader names no type.
+        plan: where each column comes from; None if no version has a step and the reader names no type.
+        steps: all steps that the plan needs.
+        step_programs: the program of each of these steps.
+        transforms: the chain that fills the columns, if there is one yet.
+        reached: the record type whose fields fill the columns by name; None without a plan.
+        filter, transform: the reader's programs, which run after the chain.
+        seen: the record type for which the reader's programs were compiled.
+        defaults: by path, the values of fields that may be missing at the end.
+        counts: the fields of the reader's type that say how long an array is (see `record_to_counts`).
+        warnings: why steps that could have been on the route cannot be used.
     """
 
     text: str = "direct"
     target: str | None = None
-    transforms: tuple[tuple[str, ecode.Program], ...] = ()
+    transforms: tuple[NamedProgram, ...] = ()
     filter: ecode.Program | None = None
     transform: ecode.Program | None = None
     seen: Record | None = None
@@ -44,15 +60,16 @@ class RecordRoute:
     reached: Record | None = None
     warnings: tuple[str, ...] = ()
     plan: FormatPlan | None = None
-    step_programs: Mapping[Transform, tuple[str, ecode.Program]] = field(default_factory=dict)
+    step_programs: Mapping[Transform, NamedProgram] = field(default_factory=dict)
 
     @property
     def is_direct(self) -> bool:
+        """Whether the stored fields fill the columns by name."""
         return self.transform is None and (self.plan is None or self.plan.is_direct)
 
     @property
     def programs(self) -> tuple[ecode.Program, ...]:
-        """Those of `transforms`."""
+        """The programs of the chain, without their names."""
         return tuple(program for _, program in self.transforms)
 
     def fill(self, spec: Spec) -> Spec:
@@ -62,7 +79,7 @@ class RecordRoute:
 
 @dataclass
 class ColumnGapError(Exception):
-    """No program can give a column of the records of a name."""
+    """No program can fill the column `path` from the records that are called `record`."""
 
     record: str
     path: Path

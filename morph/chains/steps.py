@@ -1,4 +1,7 @@
-"""The transforms of a route as they run: only the statements that some fields need, and the nulls that they pass on.
+"""Cuts the programs of a chain down to what some fields need, and says which nulls they pass on.
+
+A backward pass finds the fields that each program must fill: those that the next one reads. A program that only copies
+them is skipped. A forward pass then slices each of the others, and traces the nulls through it.
 
 E-code reads a null as zero. A field that is copied from one, or computed from one that its transform does not expect,
 is null again to the programs after it and in the table (docs/internals/decisions/nulls.md).
@@ -13,7 +16,7 @@ from fractions import Fraction
 import ecode
 from ecode.in_a_row import Absences
 from ecode.typed import walk
-from ecode.types import UINT8, Default, Field, Notes, Pointer, Record, Struct, Type
+from ecode.types import UINT8, Default, Field, Notes, Pointer, Record, Struct
 from morph.analysis.slots import list_fields
 from morph.chains.nullable_variants import rewrite_for_nulls
 from morph.chains.nulls import InputNulls, NullPropagation
@@ -36,7 +39,7 @@ class ChainStep:
     """A program in a chain.
 
     Attributes:
-        name: for error messages.
+        name: what error messages call it.
         absences: the fields of its output that are null where an earlier field is.
     """
 
@@ -48,28 +51,33 @@ class ChainStep:
 def route_to_steps(
     record: Record, route: RecordRoute, fields: Collection[str], *, fills_columns: bool
 ) -> list[ChainStep]:
-    """The transforms of a route from a stored record type, as far as some outermost fields at its end need them."""
-    hops: list[ChainStep] = []
+    """Return the programs that must run on a stored record type for some outermost fields at the end of a route.
+
+    Args:
+        fills_columns: whether the output becomes columns, rather than the input of a program of the reader.
+    """
+    steps: list[ChainStep] = []
     before: Effects = {}
-    arrival = InputNulls(record)
+    nulls = InputNulls(record)
     running = _find_running(route.programs, fields)
     for number, (name, program) in enumerate(route.transforms):
+        is_last = number == len(route.transforms) - 1
         after = compose_effects(before, program) if number else programs_to_effects([program])
         if number in running:
-            names = running[number]
-            passage = NullPropagation(program, len(hops), names, arrival, before, after)
-            if passage.loses_elements:
-                passage = NullPropagation(rewrite_for_nulls(program, names), len(hops), names, arrival, before, after)
-            guarded = passage.guard(fills_columns=fills_columns and number == len(route.transforms) - 1)
-            hops.append(
-                ChainStep(name, guarded, {path: causes for path, causes in passage.null_with.items() if causes})
-            )
-            arrival = passage.departure
-        if number + 1 in running or number + 1 == len(route.transforms):
-            unwritten = _list_unwritten(parameter_type(program, ecode.Mode.OUT), after, names)
-            hops[-1] = replace(hops[-1], absences={**hops[-1].absences, **dict(unwritten)})
+            needed = running[number]
+            propagation = NullPropagation(program, len(steps), needed, nulls, before, after)
+            if propagation.loses_elements:
+                rewritten = rewrite_for_nulls(program, needed)
+                propagation = NullPropagation(rewritten, len(steps), needed, nulls, before, after)
+            guarded = propagation.guard(fills_columns=fills_columns and is_last)
+            steps.append(ChainStep(name, guarded, propagation.nullable))
+            nulls = propagation.output_nulls
+        if is_last or number + 1 in running:
+            # What runs next reads defaults for the fields that are empty by now, also after skipped programs.
+            defaults = dict(_list_unwritten(parameter_type(program, ecode.Mode.OUT), after, needed))
+            steps[-1] = replace(steps[-1], absences={**steps[-1].absences, **defaults})
         before = after
-    return hops
+    return steps
 
 
 def _find_running(programs: Sequence[ecode.Program], fields: Collection[str]) -> dict[int, frozenset[str]]:
@@ -78,7 +86,8 @@ def _find_running(programs: Sequence[ecode.Program], fields: Collection[str]) ->
     The first and the last one always run: they meet other types than those of their neighbours. So does one before
     a program with pointers, for which a kernel copies the whole input, if a field has several types on the way.
     """
-    running, needed = dict[int, frozenset[str]](), frozenset(fields)
+    running = dict[int, frozenset[str]]()
+    needed = frozenset(fields)
     for number, program in reversed(list(enumerate(programs))):
         output = parameter_type(program, ecode.Mode.OUT)
         marks = {name for struct in output.structs for name in struct.null_marks}
@@ -87,23 +96,35 @@ def _find_running(programs: Sequence[ecode.Program], fields: Collection[str]) ->
         is_needed = number in (0, len(programs) - 1) or not needed.isdisjoint(changed)
         if is_needed or (number + 1 in running and _copies_retyped(programs[: number + 2], running[number + 1])):
             running[number] = needed
-            reads = program.slices.reads((name,) for name in needed)
-            top = parameter_type(program, ecode.Mode.IN).structs[0]
-            needed = frozenset([field.name for field in top.fields] if () in reads else [path[0] for path in reads])
+            needed = _find_read(program, needed)
     return running
 
 
+def _find_read(program: ecode.Program, outputs: Collection[str]) -> frozenset[str]:
+    """Return the outermost fields that a program reads for some outermost fields of its output."""
+    paths = program.slices.reads((name,) for name in outputs)
+    if () in paths:  # the record as a whole
+        return frozenset(field.name for field in parameter_type(program, ecode.Mode.IN).fields)
+    return frozenset(path[0] for path in paths)
+
+
 def _copies_retyped(programs: Sequence[ecode.Program], needed: frozenset[str]) -> bool:
-    if not any(
-        isinstance(getattr(node, "type", None), Pointer) for node in walk(programs[-1].writing(needed).checked.body)
-    ):
+    """Whether the last program uses pointers, and a field of its input has had another type earlier in the chain."""
+    nodes = walk(programs[-1].writing(needed).checked.body)
+    if not any(isinstance(getattr(node, "type", None), Pointer) for node in nodes):
         return False
-    *earlier, last = (record_to_fields(parameter_type(program, ecode.Mode.IN)) for program in programs[1:])
-    return any(fields.get(path, field).type != field.type for fields in earlier for path, field in last.items())
+    last_input = record_to_fields(parameter_type(programs[-1], ecode.Mode.IN))
+    for program in programs[1:-1]:
+        earlier = record_to_fields(parameter_type(program, ecode.Mode.IN))
+        if any(earlier.get(path, field).type != field.type for path, field in last_input.items()):
+            return True
+    return False
 
 
 def _with_counts(struct: Struct, names: frozenset[str]) -> frozenset[str]:
-    return names | Struct("", tuple(filter(None, map(struct.find, names)))).controls
+    """Add to some fields those that hold the lengths of their arrays."""
+    fields = tuple(filter(None, map(struct.find, names)))
+    return names | Struct("", fields).controls
 
 
 def _list_unwritten(record: Record, effects: Effects, names: Collection[str]) -> Iterator[tuple[Path, Default]]:
@@ -122,21 +143,22 @@ def _default_to_stored(default: Default, notes: Notes) -> Default:
     return default
 
 
-def with_presence(hops: Sequence[ChainStep], fields: Collection[str]) -> tuple[list[ChainStep], Mapping[Path, str]]:
-    """Hops whose output shows the nulls of some outermost fields, which its type may have no place for.
+def with_presence(steps: Sequence[ChainStep], fields: Collection[str]) -> tuple[list[ChainStep], Mapping[Path, str]]:
+    """Make a chain's output show the nulls of some outermost fields, which its type may have no place for.
 
-    Returns the hops, and for each field that may be null the name of a pointer that is null with it. A last program
+    Returns the steps, and for each field that may be null the name of a pointer that is null with it. A last program
     that does nothing has these pointers in its input.
     """
-    *earlier, last = hops
+    *earlier, last = steps
     flags = {path: f"presence of {path!r}" for path, absence in last.absences.items() if isinstance(absence, frozenset)}
     if not flags:
-        return list(hops), {}
+        return list(steps), {}
     top, *inner = parameter_type(last.program, ecode.Mode.OUT).structs
     marks = {field.notes.null_items for field in top.fields if field.name in fields}
-    kept = [f for f in top.fields if f.name in {*fields, *marks, *top.controls} or f is top.null_bits]
-    pointer: Type = Pointer(UINT8)
-    shown = Struct(top.name, (*kept, *(Field(name, pointer, Notes(hidden=True)) for name in flags.values())))
-    program = ecode.compile("{ }", [ecode.Param("input", Record((shown, *inner)))], None)
+    names = {*fields, *marks, *top.controls}
+    kept = [field for field in top.fields if field.name in names or field is top.null_bits]
+    pointers = [Field(name, Pointer(UINT8), Notes(hidden=True)) for name in flags.values()]
+    flagged = Struct(top.name, (*kept, *pointers))
+    program = ecode.compile("{ }", [ecode.Param("input", Record((flagged, *inner)))], None)
     absences: Absences = {(name,): last.absences[path] for path, name in flags.items()}
     return [*earlier, replace(last, absences=absences), ChainStep(last.name, program, {})], flags

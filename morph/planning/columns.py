@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import lru_cache
+from typing import NamedTuple
 
 from ecode.types import Basic, Field, Kind, Record
 from morph.comparison.convertible import shape
@@ -11,7 +12,15 @@ from morph.units import Path, record_to_fields
 
 
 def fold(path: Path) -> Path:
+    """Return a path in lower case, so that names compare without regard to case."""
     return tuple(map(str.lower, path))
+
+
+class ColumnKind(NamedTuple):
+    """The sort of a column, whatever its width. Its `values` are `whole`, `float`, `text` or `structure`."""
+
+    values: str
+    dimensions: int
 
 
 @lru_cache(maxsize=1 << 10)
@@ -20,9 +29,17 @@ def record_to_folded(record: Record) -> Mapping[Path, Field]:
     return {fold(path): field for path, field in record_to_fields(record).items()}
 
 
-def field_to_kind(field: Field) -> tuple[str, int]:
-    """What sort of column a field makes, whatever its width, and its number of dimensions."""
-    form = shape(field.type)
-    kinds = {Kind.FLOAT: "float", Kind.STRING: "text", Kind.CHAR: "text"}
-    kind = kinds.get(form.core.kind, "whole") if isinstance(form.core, Basic) else "structure"
-    return kind, len(form.dims) - (isinstance(form.core, Basic) and form.core.kind is Kind.CHAR)
+def field_to_kind(field: Field) -> ColumnKind:
+    """Return the sort of column that a field makes."""
+    field_shape = shape(field.type)
+    dimensions = len(field_shape.dims)
+    if not isinstance(field_shape.core, Basic):
+        return ColumnKind("structure", dimensions)
+    match field_shape.core.kind:
+        case Kind.CHAR:  # the last dimension holds the characters of one text
+            return ColumnKind("text", dimensions - 1)
+        case Kind.STRING:
+            return ColumnKind("text", dimensions)
+        case Kind.FLOAT:
+            return ColumnKind("float", dimensions)
+    return ColumnKind("whole", dimensions)

@@ -20,11 +20,12 @@ from morph.units import Path, field_at, record_to_fields
 
 
 class ColumnSource(NamedTuple):
-    """
+    """Where one column gets its values.
+
     Attributes:
         effect: what the column is, in terms of the stored fields.
         route: the transforms that have this effect; None if only the effect itself says how to fill the column.
-        reference: the record type whose field gives the column its form; None for the record's own field.
+        reference: the record type whose field gives the column its type and unit; None for the record's own field.
         number: the type of its numbers, if it is not that of the reference.
         is_optional: whether a value that cannot be computed is null, rather than an error.
         field: the path of the reference's field, if it is not that of the column.
@@ -38,28 +39,36 @@ class ColumnSource(NamedTuple):
     field: Path = ()
 
 
+class RouteEnd(NamedTuple):
+    """The type at the end of a route, and what each of its fields is in terms of the stored fields."""
+
+    record: Record
+    effects: Effects
+
+
 @dataclass(frozen=True)
 class FormatPlan:
-    """
+    """The sources of all columns for one format.
+
     Attributes:
         record: the stored type.
-        sources: by column; one without an entry has the record's own field, if there is one.
+        sources: the source of each column. One without an entry has the record's own field, if there is one.
         route, end: the transforms that fill all columns by themselves, and the type at their end; if there are such.
     """
 
     record: Record
     sources: Mapping[Path, ColumnSource] = field(default_factory=dict)
     route: Route = ()
-    end: tuple[Record, Effects] | None = None
+    end: RouteEnd | None = None
 
     @cached_property
     def foreign(self) -> dict[Path, ColumnSource]:
         """The sources that give a column something else than the record's own field of its name would."""
-        own = record_to_folded(self.record)
+        stored = record_to_folded(self.record)
         return {
             path: source
             for path, source in self.sources.items()
-            if source.reference is not None and (not isinstance(source.effect, Unwritten) or fold(path) in own)
+            if source.reference is not None and (not isinstance(source.effect, Unwritten) or fold(path) in stored)
         }
 
     @property
@@ -69,22 +78,28 @@ class FormatPlan:
 
     @cached_property
     def steps(self) -> Route:
-        """All transforms that columns depend on."""
+        """All steps that columns depend on, each once."""
+        if self.route:
+            return self.route
+        # Columns share their routes, and identities are quicker to compare than programs.
         routes = {id(source.route): source.route for source in self.foreign.values() if source.route}
-        return self.route or tuple({id(hop): hop for route in routes.values() for hop in route}.values())
+        steps = {id(step): step for route in routes.values() for step in route}
+        return tuple(steps.values())
 
     @cached_property
     def reached(self) -> Record:
         """The record type whose fields fill the columns by name."""
         if self.end is not None:
-            return self.end[0]
-        donors, nullable = {}, []
+            return self.end.record
+        donors = {}
+        nullable = []
         for path, source in self.foreign.items():
             assert source.reference is not None
             origins = [origin for read in source.effect.sources if (origin := field_at(self.record, read))]
             donor = with_null_elements(source.reference) if any(map(has_null_elements, origins)) else source.reference
             donors[path] = Donor(donor, source.field or path, source.number)
-            nullable += [path] if len(path) > 1 and any(map(is_nullable, origins)) else []
+            if len(path) > 1 and any(map(is_nullable, origins)):
+                nullable.append(path)
         reached = graft(self.record, donors) if donors else self.record
         for path in nullable:  # inside arrays, a program passes on only the nulls that it can write
             if (column := field_at(reached, path)) and not is_nullable(column):
@@ -92,9 +107,9 @@ class FormatPlan:
         return reached
 
     def effect_at(self, path: Path) -> Effect:
-        """Of a field of `reached`. Without `route`, a structure is a copy of the one that its parts come from."""
+        """Return what a field of `reached` is in terms of the stored fields."""
         if self.end is not None:
-            return effect_at(self.end[1], path)
+            return effect_at(self.end.effects, path)
         if path in self._structures:
             return Copy(self._structures[path])
         is_foreign = any(path[:depth] in self.foreign for depth in range(1, len(path) + 1))
@@ -106,10 +121,14 @@ class FormatPlan:
 
     @cached_property
     def _structures(self) -> dict[Path, Path]:
-        own, origins = record_to_fields(self.record), dict[Path, Path]()
+        """For each structure that the record lacks, the stored structure that its parts come from."""
+        stored = record_to_fields(self.record)
+        origins: dict[Path, Path] = {}
         for path, effect in self._effects.items():
             if isinstance(effect, Copy | Linear) and len(effect.source) == len(path):
-                origins |= {path[:n]: effect.source[:n] for n in range(1, len(path)) if path[:n] not in own}
+                for depth in range(1, len(path)):
+                    if path[:depth] not in stored:
+                        origins[path[:depth]] = effect.source[:depth]
         return origins
 
     @cached_property

@@ -25,11 +25,13 @@ class ReaderSpec:
 
     Attributes:
         types: the wanted record types by name. Without any, the reader wants a table.
-        named: for those that are not bare, a format of their version; `chosen` are those that the reader named itself.
-        columns: that the user named for the table; by default it has the fields of the formats that are read.
+        named: for each wanted type that has a history, a format of its version.
+        chosen: the formats that the reader named itself. Their code wins if formats disagree about a step.
+        columns: the columns that the user named. By default a table has the fields of the formats that are read.
         sees_all: whether a program of the reader sees these fields, too.
-        units: that columns must have.
-        read: the formats that have records; `earlier` are those that came before, in their order.
+        units: the units that columns must have.
+        read: the formats that have records.
+        earlier: the formats that had records before these, in their order.
         kept: for some columns, a format of the version that they have meant so far in a stream, or their tag.
         channel: the type of the channel that the records come from.
         has_threshold: whether the mismatch threshold was given although it is the default, which spares relatives.

@@ -1,19 +1,27 @@
-"""`RouteFinder`: the routes from one format to its relatives, and what each does to the fields."""
+"""Finds the routes from one format to its related versions, and composes the effects of their steps.
+
+If the step from version 3 to 2 says `cm = mm / 10`, and that from 2 to 1 says `m = cm / 100`, then the composed route
+from 3 to 1 says `m = 0.001 * mm`. Routes are composed on demand and kept as a tree, so those that begin alike share
+the work. A step is compiled when a route first takes it; if it is flawed, the planner starts again without it.
+"""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from ecode.types import Record
 from morph.effects import Effects, compose_effects, programs_to_effects
-from morph.equivalence import Equivalence, find_equivalences, means_same
+from morph.equivalence import Equivalence, find_equivalences
 from morph.errors import MorphError, Problem
 from morph.history import History
-from morph.planning.conflicts import CIRCLE, CONFLICTING_CODE, find_differences
+from morph.planning.conflicts import (
+    find_carrier,
+    find_circle_conflicts,
+    find_code_conflict,
+)
 from morph.transforms import WAYPOINT, Key, Route, Transform, nominal_cost
 from morph.versions import Version
 
@@ -23,8 +31,9 @@ class ComposedRoute:
     """A route with the record type at its end, and its effects; an empty route has none.
 
     Attributes:
-        is_detour: whether it turns, crosses a rollback, or starts at an unlinked type.
-        can_run: if not, only its copies and linear functions count.
+        is_detour: whether it goes both down and up in the history, crosses a rollback, or starts at an unlinked type.
+        can_run: whether its programs can run. If not, only its copies and linear functions count.
+        extensions: the routes that are one step longer, by the identity of that step.
     """
 
     route: Route
@@ -32,8 +41,7 @@ class ComposedRoute:
     effects: Effects
     is_detour: bool = False
     can_run: bool = True
-    longer: dict[int, ComposedRoute] = field(default_factory=dict, repr=False)
-    """By the identity of the next transform, so that each is composed once."""
+    extensions: dict[int, ComposedRoute] = field(default_factory=dict, repr=False)
 
 
 @dataclass(slots=True)
@@ -46,14 +54,16 @@ class FlawedStepError(Exception):
 
 
 class RouteFinder:
-    """
+    """Composes the routes that start at one format.
+
     Args:
         entry: the step from a format of an unlinked type to its nearest version.
         named: the formats that the reader names, with those that they evolved from.
-        flaws: those that were met so far.
+        flaws: the steps that have turned out to be flawed so far.
 
     Attributes:
-        routes: by the version that they reach.
+        routes: the route to each related version.
+        direct: the empty route, which ends at the format's own type.
     """
 
     def __init__(
@@ -65,104 +75,114 @@ class RouteFinder:
         flaws: Mapping[Transform, FlawedStepError],
         max_cost: float,
     ) -> None:
-        self._history, self._graph = history, history.graph
-        self.entry, self._named, self._flaws, self._max_cost = entry, named, flaws, max_cost
+        self._history = history
+        self._graph = history.graph
+        self.entry = entry
+        self._named = named
+        self._flaws = flaws
+        self._max_cost = max_cost
         self._start = entry[-1].target if entry else key
         self.routes = history.find_routes(self._start, flaws, named)
-        if flaws:
+        if flaws:  # where there is no way around it, a step that cannot run still says what its fields mean
             wrong = [transform for transform, flaw in flaws.items() if flaw.is_wrong]
             self.routes = history.find_routes(self._start, wrong, named) | self.routes
         self.direct = ComposedRoute((), self._graph.known(key), {}, is_detour=bool(entry))
         self._by_version: dict[Version, ComposedRoute] = {}
 
     def to(self, version: Version) -> ComposedRoute:
-        """Raises FlawedStepError, MORPH_TOO_COMPLEX."""
+        """Return the composed route to a related version. Raises FlawedStepError, MORPH_TOO_COMPLEX."""
         if version not in self._by_version:
-            history, route = self._history, self.routes[version]
-            if history.has_returns:
-                passage = self._follow(self._cut_loops(route))
-                carriers = (key for key in map(_carrier, route) if not key.startswith(WAYPOINT))
-                returns = any(history.is_return(history.version_of(key)) for key in carriers)
-                self._by_version[version] = replace(passage, is_detour=passage.is_detour or returns)
+            route = self.routes[version]
+            if self._history.has_returns:
+                composed = self._compose(self._cut_loops(route))
+                if any(map(self._is_rollback, route)):
+                    composed = replace(composed, is_detour=True)
             else:
-                self._by_version[version] = self._follow(route)
+                composed = self._compose(route)
+            self._by_version[version] = composed
         return self._by_version[version]
 
     def between_equals(self, version: Version) -> ComposedRoute | None:
         """The best route if versions of one type count as one, as far as no step redefines a field between them."""
         route = self._merged_routes.get(version) if self._history.has_returns else None
-        return self._follow(route) if route else None
+        return self._compose(route) if route else None
 
     @cached_property
     def _merged_routes(self) -> dict[Version, Route]:
         return self._history.find_routes(self._start, self._flaws, self._named, merges_equals=True)
 
-    def find_disputes(self) -> Iterator[Problem]:
-        """Where formats give one version different meanings, of which nothing chose one."""
-        for circle in self._history.find_circles(self._start):
-            with suppress(MorphError):  # a route that needs the program reports it
-                if not means_same(self._graph, circle):
-                    yield Problem("MORPH_TRANSFORMS_DISAGREE", CIRCLE, self._start)
-        waiting = [(self.direct, self._start)]
-        for passage, key in waiting:  # grows while it is walked
-            for longer in passage.longer.values():
-                hop = longer.route[-1]
-                waiting.append((longer, hop.target))
-                if hop in self.entry or hop.is_own or _carrier(hop) == key or _carrier(hop) in self._named:
-                    continue
-                if rivals := [_carrier(rival) for rival in self._history.find_rivals(hop) if self._differ(hop, rival)]:
-                    reason = f"{CONFLICTING_CODE}; that of {_carrier(hop)} is used, not that "
-                    reason += f"of {', '.join(rivals)}. To choose, name a format by its ID"
-                    yield Problem("MORPH_TRANSFORMS_DISAGREE", reason, str(hop))
+    def find_conflicts(self) -> Iterator[Problem]:
+        """Report where formats disagree about the routes that were composed so far, and nothing chose among them."""
+        yield from find_circle_conflicts(self._history, self._start)
+        waiting = [self.direct]
+        for composed in waiting:  # grows while it is walked
+            reached = composed.route[-1].target if composed.route else self._start
+            for extension in composed.extensions.values():
+                waiting.append(extension)
+                step = extension.route[-1]
+                carrier = find_carrier(step)
+                is_chosen = step in self.entry or step.is_own or carrier == reached or carrier in self._named
+                if not is_chosen and (conflict := find_code_conflict(self._history, step)):
+                    yield conflict
 
-    def _differ(self, hop: Transform, rival: Transform) -> bool:
-        return bool(find_differences(self._graph, (hop,), (rival,)))
+    def _is_rollback(self, step: Transform) -> bool:
+        carrier = find_carrier(step)
+        return not carrier.startswith(WAYPOINT) and self._history.is_return(self._history.version_of(carrier))
 
     def _cut_loops(self, route: Route) -> Route:
-        """A route without the steps between two versions of one type that give every field back, or only lose it."""
-        version_of = self._history.version_of
-        for start, first in enumerate(route):
+        """Remove the idle loops from a route, the longest first."""
+        for start in range(len(route)):
             for end in range(len(route), start + 1, -1):
-                are_versions = not (first.source.startswith(WAYPOINT) or route[end - 1].target.startswith(WAYPOINT))
-                if are_versions and version_of(route[end - 1].target) in self._history.equals_of(
-                    version_of(first.source)
-                ):
-                    for hop in route[start:end]:
-                        self._check(hop)
-                    equivalences = find_equivalences(self._graph, route[start:end])
-                    if {*equivalences.values()} <= {Equivalence.SAME, Equivalence.INTERRUPTED}:
-                        return route[:start] + self._cut_loops(route[end:])
+                if self._is_idle_loop(route[start:end]):
+                    return route[:start] + self._cut_loops(route[end:])
         return route
 
-    def _follow(self, route: Route) -> ComposedRoute:
-        passage = self.direct
-        for hop in (*self.entry, *route):
-            passage = passage.longer.get(id(hop)) or passage.longer.setdefault(id(hop), self._extend(passage, hop))
-        return passage
+    def _is_idle_loop(self, steps: Route) -> bool:
+        """Whether steps return to the type at which they began, and give every field back or only lose it."""
+        history = self._history
+        first = steps[0].source
+        last = steps[-1].target
+        if first.startswith(WAYPOINT) or last.startswith(WAYPOINT):  # an intermediate schema is no version
+            return False
+        if history.version_of(last) not in history.equals_of(history.version_of(first)):
+            return False
+        for step in steps:
+            self._check(step)
+        return set(find_equivalences(self._graph, steps).values()) <= {Equivalence.SAME, Equivalence.INTERRUPTED}
 
-    def _extend(self, passage: ComposedRoute, hop: Transform) -> ComposedRoute:
-        self._check(hop)
-        program, route = self._graph.program(hop), (*passage.route, hop)
+    def _compose(self, route: Route) -> ComposedRoute:
+        composed = self.direct
+        for step in (*self.entry, *route):
+            extension = composed.extensions.get(id(step))
+            if extension is None:
+                extension = self._extend(composed, step)
+                composed.extensions[id(step)] = extension
+            composed = extension
+        return composed
+
+    def _extend(self, composed: ComposedRoute, step: Transform) -> ComposedRoute:
+        self._check(step)
+        program = self._graph.program(step)
+        route = (*composed.route, step)
+        turns = step.is_derived != route[0].is_derived and not step.source.startswith(WAYPOINT)
+        is_flawed = bool(self._flaws) and step in self._flaws
         return ComposedRoute(
             route,
-            self._graph.known(hop.target),
-            compose_effects(passage.effects, program) if passage.route else programs_to_effects([program]),
-            passage.is_detour or (hop.is_derived != route[0].is_derived and not hop.source.startswith(WAYPOINT)),
-            passage.can_run and not (self._flaws and hop in self._flaws),
+            record=self._graph.known(step.target),
+            effects=compose_effects(composed.effects, program) if composed.route else programs_to_effects([program]),
+            is_detour=composed.is_detour or turns,
+            can_run=composed.can_run and not is_flawed,
         )
 
-    def _check(self, hop: Transform) -> None:
+    def _check(self, step: Transform) -> None:
+        """Raise FlawedStepError if a step does not compile, costs too much or keeps state."""
         try:
-            program = self._graph.program(hop)
+            program = self._graph.program(step)
         except MorphError as error:
-            raise FlawedStepError(hop, Problem(error.code, error.reason, str(hop)), is_wrong=True) from error
+            raise FlawedStepError(step, Problem(error.code, error.reason, str(step)), is_wrong=True) from error
         if self._max_cost < math.inf and (cost := nominal_cost(program)) > self._max_cost:
             reason = f"the transform may take {cost:g} operations, more than {self._max_cost:g}"
-            raise FlawedStepError(hop, Problem("MORPH_TOO_COSTLY", reason, str(hop)), is_wrong=True)
-        if program.checked.statics and hop not in self._flaws:  # the records of a read have no order
+            raise FlawedStepError(step, Problem("MORPH_TOO_COSTLY", reason, str(step)), is_wrong=True)
+        if program.checked.statics and step not in self._flaws:  # the records of a read have no order
             reason = f"it keeps state ({', '.join(program.statics)})"
-            raise FlawedStepError(hop, Problem("MORPH_BAD_TRANSFORM", reason, str(hop)), is_wrong=False)
-
-
-def _carrier(hop: Transform) -> Key:
-    return hop.target if hop.is_derived else hop.source
+            raise FlawedStepError(step, Problem("MORPH_BAD_TRANSFORM", reason, str(step)), is_wrong=False)

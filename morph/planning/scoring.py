@@ -1,4 +1,8 @@
-"""`Scorer`: compares record types with a reader's, and puts the result into an answer."""
+"""Compares record types with a reader's by MaxMatch, and turns the ranked candidates into an answer.
+
+If the best candidate is within the thresholds, the answer is a `Resolution`. Otherwise it is a `Rejection`, whose hint
+suggests the `changes` or the threshold that would make this candidate match.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +11,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from itertools import islice
 from types import MappingProxyType
+from typing import NamedTuple
 
 from ecode.suggest import did_you_mean
 from ecode.types import Record
@@ -31,8 +36,15 @@ MAX_CANDIDATES = 8
 CHANGES_SHOWN = 20
 
 
+class _Explanation(NamedTuple):
+    """Why a format is rejected, and what would help."""
+
+    reason: str
+    hint: str
+
+
 class Scorer:
-    """`labels` gives the version of each format, for the messages of a graph that shows versions."""
+    """Scores formats for one reader. `labels` gives the version of each format, for messages."""
 
     def __init__(
         self,
@@ -42,7 +54,9 @@ class Scorer:
         units: Units,
         labels: Callable[[], Mapping[Key, str]],
     ) -> None:
-        self.graph, self.policy, self.matcher = graph, policy, Matcher(wanted, policy, units)
+        self.graph = graph
+        self.policy = policy
+        self.matcher = Matcher(wanted, policy, units)
         self._labels = labels if graph.shows_versions else dict[Key, str]
         self._scores: dict[tuple[Key, tuple[Path, ...]], tuple[list[Candidate], int]] = {}
 
@@ -62,8 +76,8 @@ class Scorer:
 
         A reader's own transform leaves them so on purpose, but was not written for a type that only joins it.
         """
-        is_own = not is_joined and any(hop.is_own for hop in route)
-        return any(hop.is_derived for hop in route) or (self.policy.unwritten_is_missing and not is_own)
+        is_own = not is_joined and any(step.is_own for step in route)
+        return any(step.is_derived for step in route) or (self.policy.unwritten_is_missing and not is_own)
 
     def answer(
         self,
@@ -75,58 +89,71 @@ class Scorer:
         unwritten: tuple[Path, ...],
         donors: Iterable[Key] = (),
     ) -> Resolution | Rejection:
-        """The answer for candidates. The first takes a route, which leaves some fields unwritten, and may have fields
-        of other formats, the donors."""
-        common = incoming, self.graph.known(incoming).name, considered, passed_over, problems
-        names = self._wanted(unwritten, considered[0]) if considered else ()
+        """Accept the first of the ranked candidates, or reject the incoming format.
+
+        Args:
+            passed_over: the number of further candidates.
+            route, unwritten: the steps of the first candidate, and the fields that they leave empty.
+            donors: the formats to which its columns are bound.
+        """
+        name = self.graph.known(incoming).name
+        common = incoming, name, considered, passed_over, problems
+        names = self._name_wanted(unwritten, considered[0]) if considered else ()
         if not is_accepted(considered):
-            reason, hint = self._why(common[1], considered, donors)
+            reason, hint = self._explain_mismatch(considered[0], donors) if considered else self._explain_name(name)
             if not record_to_fields(self.graph.known(incoming)).keys().isdisjoint(unwritten):
                 reason += "; fields of the same name may have another meaning there"
             if names:
                 reason += f"; no transform writes {', '.join(names[:FIELDS_SHOWN])}"
             if names and considered[0].verdict is Verdict.MISMATCH_RATIO:
                 entry = "upgrade" if route and route[-1].is_derived else "changes"
-                hint = f"fill them with `{entry}`; or {_accept(considered[0])}"
+                hint = f"fill them with `{entry}`; or {_suggest_threshold(considered[0])}"
             return Rejection(*common, reason, hint)
         best = considered[0]
-        return Resolution(*common, route, best.wanted, best.comparison, self._fields(best.reached, best.wanted), names)
+        return Resolution(
+            *common, route, best.wanted, best.comparison, self._map_fields(best.reached, best.wanted), names
+        )
 
     def with_versions(self, answer: Resolution | Rejection) -> Resolution | Rejection:
-        keys = [answer.incoming, *(key for pair in answer.considered for key in (pair.reached, pair.wanted))]
-        keys += (
-            [key for hop in answer.route for key in (hop.target, hop.source)] if isinstance(answer, Resolution) else []
-        )
-        keys += [key for problem in answer.problems for key in problem.at.split()]
-        versions = self._labels()
-        return replace(answer, versions=tuple({key: versions[key] for key in keys if key in versions}.items()))
+        """Add to an answer the version of each format that it mentions."""
+        keys = [answer.incoming]
+        for candidate in answer.considered:
+            keys += [candidate.reached, candidate.wanted]
+        if isinstance(answer, Resolution):
+            for step in answer.route:
+                keys += [step.target, step.source]
+        for problem in answer.problems:
+            keys += problem.at.split()
+        labels = self._labels()
+        versions = {key: labels[key] for key in keys if key in labels}
+        return replace(answer, versions=tuple(versions.items()))
 
-    def _why(self, name: str, considered: tuple[Candidate, ...], donors: Iterable[Key]) -> tuple[str, str]:
-        """Why nothing matches, and what would help."""
-        if considered:
-            best, versions = considered[0], self._labels()
-            units = self.matcher.units[best.wanted]
-            if best.verdict is Verdict.UNITS:
-                conflicting = (key for key in (best.reached, *donors) if units.conflict(self.graph.known(key)))
-                best = replace(best, reached=next(conflicting, best.reached))
-            wanted, reached = (versions.get(key, key) for key in (best.wanted, best.reached))
-            transform = f"add a transform from {reached} to {wanted}{self._show_changes(best)}"
-            if conflict := units.conflict(self.graph.known(best.reached)):
-                return str(conflict), f"{transform}, which converts the unit; or leave the field out"
-            reason = f"the nearest reader schema is {wanted} with {describe(best.comparison)}: {best.verdict}"
-            if best.verdict is Verdict.DIFF:
-                return reason, f"{transform}; or raise diffThreshold"
-            return reason, f"{transform}; or {_accept(best)}"
+    def _explain_mismatch(self, best: Candidate, donors: Iterable[Key]) -> _Explanation:
+        units = self.matcher.units[best.wanted]
+        if best.verdict is Verdict.UNITS:  # name the format that the conflicting field comes from
+            conflicting = (key for key in (best.reached, *donors) if units.conflict(self.graph.known(key)))
+            best = replace(best, reached=next(conflicting, best.reached))
+        labels = self._labels()
+        wanted = labels.get(best.wanted, best.wanted)
+        reached = labels.get(best.reached, best.reached)
+        transform = f"add a transform from {reached} to {wanted}{self._show_changes(best)}"
+        if conflict := units.conflict(self.graph.known(best.reached)):
+            return _Explanation(str(conflict), f"{transform}, which converts the unit; or leave the field out")
+        reason = f"the nearest reader schema is {wanted} with {describe(best.comparison)}: {best.verdict}"
+        threshold = "raise diffThreshold" if best.verdict is Verdict.DIFF else _suggest_threshold(best)
+        return _Explanation(reason, f"{transform}; or {threshold}")
+
+    def _explain_name(self, name: str) -> _Explanation:
         names = sorted({record.name for record in self.matcher.wanted.values()})
-        near = f"the format is called {name!r}; is a reader schema misspelled?" if did_you_mean(name, names) else ""
-        return (
-            f"no reader schema has the name {name!r}; wanted: {', '.join(names) or 'nothing'}",
-            near or f"call the reader schema {name!r}, or add a transform to it",
-        )
+        reason = f"no reader schema has the name {name!r}; wanted: {', '.join(names) or 'nothing'}"
+        if did_you_mean(name, names):
+            return _Explanation(reason, f"the format is called {name!r}; is a reader schema misspelled?")
+        return _Explanation(reason, f"call the reader schema {name!r}, or add a transform to it")
 
     def _show_changes(self, candidate: Candidate) -> str:
         """The short form that would make a candidate match, as far as names and types suggest it."""
-        graph, wanted = self.graph, self.matcher.wanted[candidate.wanted]
+        graph = self.graph
+        wanted = self.matcher.wanted[candidate.wanted]
         try:
             key = graph.find_type(wanted)
             renames = NO_RENAMES if key is None else known_renames(graph, key, candidate.reached)
@@ -137,16 +164,16 @@ class Scorer:
             return f', such as "changes": {changes_to_json(changes)}'
         return f', whose "changes" begin with {changes_to_json(dict(islice(changes.items(), CHANGES_SHOWN)))}'
 
-    def _fields(self, reached: Key, wanted: Key) -> tuple[StructMap, ...]:
+    def _map_fields(self, reached: Key, wanted: Key) -> tuple[StructMap, ...]:
         return map_fields(self.graph.known(reached), self.matcher.wanted[wanted], self.policy.convertible)
 
-    def _wanted(self, paths: tuple[Path, ...], candidate: Candidate) -> tuple[str, ...]:
+    def _name_wanted(self, paths: tuple[Path, ...], candidate: Candidate) -> tuple[str, ...]:
         """The paths that are fields of a candidate's wanted type, as text."""
         wanted = record_to_paths(self.matcher.wanted[candidate.wanted]) if paths else ()
         return tuple(".".join(path) for path in wanted if path in paths)
 
 
-def _accept(candidate: Candidate) -> str:
+def _suggest_threshold(candidate: Candidate) -> str:
     ratio = math.ceil(candidate.comparison.mismatch_ratio * 100) / 100
     return f"accept the empty fields with mismatchThreshold={ratio:g}"
 

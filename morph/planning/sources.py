@@ -1,4 +1,13 @@
-"""`SourceFinder`: for the records of one format, the source of each bound column."""
+"""Finds the source of each bound column for the records of one format.
+
+The *bound* field is the one that the column shows; the *stored* field is the format's field of the same name, if it has
+one. `SourceFinder.find_one` takes the first of these that applies:
+
+1. The stored field, if the route to the bound version copies it unchanged.
+2. The stored field, if it keeps its meaning along the route, whatever the programs do with it (`_passes_by_name`).
+3. The effect of the route, such as `1.8 * temp + 32`. A mere copy bypasses narrower types on the way, so an int64
+   that was an int16 in the bound version reaches an int64 column whole.
+"""
 
 from __future__ import annotations
 
@@ -15,129 +24,175 @@ from morph.planning.columns import field_to_kind, fold, record_to_folded
 from morph.planning.format_plan import ColumnSource
 from morph.planning.routes import ComposedRoute, RouteFinder
 from morph.shortform.numbers import count_decimals
-from morph.transforms import WAYPOINT, TransformGraph
+from morph.transforms import WAYPOINT, Route, TransformGraph
 from morph.units import Path, record_to_fields, record_to_leaves, units_differ, units_match
 from morph.versions import Version, record_to_shape
 
 Fits = Callable[[Record, Record, Path], bool]
-"""Whether a field of the first record type can fill a column that has the form of its namesake in the second."""
+"""Whether a field of the first record type can fill a column that is bound to the same path in the second."""
 
 
 @dataclass
 class SourceFinder:
-    """
+    """Finds sources along the routes of one format.
+
     Attributes:
         columns: the types of the columns, as far as they are known.
-        prefers_own: whether a field that keeps its meaning passes by name on any route, and not only on a detour.
+        prefers_stored: whether a field that keeps its meaning passes by name on any route, and not only on a detour.
         asked: for a table, the columns that the user named, in lower case; the others are optional.
     """
 
     graph: TransformGraph
-    passages: RouteFinder
+    route_finder: RouteFinder
     fits: Fits
     columns: Record | None
-    prefers_own: bool
+    prefers_stored: bool
     asked: Collection[Path] | None = None
 
     def __post_init__(self) -> None:
-        self._record = self.passages.direct.record
-        self._own = record_to_fields(self._record)
+        self._record = self.route_finder.direct.record
+        self._stored = record_to_fields(self._record)
 
-    def find(self, references_: Mapping[Path, Version]) -> dict[Path, ColumnSource]:
-        """Raises what `RouteFinder.to` raises."""
+    def find(self, versions: Mapping[Path, Version]) -> dict[Path, ColumnSource]:
+        """Find the sources of columns, given the version of each. Raises what `RouteFinder.to` raises."""
         sources: dict[Path, ColumnSource] = {}
-        entered: set[Path] = {()}
-        for path, version in references_.items():
-            if path[:-1] not in entered:
+        split_structures: set[Path] = {()}  # each of their parts has a source of its own
+        for path, version in versions.items():
+            if path[:-1] not in split_structures:
                 continue
-            passage, own = self.passages.to(version), self._own.get(path)
-            if (given := record_to_fields(passage.record).get(path)) is None:
+            reference = self.route_finder.to(version).record
+            bound = record_to_fields(reference).get(path)
+            if bound is None:
                 continue
-            is_value = path in record_to_leaves(passage.record)
-            if not is_value and (own is None or field_to_kind(own) == field_to_kind(given)):
-                entered.add(path)
+            stored = self._stored.get(path)
+            is_structure = path not in record_to_leaves(reference)
+            if is_structure and (stored is None or field_to_kind(stored) == field_to_kind(bound)):
+                split_structures.add(path)
             else:
                 sources[path] = self.find_one(path, version, path)
         return sources
 
     def find_one(self, path: Path, version: Version, column: Path) -> ColumnSource:
-        """The source of a column that shows a field of a version as a whole."""
-        passage = self.passages.to(version)
-        if not passage.route:
+        """Find the source of a column that shows the field `path` of a version as a whole."""
+        composed = self.route_finder.to(version)
+        if not composed.route:
             return ColumnSource(Copy(path), ())
-        own, given = self._own.get(path), record_to_fields(passage.record)[path]
-        effect = _find_effect(passage, path)
-        if own is not None and isinstance(effect, Copy) and effect.source == path and _is_kept(effect, own, given):
-            return ColumnSource(effect, passage.route if passage.can_run else ())
-        if own is not None and self._passes_by_name(path, passage, effect, own, given):
-            return ColumnSource(Copy(path), ())
-        if not effect.sources and (other := self.passages.between_equals(version)):
-            better = _find_effect(other, path)
+        stored = self._stored.get(path)
+        bound = record_to_fields(composed.record)[path]
+        effect = _find_effect(composed, path)
+        if stored is not None:
+            if isinstance(effect, Copy) and effect.source == path and _is_kept(effect, stored, bound):
+                return ColumnSource(effect, composed.route if composed.can_run else ())
+            if self._passes_by_name(path, composed, effect, stored, bound):
+                return ColumnSource(Copy(path), ())
+
+        # After a rollback, another version of the same type may have a route that does not lose the field.
+        if not effect.sources and (shortcut := self.route_finder.between_equals(version)):
+            better = _find_effect(shortcut, path)
             if better.sources or (isinstance(effect, Unwritten) and isinstance(better, Computed)):
-                passage, effect = other, better
-        is_by_name = passage.is_detour or any(hop.target.startswith(WAYPOINT) for hop in passage.route)
-        if own is None and is_by_name and not effect.sources and fold(path) in record_to_folded(self._record):
-            return ColumnSource(Unwritten(), ())  # the column finds the field in its other spelling
-        is_optional = isinstance(effect, Computed) and self.asked is not None and fold(path) not in self.asked
-        is_optional = is_optional and (own is None or self.fits(self._record, passage.record, path))
-        source = ColumnSource(effect, passage.route if passage.can_run else None, passage.record, None, is_optional)
-        return self._straighten(path, source, given, column)
+                composed = shortcut
+                effect = better
+        if stored is None and not effect.sources and self._takes_other_spelling(path, composed):
+            return ColumnSource(Unwritten(), ())
 
-    def _passes_by_name(self, path: Path, passage: ComposedRoute, effect: Effect, own: Field, given: Field) -> bool:
-        if not (self.prefers_own or passage.is_detour):
+        is_optional = isinstance(effect, Computed) and self._is_optional(path, composed)
+        route = composed.route if composed.can_run else None
+        source = ColumnSource(effect, route, composed.record, is_optional=is_optional)
+        wanted = None if self.columns is None else record_to_folded(self.columns).get(fold(column))
+        if wanted is None:
+            return source
+        return self._copy_decimal(path, source, bound, wanted) or self._copy_number(source, bound, wanted) or source
+
+    def _takes_other_spelling(self, path: Path, composed: ComposedRoute) -> bool:
+        """Whether a column that the route leaves empty may take a stored field whose name differs only in case."""
+        if fold(path) not in record_to_folded(self._record):
             return False
-        equivalence, is_empty = find_equivalence(self.graph, passage.route, path), not effect.sources
-        if not self.fits(self._record, passage.record, path):
-            # Where no step converts it, the conflict of units or shapes stays, and is an error.
-            is_unconverted = effect == Copy(path) and units_differ(own.notes.units, given.notes.units)
-            steps = (self.graph.effects((hop,)) for hop in passage.route if not hop.is_derived)
-            is_left_out = any(isinstance(effects.get(path), Unwritten) for effects in steps)
-            is_kept = all(path in record_to_fields(self.graph.known(hop.target)) for hop in passage.route)
-            return self.asked is not None and (is_unconverted or (is_left_out and is_kept))
-        if any(path not in record_to_fields(self.graph.known(hop.target)) for hop in self.passages.entry):
-            return True  # no step speaks of this field of an unlinked type
-        if equivalence is Equivalence.REBUILT:
-            return is_empty and record_to_shape(self._record) == record_to_shape(passage.record)
-        if equivalence is Equivalence.INTERRUPTED:
-            return passage.is_detour and (is_empty or units_match(own.notes.units, given.notes.units))
-        # An expression that keeps the scale may still replace the values that the reader's version lacks.
-        is_chosen = isinstance(effect, Computed) and not (is_empty or effect.exact or effect.is_in_place)
-        is_chosen |= isinstance(effect, Linear) and bool(own.notes.symbols)  # by their numbers, not their names
-        return equivalence is Equivalence.SAME and not (is_chosen and self.asked is None and not passage.is_detour)
+        return composed.is_detour or any(step.target.startswith(WAYPOINT) for step in composed.route)
 
-    def _straighten(self, path: Path, source: ColumnSource, given: Field, place: Path) -> ColumnSource:
-        """A copy goes straight into the column's type, never through a narrower one."""
-        column = None if self.columns is None else record_to_folded(self.columns).get(fold(place))
-        if column and source.route and source.reference and count_decimals(column.notes) > count_decimals(given.notes):
-            origin = find_original(self.graph, source.route, path, source.effect.sources) or ()
-            if len(origin) == len(path) and self._own[origin].notes.logical == column.notes.logical:
-                return ColumnSource(Copy(origin), None, graft(source.reference, {path: Donor(self._record, origin)}))
+    def _is_optional(self, path: Path, composed: ComposedRoute) -> bool:
+        """Whether a column is null where it cannot be computed, since nobody has asked for it."""
+        if self.asked is None or fold(path) in self.asked:
+            return False
+        return path not in self._stored or self.fits(self._record, composed.record, path)
+
+    def _passes_by_name(self, path: Path, composed: ComposedRoute, effect: Effect, stored: Field, bound: Field) -> bool:
+        """Whether the stored field fills the column, in place of the effect of the route."""
+        if not (self.prefers_stored or composed.is_detour):
+            return False
+        is_table = self.asked is not None
+        if not self.fits(self._record, composed.record, path):
+            # Where no step converts it, the conflict of units or shapes stays, and is an error.
+            is_unconverted = effect == Copy(path) and units_differ(stored.notes.units, bound.notes.units)
+            return is_table and (is_unconverted or self._is_forgotten(path, composed.route))
+        if not self._exists_along(path, self.route_finder.entry):
+            return True  # no step speaks of this field of an unlinked type
+
+        is_empty = not effect.sources
+        match find_equivalence(self.graph, composed.route, path):
+            case Equivalence.SAME:
+                return is_table or composed.is_detour or not _may_replace_values(effect, stored)
+            case Equivalence.INTERRUPTED:
+                return composed.is_detour and (is_empty or units_match(stored.notes.units, bound.notes.units))
+            case Equivalence.REBUILT:
+                return is_empty and record_to_shape(self._record) == record_to_shape(composed.record)
+            case Equivalence.REDEFINED:
+                return False
+
+    def _is_forgotten(self, path: Path, route: Route) -> bool:
+        """Whether a written step leaves a field empty, although every version on the route has it."""
+        effects = (self.graph.effects((step,)).get(path) for step in route if not step.is_derived)
+        return any(isinstance(effect, Unwritten) for effect in effects) and self._exists_along(path, route)
+
+    def _exists_along(self, path: Path, route: Route) -> bool:
+        return all(path in record_to_fields(self.graph.known(step.target)) for step in route)
+
+    def _copy_decimal(self, path: Path, source: ColumnSource, bound: Field, column: Field) -> ColumnSource | None:
+        """Return a direct copy of a stored decimal, if the route would round off digits that the column can hold."""
+        if not (source.route and source.reference) or count_decimals(column.notes) <= count_decimals(bound.notes):
+            return None
+        origin = find_original(self.graph, source.route, path, source.effect.sources) or ()
+        if len(origin) != len(path) or self._stored[origin].notes.logical != column.notes.logical:
+            return None
+        return ColumnSource(Copy(origin), None, graft(source.reference, {path: Donor(self._record, origin)}))
+
+    def _copy_number(self, source: ColumnSource, bound: Field, column: Field) -> ColumnSource | None:
+        """Return a direct copy of a stored number, if the route would copy it through a narrower type."""
         assigned = effect_to_assignment(source.effect)
-        if not isinstance(assigned, Copy) or len({op.type for op in assigned.operations}) < 2:
-            return source
-        stored = _to_number(self._own.get(find_exact_source(source.effect) or ()))
+        if not isinstance(assigned, Copy):
+            return None
+        types = {operation.type for operation in assigned.operations}
+        if len(types) < 2:
+            return None
+        stored = _to_number(self._stored.get(find_exact_source(source.effect) or ()))
         wanted = _to_number(column)
-        if stored is None or wanted is None or _to_number(given) is None:
-            return source
-        if all(_holds(step.type, stored) or _holds(step.type, wanted) for step in assigned.operations):
-            return source
+        if stored is None or wanted is None or _to_number(bound) is None:
+            return None
+        if all(_holds(type_, stored) or _holds(type_, wanted) for type_ in types):
+            return None
         number = wanted if wanted.kind is Kind.FLOAT else stored  # the column checks whole numbers
         if source.is_optional and not _holds(wanted, number):
-            return source
+            return None
         copy = Copy(assigned.source, (Operation("as", stored), Operation("as", number)))
         return ColumnSource(copy, None, source.reference, number)
 
 
-def _find_effect(passage: ComposedRoute, path: Path) -> Effect:
-    effect = effect_at(passage.effects, path)
-    return Unwritten() if isinstance(effect, Computed) and not passage.can_run else effect
+def _may_replace_values(effect: Effect, stored: Field) -> bool:
+    """An expression that keeps the scale may still replace the values that the reader's version lacks."""
+    if isinstance(effect, Computed):
+        return bool(effect.sources) and not (effect.exact or effect.is_in_place)
+    return isinstance(effect, Linear) and bool(stored.notes.symbols)  # it maps symbols by number, not by name
 
 
-def _is_kept(copy: Copy, own: Field, given: Field) -> bool:
+def _find_effect(composed: ComposedRoute, path: Path) -> Effect:
+    effect = effect_at(composed.effects, path)
+    return Unwritten() if isinstance(effect, Computed) and not composed.can_run else effect
+
+
+def _is_kept(copy: Copy, stored: Field, bound: Field) -> bool:
     """Whether a copy has one type and one meaning from end to end."""
-    meanings = {(field.notes.logical, field.notes.symbols) for field in (own, given)}
-    is_alike = own.type == given.type or shape(own.type) == shape(given.type) or any(references(own.type))
-    means_same = len(meanings) == 1 and units_match(own.notes.units, given.notes.units)
+    meanings = {(field.notes.logical, field.notes.symbols) for field in (stored, bound)}
+    is_alike = stored.type == bound.type or shape(stored.type) == shape(bound.type) or any(references(stored.type))
+    means_same = len(meanings) == 1 and units_match(stored.notes.units, bound.notes.units)
     return is_alike and means_same and len({operation.type for operation in copy.operations}) < 2
 
 

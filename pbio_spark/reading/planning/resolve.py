@@ -34,6 +34,7 @@ from functools import cached_property
 
 from ecode.types import Default, Record, Struct, references
 from morph import Key, Problem, Rejection, Transform
+from morph.chains.record_route import NamedProgram
 from morph.effects import Unwritten, effect_to_assignment
 from morph.grafts import Donor, graft
 from morph.history import History
@@ -168,7 +169,7 @@ def _is_doubt(problem: Problem) -> bool:
 
 
 def _plan_to_route(plan: FormatPlan, history: History) -> RecordRoute:
-    steps = {hop: (_name_step(hop, history), history.graph.program(hop)) for hop in plan.steps}
+    steps = {hop: NamedProgram(_name_step(hop, history), history.graph.program(hop)) for hop in plan.steps}
     text = (
         f"via {', '.join(hop.target for hop in plan.steps if hop.target in history.labels)}" if plan.steps else "direct"
     )

@@ -1,0 +1,135 @@
+"""Joins a type that no step links to the nearest version of a history.
+
+A sender may write `{id, temp, note}` without a history, beside versions in which `temp` went from degF to degC.
+MaxMatch finds the nearest versions. If they agree on the meaning of the sender's fields, an *entry step* copies these
+fields by name to the first of them, and routes go on from there. Otherwise the type stays apart, with a `Conflict`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple
+
+from ecode.types import Record
+from morph.comparison.convertible import shape
+from morph.equivalence import Equivalence, find_equivalences
+from morph.errors import MorphError
+from morph.history import History
+from morph.matcher import Matcher
+from morph.planning.reader import ReaderSpec
+from morph.policy import PAPER, Policy
+from morph.resolution import Candidate, Verdict
+from morph.transforms import Key, Route, copy_by_name
+from morph.units import NO_UNITS, Path, Units, record_to_leaves
+from morph.versions import Version
+
+
+@dataclass(frozen=True, slots=True)
+class Conflict:
+    """Two versions that fit a type equally well, and those of its fields that have different meanings in them."""
+
+    first: Version
+    second: Version
+    fields: tuple[Path, ...]
+
+
+class _Distance(NamedTuple):
+    """How far a version is from a type: two measures of MaxMatch, then the number of fields with another type."""
+
+    missing: float
+    diff: float
+    retyped: int
+
+
+class Joiner:
+    """Finds the entry step of each format once.
+
+    Attributes:
+        conflicts: the formats so far that join no version, since they fit two.
+    """
+
+    def __init__(self, history: History, reader: ReaderSpec) -> None:
+        self._history = history
+        self._reader = reader
+        self._entries: dict[Key, Route] = {}
+        self.conflicts: dict[Key, Conflict] = {}
+
+    def find_entry(self, key: Key) -> Route:
+        """Return the entry step of a format as a route, which is empty if the format joins no version."""
+        if key not in self._entries:
+            self._entries[key] = ()
+            if self._needs_entry(self._history.version_of(key)):
+                with suppress(MorphError):  # its fields still match by name
+                    self._entries[key] = self._write_entry(key)
+        return self._entries[key]
+
+    def _needs_entry(self, version: Version) -> bool:
+        history = self._history
+        if not history.linked or version in history.linked or not self._reader.policy.same_name:
+            return False
+        is_wanted = any(history.find_version(record) is version for _, record in self._reader.types)
+        return not is_wanted
+
+    def _write_entry(self, key: Key) -> Route:
+        graph = self._history.graph
+        nearest = self._list_nearest(graph.known(key))
+        if not nearest:
+            return ()
+        if conflict := self._find_conflict(graph.known(key), nearest):
+            self.conflicts[key] = conflict
+            return ()
+        entry = copy_by_name(graph, key, nearest[0].key)
+        graph.program(entry)  # raises if the step does not compile
+        return (entry,)
+
+    def _list_nearest(self, record: Record) -> list[Version]:
+        distances = {}
+        for version, candidate in compare_versions(self._history, record, self._joinable).items():
+            if candidate.verdict is Verdict.ACCEPTED:
+                retyped = count_retyped(record, self._history.graph.known(version.key))
+                distances[version] = _Distance(candidate.comparison.missing, candidate.comparison.diff, retyped)
+        least = min(distances.values(), default=None)
+        return [version for version, distance in distances.items() if distance == least]
+
+    @cached_property
+    def _joinable(self) -> list[Version]:
+        """The versions of declared steps. A mere extension must not change the meaning of other files."""
+        linked = self._history.linked
+        parents = {parent for version in linked if version.base is None for parent in version.parents}
+        return [version for version in linked if version.base is None or version in parents]
+
+    def _find_conflict(self, record: Record, versions: Sequence[Version]) -> Conflict | None:
+        """How versions that fit a type equally well differ in the meaning of its fields, if they do."""
+        history = self._history
+        first, *others = versions
+        routes = history.find_routes(first.key) if others else {}
+        for other in others:
+            with suppress(MorphError):  # the route reports it
+                equivalences = find_equivalences(history.graph, routes.get(other, ()), record_to_leaves(record))
+                if fields := tuple(path for path in equivalences if equivalences[path] is Equivalence.REDEFINED):
+                    return Conflict(first, other, fields)
+        return None
+
+
+def compare_versions(
+    history: History, record: Record, versions: Iterable[Version], policy: Policy = PAPER, units: Units = NO_UNITS
+) -> dict[Version, Candidate]:
+    """Compare versions with a type by MaxMatch. Versions whose name the policy rules out are left out."""
+    matcher = Matcher({"": record}, policy, units)
+    candidates = {}
+    for version in versions:
+        best, _ = matcher.best("", history.graph.known(version.key), 1)
+        if best:
+            candidates[version] = best[0]
+    return candidates
+
+
+def count_retyped(record: Record, other: Record) -> int:
+    """Count the fields that two record types share by name, but not by the type of their values."""
+    fields = record_to_leaves(record)
+    other_fields = record_to_leaves(other)
+    shared = fields.keys() & other_fields.keys()
+    return sum(shape(fields[path].type).core != shape(other_fields[path].type).core for path in shared)

@@ -69,3 +69,8 @@ def read(text="", path="in", **options):
 
 def measured(unit):
     return {"r": {"x": {"type": "float64", "units": unit}}}
+
+
+def evaluating(call, **names):
+    """Adapts a call to a remedy that is an expression of Python over the names."""
+    return lambda code: call(eval(code, names))

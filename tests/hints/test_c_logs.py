@@ -1,11 +1,13 @@
 """The hints about C headers and raw records."""
 
+import json
 import struct
 from functools import partial
 from pathlib import Path
 
 import pytest
 
+from tests.c.test_ulog import make_log
 from tests.hints.following import SUGGESTED, Hint, put, read
 
 BODY = "{ unsigned char a; int b; }"
@@ -33,6 +35,19 @@ def log(header, data=PADDED, **options):
 def write_include():
     Path("include").mkdir()
     Path("include/own.h").write_text("#pragma pack(1)\n")
+
+
+def read_versions(mapping):
+    Path("in/v1").mkdir(parents=True, exist_ok=True)
+    Path("in/v1/log.v1.bin").write_bytes(PADDED)
+    return read(path="in/v1", cHeader=json.dumps(eval(mapping, {"header": HEADER})))
+
+
+def read_flights(text):
+    flight = make_log(count=2)
+    Path("1.ulg").write_bytes(flight)
+    Path("2.ulg").write_bytes(flight.replace(b"float amps", b"flaot amps"))
+    return read(text, path=".", formatName="motors")["timestamp"]
 
 
 HINTS = [
@@ -99,6 +114,19 @@ HINTS = [
         remedy=r'cHeader=\1"log.h"}',
         given=partial(put, {"r": {"a": "uint8", "b": "int32"}}, {"a": 3, "b": 4}),
     ),
+    Hint(
+        log("struct head { char a; int b; };", cSync="a == 1"),
+        "such as (.*)",
+        ROW,
+        "cLength=sizeof(haed)",
+        r"cLength=\1",
+    ),
+    *(
+        Hint(read_versions, pattern, ROW, '{"v1": header}', r'{"\1": header}')
+        for pattern in (r"such as (\S+)", r" or (\S+),")
+    ),
+    Hint(read_versions, "json.dumps: (.*)", ROW, '{"v1/*": 5}'),
+    Hint(read_flights, r"ignoreCorruptFiles=\w+", [0, 1]),
 ]
 
 

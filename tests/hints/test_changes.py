@@ -37,6 +37,16 @@ def add_loads(program):
     return read_as_old({"r": {"load": "int64"}}, new, {"user": 1, "system": 2}, ecode=program)
 
 
+def read_null(type_, expression="x"):
+    old, new = {"r": {"v": f"{type_}[2]"}}, {"r": {"x": "*float64"}}
+    return read_as_old(old, new, {"x": None}, changes={"v": f"{{{expression}, 1}}"})
+
+
+def choose(expression):
+    row = {"a": 1, "b": 0, "x": 3, "y": 4}
+    return read_as_old({"r": {"v": "int64"}}, {"r": dict.fromkeys(row, "int64")}, row, changes={"v": expression})
+
+
 UNITS = [
     ("Km", "m", 1000),
     ("Kg", "g", 1000),
@@ -62,6 +72,8 @@ HINTS = [
     Hint(partial(change, "int64"), r"did you mean (\{.*\})", 2, '{"y": "v"}'),
     Hint(partial(change, "int64"), r"changes=(.*)\.\.\.\}", 3, "{}", r'\1"z"}'),
     Hint(add_loads, 'as a string: "(.*)"', 3, None),
+    Hint(partial(read_null, "float64"), 'a value, as in "(.*?)"', [0, 1], "x"),
+    Hint(choose, "as in C: (.*)", 3, "a > 0 ? x"),
 ]
 
 

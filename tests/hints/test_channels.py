@@ -1,14 +1,18 @@
 """The hints of channels, whose remedies are Python."""
 
+import logging
 from datetime import UTC, datetime, timedelta
 from functools import partial
+from shutil import rmtree
+from uuid import uuid4
 
 import pyarrow as pa
 import pytest
 
+import ecode.types
 import pbio_spark as pbio
 from pbio_spark.channels import Columns, Source, Submission
-from tests.hints.following import Hint, measured, read
+from tests.hints.following import Hint, evaluating, measured, read
 
 PLAIN = {"r": {"x": "float64"}}
 EVENTS = [{"x": 1.0}, {"x": 500.0}]
@@ -20,6 +24,7 @@ def run(code):
     names = {"space": space, "channel": space.channel("c"), "events": EVENTS, "pbio": pbio, "measured": measured}
     names |= {kind.__name__: kind for kind in (Columns, Source, Submission, datetime, timedelta, pbio.ChannelSpace)}
     names |= {"UTC": UTC, "path": "in", "pbio_spark": pbio, "PLAIN": PLAIN, "table": pa.table}
+    names |= {"ecode": ecode, "function": abs, "warn": logging.getLogger().warning, "uuid4": uuid4}
     exec(code, names)
     return read(channel="d" if "d" in [info.name for info in space.channels()] else "c", readerFormat="oldest")["x"]
 
@@ -68,8 +73,33 @@ def of_derivation(arguments, *rest, **named):
     return of_code(f"space.derive_channel('d', 'c', {arguments}); channel.submit(events)", *rest, **named)
 
 
+def of_source(arguments, opening, *rest, **named):
+    """A derivation whose events come from a space that is opened with further arguments. Its status has the hint."""
+    derive = f"space.derive_channel('d', 'c', exist_ok=True, {arguments})"
+    submit = f"ChannelSpace.open(path, {opening}).channel('c').submit(events)"
+    return of_code(f"{derive}; {submit}; warn(space.channel('d').status)", *rest, **named)
+
+
+SHARE = (
+    "name, values = 'p', {'least': 7}; %s\n"
+    "space.derive_channel('d', 'c', filter='{ return input.x > param.least; }', parameters=name, exist_ok=True)"
+)
 EVOLVE = "channel = space.evolve_channel('c', pbio.evolve(measured('km'), measured('m'), changes={}))"
 HINTS = [
+    *(
+        of_code(
+            f"{EVOLVE}; ChannelSpace.open(path).publish([Submission({arguments}, %s)])",
+            "",
+            r"(format=).*such as (r@1)",
+            [1],
+            r"\1'\2'",
+        )
+        for arguments in (
+            "'c', [dict(x=1.0)]",
+            "'c', table(dict(x=[1.0]))",
+            "None, table(dict(x=[1.0], to=['c'])), columns=Columns('to')",
+        )
+    ),
     Hint(receive, r"fail_on_loss=\w+", 7, "start='0.0.0'", r"start='0.0.0', \g<0>", lose_events),
     Hint(partial(read, channel="c", startingOffsets="0.0.0"), r"failOnDataLoss=\w+", {"x": [7]}, given=lose_events),
     Hint(receive, r"use (\w+),", 1, "start='first'", r"start='\1'", fill_space),
@@ -112,8 +142,11 @@ HINTS = [
     of_code("channel.submit(events, event_time=%s)", "5", "example: (.*)"),
     of_code("channel.submit(events, sequence=1, %s)", "", r"give (\w+=)", remedy=r"\1'p'"),
     of_code("channel.submit(events, sync_timeout=%s)", "'soon'", "such as (.*)"),
-    of_code(
-        "channel.submit(table({'x': [1.0], 'feed': ['a'], 'number': [1]}), columns=%s)", "['feed']", "such as (.*)", [1]
+    *(
+        of_code(
+            "channel.submit(table({'x': [1.0], 'feed': ['a'], 'number': [1]}), columns=%s)", wrong, "such as (.*)", [1]
+        )
+        for wrong in ("['feed']", "'feed'", "None")
     ),
     of_code(
         f"{EVOLVE}; version, format = measured('m'), PLAIN; channel.submit(events, format=%s)",
@@ -131,9 +164,74 @@ HINTS = [
         "'clock'",
         "such as (.*)",
     ),
+    of_code("with channel.sender(capacity=%s) as sender: sender.send(events[0])", "'much'", "such as (.*)", [1]),
+    of_code(
+        "ChannelSpace.create(f'memory://{space.root}', exist_ok=True, %s); channel.submit(events)",
+        "concentrator='required'",
+        r"concentrator='\w+'",
+    ),
+    of_code(
+        "name = 'c'; space.drop_channel(name); space.create_channel(name, PLAIN); %s.submit(events)",
+        "channel",
+        "again: `(.*)`",
+    ),
+    Hint(evaluating(store_price, **vars(ecode.types)), r"such as (.*\)),", {"price": [1.5]}, "5"),
+    of_code(f"{SHARE}; channel.submit(events)", "pass", r"(\S+, values\)) begins", [500], r"space.\1"),
+    of_code(
+        f"{SHARE % 'space.create_parameters(name, values, exist_ok=True)'}; space.%s; channel.submit(events)",
+        "set_parameters('d', {'least': 0})",
+        r"(set_p.*)\.\.\.",
+        remedy=r"\1{'least': 0})",
+    ),
+    of_code(
+        "name, values = str(uuid4()), {'n': 0}; space.%s\n"
+        "space.derive_channel('d', 'c', filter='{ param.n = 7; return input.x > 7; }', parameters=name)\n"
+        "channel.submit(events)",
+        "create_parameters(name, values)",
+        r"made with (.*\))",
+        [500],
+    ),
+    of_derivation("filter='{ return input.x > param.n; }', %s", "", r"give (\w+=\{)", [500], r"\1'n': 7}"),
+    of_derivation("filter='{ return state.n++; }', %s", "", r"give (\w+=\{)", [500], r"\1'n': 0}"),
+    of_source("filter='{ return clock() > 0; }', services=['clock']", "%s", "", r"source=Source\(.*?\)"),
+    of_source("filter='{ return clock() > 0; }', %s", "source=Source(services=['clock'])", "", r"services=\[.*\]"),
+    of_source(
+        "filter='{ return f(input.x) > 7; }', services=['double f(double x)']",
+        "source=Source(services=[%s])",
+        "'zzz'",
+        "(.*) makes one",
+        [500],
+    ),
+    of_source(
+        "filter='{ return input.x > temperature(-7); }', services=[%s]",
+        "source=Source(services=[ecode.service('double temperature(int sensor)', function)])",
+        "'zzz'",
+        "example: (.*)",
+        [500],
+    ),
+    *(
+        of_source(
+            "filter='{ return ++state.n; }', state={'n': 0}",
+            "%s",
+            f"source=Source({limit}=1)",
+            rf"source=Source\({limit}=",
+            remedy=r"\g<0>999)",
+        )
+        for limit in ("max_state", "max_states")
+    ),
 ]
 
 
 @pytest.mark.parametrize("hint", HINTS, ids=str)
 def test_the_hint_of_a_channel_publishes_the_right_events(hint, caplog):
     assert hint.follow(caplog) == hint.expected
+
+
+def test_a_space_that_was_replaced_opens_again_as_hinted(caplog):
+    create_space()
+    old = pbio.ChannelSpace.open("in")
+    old.channels()
+    rmtree("in")
+    pbio.ChannelSpace.create("in").create_channel("new", PLAIN)
+    call = evaluating(lambda space: space.channels()[0].name, old=old, ChannelSpace=pbio.ChannelSpace, path="in")
+    assert Hint(call, "again: `(.*)`", None, "old").follow(caplog) == "new"

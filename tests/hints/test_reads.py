@@ -1,6 +1,9 @@
 """The hints of reads, and the defaults that the reference prints."""
 
+import logging
 import re
+import shutil
+import subprocess
 from ast import literal_eval
 from dataclasses import fields
 from functools import partial
@@ -72,6 +75,19 @@ def recursive():
         writer.data(pbio.Format.of({"r": {"x": "float64", "next": "*r"}}), {"x": 1.0, "next": None})
 
 
+def two_channels():
+    space = pbio.ChannelSpace.create("in")
+    space.create_channel("a", KM).submit({"x": 1})
+    space.create_channel("b", pbio.evolve(KM, METRES, changes={})).submit({"x": 5000})
+
+
+def read_compressed(command):
+    plain("1.ffs")
+    packed = subprocess.check_output(command.split(), input=Path("1.ffs").read_bytes())
+    Path("1.ffs.zst").write_bytes(packed)
+    return read(path="1.ffs.zst")
+
+
 def read_with(name, **options):
     return lambda value: read(**{name: value}, **options)
 
@@ -141,6 +157,13 @@ PROGRAMS = [
     ),
 ]
 FILES = [
+    OfPlain(lambda path: read(path=path), r"such as (\S+),", BOTH, "", r"in/\1"),
+    *(
+        Hint(
+            partial(read, resync=True), pattern, BOTH, given=edited(lambda data: data[:-32] + b"\x7f" * 40 + data[-32:])
+        )
+        for pattern in (r"or with (\S+), it does",)
+    ),
     OfPlain(lambda path: read(path=path), SUGGESTED, BOTH, "in/1.fs", r"in/\1"),
     Hint(
         lambda text: read(text, path="in" if text else "in/**/*.ffs"),
@@ -237,6 +260,19 @@ VERSIONS = [
     Hint(partial(read, readerFormat=KM), r'"changes": \{.*?\}', LARGE, remedy=r"transforms=[{\g<0>}]", given=renamed),
     OfPlain(partial(read, readerFormat=WIDER), r"mismatchThreshold=[\d.]+", BOTH | {"a": [None] * 2, "b": [None] * 2}),
     OfPlain(partial(read, schema=pa.schema({"xx": pa.float64()})), r"onUnfilled=\w+", {"xx": [None] * 2}),
+    Hint(
+        partial(read, channels="a,b", filter="{ return input.x < 3; }"),
+        r"readerFormat=[\w@]+",
+        {"x": [1]},
+        given=two_channels,
+    ),
+    Hint(
+        lambda name: read(transforms=[{"from": "r@2", "to": name, "changes": {"x": "x / 1000.0"}}], readerFormat="r@1"),
+        r"versions as ([\w@]+)",
+        BOTH,
+        "r@2",
+        given=linked,
+    ),
 ]
 
 
@@ -260,3 +296,18 @@ def test_each_documented_default_is_accepted_and_means_the_default(table):
     defaults = {field.name: field.default for field in fields(table) if isinstance(field.default, str | int | float)}
     given = {name: documented[name] for name in map(option_name, defaults)}
     assert parse_table(table, given, *Scope) == defaults
+
+
+@pytest.mark.skipif(not shutil.which("zstd"), reason="needs zstd")
+def test_the_hinted_window_of_zstd_is_within_the_limit(caplog):
+    assert Hint(read_compressed, "such as (.*)", BOTH, "zstd --long=28").follow(caplog) == BOTH
+
+
+@pytest.mark.parametrize(
+    ("pattern", "values"), [(r"did, name the ID (\w+)", [1, 100]), (r"@2, name the ID (\w+)", [0.01, 1])]
+)
+def test_the_notice_about_release_1_1_names_both_versions(caplog, pattern, values):
+    centimetres = pbio.evolve(pbio.evolve(KM, METRES, changes={}), measured("cm"), changes={})
+    two(centimetres, pbio.evolve(centimetres, METRES, changes={}), 1)
+    caplog.set_level(logging.INFO, "pbio_spark")
+    assert Hint(read_with("readerFormat"), pattern, None, "r@2").follow(caplog) == {"x": values}

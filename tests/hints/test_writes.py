@@ -6,14 +6,17 @@ from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from functools import partial
 
+import numpy as np
+import pandas as pd
 import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
 from pbio_spark.kafka.serializers import PbioDeserializer, PbioSerializer
-from tests.hints.following import SUGGESTED, Hint, measured, put, read, to_options
+from tests.hints.following import SUGGESTED, Hint, evaluating, measured, put, read, to_options
 
 NOON = datetime(2026, 1, 31, 12, tzinfo=UTC)
+FAR = np.datetime64("12026-01-31", "s")
 WITH_NULL = {"x": [None, 1.0]}
 WIDE = {letter * 100: 1 for letter in "abc"}
 PLAIN, KM = {"r": {"x": "float64"}}, measured("km")
@@ -22,6 +25,11 @@ PLAIN, KM = {"r": {"x": "float64"}}, measured("km")
 def store(value, type_):
     put({"r": {"x": type_}}, {"x": value})
     return read()["x"][0]
+
+
+def store_time(value):
+    put({"r": {"x": "timestamp"}}, {"x": value})
+    return pbio.read_arrow("in")["x"].to_numpy()[0]
 
 
 def store_row(row, description):
@@ -111,9 +119,61 @@ def linked():
     put(pbio.evolve(KM, measured("m"), changes={}), {"x": 2000}, path="in/2.ffs")
 
 
+def append_other_name(text):
+    put({"s": PLAIN["r"]}, {"x": 5}, path="s.ffs")
+    pbio.write(pbio.scan("s.ffs"), "in", mode="append", writeFormat="s@1", **to_options(text))
+    return read(formatName="s")["x"]
+
+
+def add_column(text):
+    options = to_options(text)
+    for name in options.keys() - {"formatName"}:
+        options[name] = eval(options[name], {"FORMAT": pbio.evolve(KM, measured("m"), changes={})})
+    pbio.write(pa.table({"x": [5000.0], "y": [1]}), "in", strict="all", **options)
+    return read(readerFormat=KM)["x"]
+
+
+def linked_with_new_field():
+    put(KM, {"x": 1})
+    put(pbio.evolve(KM, {"r": measured("m")["r"] | {"y": "int64"}}, changes={}), {"x": 2000, "y": 0}, path="in/2.ffs")
+
+
+def linked_by_scale():
+    put(PLAIN, {"x": 1})
+    later = pbio.evolve(PLAIN, {"r": {"x": "float64", "y": "int64"}}, changes={"x": "x / 100.0"})
+    put(later, {"x": 200, "y": 0}, path="in/2.ffs")
+
+
+def rewrite(text):
+    options = to_options(text)
+    rows = pbio.read_arrow("in", readerFormat=options.pop("readerFormat", None))
+    pbio.write(rows, "in", mode="append", strict=True, **options)
+    return sorted(read(readerFormat="r@1")["x"])
+
+
+def append_renamed(text):
+    pbio.write(pa.table({"y": [5000.0]}), "in", mode="append", strict=True, **to_options(text))
+    return sorted(read(readerFormat="oldest")["x"])
+
+
+def append_third_version(text):
+    """The folder holds the second version of the rows' history as its own first."""
+    second = pbio.evolve({"r": {"w": "float64"}}, PLAIN, changes={"w": "x * 2"})
+    put(pbio.evolve(second, {"r": {"z": "float64"}}, changes={"x": "z / 1000.0"}), {"z": 5000}, path="3.ffs")
+    pbio.write(pbio.read_arrow("3.ffs"), "in", mode="append", **to_options(text))
+    return sorted(read(readerFormat="r@1")["x"])
+
+
+def backfill(format_):
+    pbio.write(pa.table({"x": [5.0]}), "in", mode="append", writeFormat=format_, strict="all")
+    return sorted(read(readerFormat="oldest")["x"])
+
+
 plain = partial(put, PLAIN, {"x": 1})
 
 TYPES = [
+    of_type("float64[200000000]", r"such as (\S+),", [1.5]),
+    Hint(partial(store, ["ab"]), r"write (\w+)\[n\]", ["ab"], "binary[1]", r"\1[1][2]"),
     *(of_json_type(type(value), value) for value in (2**60 + 1, "a", NOON, NOON.date(), timedelta(1), Decimal("0.1"))),
     of_json_type("interval", timedelta(1)),
     of_type(["float64"], 'length is "(.*)"', [1.5]),
@@ -132,6 +192,13 @@ TYPES = [
     of_description(5, {"load": 1.5}),
 ]
 VALUES = [
+    Hint(
+        evaluating(lambda value: store_row({"at": value}, {"r": {"at": "p"}, "p": PLAIN["r"]})),
+        "such as (.*)",
+        {"at": {"x": 1}},
+        "5",
+    ),
+    Hint(evaluating(store_time, value=pd.Timestamp(FAR)), "give (.*)", FAR, "value"),
     of_value("int64", "12", "number: (.*)", 12),
     of_value("float64", b"1.5", "number: (.*)", 1.5),
     of_value("string", 12, "give (.*)", "12"),
@@ -147,6 +214,14 @@ VALUES = [
     of_row(1, "such as (.*)"),
 ]
 OPTIONS = [
+    Hint(
+        append_third_version,
+        r"stored fields follow.*(transforms=.*\{)\.\.\.(.*\])",
+        [1, 5],
+        "writeFormat=r@3",
+        r'\1"x": "z / 1000.0"\2',
+        partial(put, {"r": {"x": "float64"}}, {"x": 1}),
+    ),
     Hint(create_file, r"append=(\w+)", [5], "True"),
     Hint(
         write_partitioned,
@@ -179,6 +254,43 @@ OPTIONS = [
     *(
         Hint(partial(append_metres, y=[1]), r'transforms=\[\{"to": "r@2".*?\]', [1, 2, 5], wrong, given=linked)
         for wrong in ("", "writeFormat=r@2")
+    ),
+    Hint(
+        partial(write, mode="append"), r"NAME@N, (\w+)", {"x": [1, 5]}, "writeFormat=none.ffs", r"writeFormat=\1", plain
+    ),
+    Hint(partial(write, mode="overwrite", strict=True), r"give (writeFormat=[\w@]+)", {"x": [5]}, given=linked),
+    Hint(
+        partial(write, columns={"x": [None, "ab"]}, mode="overwrite", writeFormat="r@1"),
+        r"use (nulls=\w+)",
+        {"x": [None, "ab"]},
+        "nulls=pointer",
+        given=partial(put, {"r": {"x": "char[4]"}}, {"x": "a"}),
+    ),
+    Hint(append_other_name, r"new name with (\S+)", [5], given=plain),
+    Hint(
+        add_column, r"(formatName=\w+ and transforms=.*)FORMAT(.*\]), where", [5], "writeFormat=FORMAT", r"\1FORMAT\2"
+    ),
+    Hint(
+        rewrite,
+        r"link them.* with (\S+), and give (.*)",
+        [1, 1, 2, 2],
+        remedy=r"\1 and \2",
+        given=linked_with_new_field,
+    ),
+    Hint(rewrite, r"such as with (readerFormat=\w+)", [1, 1, 2, 2], given=linked_by_scale),
+    Hint(
+        append_renamed,
+        r"(transforms=.*\{)\.\.\.(.*\])",
+        [1, 5],
+        remedy=r'\1"x": "y / 1000.0"\2',
+        given=partial(put, {"record": PLAIN["r"]}, {"x": 1}),
+    ),
+    Hint(
+        backfill,
+        r"as the ID (\w+)",
+        [1, 5],
+        pbio.evolve(measured("mm"), KM, changes={}),
+        given=partial(put, KM, {"x": 1}),
     ),
 ]
 

@@ -26,13 +26,14 @@ if TYPE_CHECKING:
     from morph.chains.steps import ChainStep as ChainStep
     from pbio_spark.columns.checksums import checksum_kernel as checksum_kernel
     from pbio_spark.columns.checksums import record_checksums as record_checksums
-    from pbio_spark.columns.decode.converter import AnyDecoder as AnyDecoder
-    from pbio_spark.columns.decode.converter import CompiledPlan as CompiledPlan
+    from pbio_spark.columns.decode.capacity import RoomError as RoomError
+    from pbio_spark.columns.decode.compiled import CompiledPlan as CompiledPlan
+    from pbio_spark.columns.decode.compiled import SharedPlans as SharedPlans
     from pbio_spark.columns.decode.converter import Converter as Converter
-    from pbio_spark.columns.decode.converter import Decoded as Decoded
-    from pbio_spark.columns.decode.converter import Decoder as Decoder
-    from pbio_spark.columns.decode.converter import Int64s as Int64s
-    from pbio_spark.columns.decode.converter import SharedPlans as SharedPlans
+    from pbio_spark.columns.decode.decoded import AnyDecoder as AnyDecoder
+    from pbio_spark.columns.decode.decoded import Decoded as Decoded
+    from pbio_spark.columns.decode.decoded import Int64s as Int64s
+    from pbio_spark.columns.decode.decoder import Decoder as Decoder
     from pbio_spark.columns.decode.explain import beyond_to_text as beyond_to_text
     from pbio_spark.columns.decode.explain import explain as explain
     from pbio_spark.columns.decode.plan import Absent as Absent
@@ -46,7 +47,6 @@ if TYPE_CHECKING:
     from pbio_spark.columns.decode.plan import number_at as number_at
     from pbio_spark.columns.decode.plan import slot_at as slot_at
     from pbio_spark.columns.decode.planner import format_to_plan as format_to_plan
-    from pbio_spark.columns.decode.runner import RoomError as RoomError
     from pbio_spark.columns.decode.steps import KernelCall as KernelCall
     from pbio_spark.columns.decode.steps import Stepper as Stepper
     from pbio_spark.columns.decode.steps import Steps as Steps

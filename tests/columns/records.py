@@ -9,9 +9,11 @@ import numpy as np
 import pyarrow as pa
 
 from ecode.native import Kernel
-from pbio_spark.columns.decode.converter import CompiledLevel, CompiledPlan, Decoded, Decoder, compile_plan
+from pbio_spark.columns.decode.compiled import CompiledLevel, CompiledPlan, LevelKernel, compile_plan
+from pbio_spark.columns.decode.decoded import Decoded
+from pbio_spark.columns.decode.decoder import Decoder
 from pbio_spark.columns.decode.generate import level_to_texts
-from pbio_spark.columns.decode.plan import levels_of
+from pbio_spark.columns.decode.levels import levels_of
 from pbio_spark.columns.decode.planner import format_to_plan
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
@@ -43,7 +45,9 @@ def decode_records(
     compiled = CompiledPlan(
         plan,
         tuple(
-            CompiledLevel(level, tuple((text, cast(Kernel, CheckedKernel(text.source, readable))) for text in texts))
+            CompiledLevel(
+                level, tuple(LevelKernel(text, cast(Kernel, CheckedKernel(text.source, readable))) for text in texts)
+            )
             for level, texts in levels
         ),
     )

@@ -11,7 +11,7 @@ import pytest
 
 import pbio_spark as pb
 from ecode.native import compile as compiling
-from pbio_spark.columns.decode.converter import Decoder
+from pbio_spark.columns.decode.decoder import Decoder
 from pbio_spark.storage import files
 from pbio_spark.tables.files import splits
 from pbio_spark.wire.hints import sidecar

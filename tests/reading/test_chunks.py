@@ -12,7 +12,7 @@ import pyarrow as pa
 import pytest
 
 from ecode.native.table import address_of
-from pbio_spark.columns.decode.runner import BATCH_ROOM
+from pbio_spark.columns.decode.buffers import BATCH_ALLOWANCE
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import FieldLayout, Format, StructLayout
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
@@ -210,7 +210,7 @@ def test_records_that_grow_come_in_batches_of_bounded_size() -> None:
         sizes.append(batch.nbytes)
         rows += batch.num_rows
     assert rows == 60
-    assert max(sizes) < BATCH_ROOM
+    assert max(sizes) < BATCH_ALLOWANCE
 
 
 def test_structures_within_structures_cost_more_than_their_bytes() -> None:

@@ -30,7 +30,9 @@ from ecode.types import (
     record,
 )
 from pbio_spark.columns.decode import converter
-from pbio_spark.columns.decode.converter import CompiledPlan, Converter, Decoder
+from pbio_spark.columns.decode.compiled import CompiledPlan
+from pbio_spark.columns.decode.converter import Converter
+from pbio_spark.columns.decode.decoder import Decoder
 from pbio_spark.columns.decode.plan import Absent
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import FieldLayout, Format, StructLayout

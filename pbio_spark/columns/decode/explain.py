@@ -1,4 +1,8 @@
-"""Why a record is bad: kernels only detect that; the plain-Python codec finds the place and the reason."""
+"""Finds out why a record is bad, which kernels only detect.
+
+The plain-Python codec decodes the record again, and its error names any damage. If it finds none, a value does not fit
+its column, and the record's status says which.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +10,7 @@ from collections.abc import Iterator
 
 import pyarrow as pa
 
-from pbio_spark.columns.decode.fill import EXPANDS
+from pbio_spark.columns.decode.decoded import EXPANDS
 from pbio_spark.columns.decode.plan import (
     Absent,
     Chars,
@@ -31,7 +35,7 @@ _CODECS = {"UTF-8": "utf-8", "ISO-8859-1": "latin-1", "binary": None}
 def explain(
     record: bytes, form: Format | None, plan: Plan | None, status: int, encoding: str, file: str, offset: int
 ) -> PbioError:
-    """The error of a bad record.
+    """Return the error of a bad record.
 
     Args:
         record: with its header.
@@ -47,8 +51,7 @@ def explain(
         decode(form, record, text=_CODECS[encoding], file=file, offset=offset + 8)
     except PbioError as error:
         return error
-    nodes = _paths(plan.nodes, plan.schema.names, "$") if plan is not None else iter(())
-    node, path = next(((node, path) for node, path in nodes if node.number == (status & ~EXPANDS) - 1), (None, None))
+    node, path = _find_blamed(plan, status)
     if status > 0 and status & EXPANDS:
         return PbioError(
             "PBIO_RECORD_EXPANDS",
@@ -60,7 +63,7 @@ def explain(
             hint="shared targets of pointers are decoded each time; ask for fewer columns, or for fewer levels "
             "with recursiveFieldMaxDepth",
         )
-    reason, hint = "the record does not fit into a batch", "it has pointers with shared targets, or is too large"
+
     if isinstance(node, Text | Chars):
         return PbioError(
             "PBIO_BAD_STRING",
@@ -73,20 +76,33 @@ def explain(
         )
     if isinstance(node, Scalar):
         reason, hint = beyond_to_text(node.type, is_named=bool(node.symbols))
+    else:
+        reason = "the record does not fit into a batch"
+        hint = "it has pointers with shared targets, or is too large"
     return PbioError(
         "PBIO_VALUE_BEYOND_TYPE", reason, file=file, offset=offset, format=form.name, field=path, hint=hint
     )
 
 
 def beyond_to_text(want: pa.DataType, *, is_named: bool) -> tuple[str, str]:
-    """Reason and hint for a number that does not fit its column."""
+    """Return the reason and the hint for a number that does not fit its column."""
     if is_named:
         return "a number of the enumeration has no name", "ask for the numbers: BIGINT"
     return f"the value does not survive as {want}", "ask for a type that has all values of the field"
 
 
+def _find_blamed(plan: Plan | None, status: int) -> tuple[Filled, str] | tuple[None, None]:
+    """Find the node that a status blames, and the path of its column."""
+    number = (status & ~EXPANDS) - 1
+    if plan is not None:
+        for node, path in _paths(plan.nodes, plan.schema.names, "$"):
+            if node.number == number:
+                return node, path
+    return None, None
+
+
 def _paths(nodes: tuple[Node, ...], names: list[str], path: str) -> Iterator[tuple[Filled, str]]:
-    """Every numbered node and its path."""
+    """Yield every numbered node with the path of its column."""
     for node, name in zip(nodes, names, strict=True):
         yield from _paths_in(node, f"{path}.{name}")
 

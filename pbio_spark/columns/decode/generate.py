@@ -1,15 +1,12 @@
-"""Level -> text of the kernels that fill its nodes.
+"""Generates the source of the kernels of a level.
 
-A kernel runs over the places of a level. It checks every slot and count against the record before following it: a
-target outside marks the record bad in `status` (with the number of the node, plus one) and counts as absent. Outputs of
-unknown size have a capacity; a kernel that exceeds it continues counting, so that its next run has room.
+A kernel is a function `kernel(count, table)` that loops over `count` instances; `fill` writes the body of the loop. The
+*table* is an array of int64 with all other arguments: first `HEADER`, then `KernelText.entries`. There are two kinds:
 
-One generator makes both kinds of kernel:
-
-* *fused*: every number of the format is written into the text, and a kernel fills up to `GROUP` nodes; what it does for
-  a string or an array is a function, which all kernels with such fields share: numba takes it apart only once;
-* *ready-made*: a kernel fills one node and reads offsets and extents from its table, so that one kernel serves all
-  fields of its shape in all formats.
+* A *fused* kernel fills several nodes, and has offsets and extents as literals. It is the faster one, but is compiled
+  for each format. Strings and arrays are filled by functions that all kernels share, so numba compiles those once.
+* A *ready-made* kernel fills one node, and reads offsets and extents from its table. It serves all fields of that shape
+  in all formats, so it is usually in the cache.
 """
 
 from __future__ import annotations
@@ -19,27 +16,35 @@ from dataclasses import dataclass
 from hashlib import sha256
 
 from ecode.native import Lines
-from pbio_spark.columns.decode.fill import Filling
-from pbio_spark.columns.decode.plan import Filled, Level, Scalar
+from pbio_spark.columns.decode.fill import NodeWriter
+from pbio_spark.columns.decode.levels import Level
+from pbio_spark.columns.decode.plan import Filled, Scalar
 
-GROUP = 8
+NODES_PER_KERNEL = 8
 
-# The first entries of every table. `starts` and `ends` hold the addresses of each record's first byte and of the byte
-# after its last; `homes` the places of the structures that control arrays here; `minimum` is the least offset that a
-# slot may hold. With `first`, a kernel goes on at that place, and appends to its outputs.
+
 HEADER = ("at", "homes", "rows", "starts", "ends", "status", "visited", "minimum", "first")
+"""Every table starts with these entries.
 
-_PLACE = ("i", "at", "row", "start", "home", "length", "status_", "visited_", "minimum_")
-"""What every function that fills a node is given first."""
+at, homes, rows  arrays with each instance's address, its home (see `plan`) and the index of its record
+starts, ends     arrays with the addresses of each record's first byte and of the byte after its last
+status, visited  arrays with each record's `Decoded.status` and the bytes that it has expanded to
+minimum          the least offset that a slot may hold, which is the end of the base record
+first            the instance to start with; unless it is 0, the kernel appends to what its last call wrote
+"""
+
+_LOOP_VARIABLES = ("i", "at", "row", "start", "home", "length", "status_", "visited_", "minimum_")
+"""These are the first parameters of every shared function."""
 
 
 @dataclass(frozen=True, slots=True)
 class KernelText:
-    """The text of one kernel, and its table entries after the header.
+    """Holds the source of one kernel, and describes its table.
 
     Attributes:
         nodes: the nodes that it fills, in order.
-        entries: for each table entry (number of the node, name of the entry), or a parameter's value.
+        entries: the entries after the header. Each is a constant, or a node's number with the name of a buffer or
+            count.
     """
 
     nodes: tuple[Filled, ...]
@@ -48,34 +53,36 @@ class KernelText:
 
 
 def level_to_texts(level: Level, is_fused: bool) -> Iterator[KernelText]:
-    """The kernels of a level."""
-    size = GROUP if is_fused else 1
+    """Generate the kernels that together fill all nodes of a level."""
+    size = NODES_PER_KERNEL if is_fused else 1
     groups = [level.nodes[i : i + size] for i in range(0, len(level.nodes), size)]
-    return (_Kernel(level, is_fused).generate(nodes) for nodes in groups)
+    return (_KernelWriter(level, is_fused).generate(nodes) for nodes in groups)
 
 
-class _Kernel(Filling):
+class _KernelWriter(NodeWriter):
+    """Writes one kernel, whose variables come from its table."""
+
     def __init__(self, level: Level, is_fused: bool) -> None:
         super().__init__()
         self.level = level
         self.is_root = level.parent is None
         self.is_fused = is_fused
-        self.head: list[str] = []
-        self.tail: list[str] = []
+        self.table_loads: list[str] = []
+        self.table_stores: list[str] = []
         self.entries: list[tuple[int, str] | int] = []
         self.helpers: dict[str, str] = {}
 
     def generate(self, nodes: Sequence[Filled]) -> KernelText:
-        for k, node in enumerate(nodes):
+        for suffix, node in enumerate(nodes):
             if self.is_fused and not isinstance(node, Scalar):
-                self._call(node, str(k))
+                self._fill_by_call(node, str(suffix))
             else:
-                self.fill(node, str(k))
+                self.fill(node, str(suffix))
         text = Lines()
         text.line(*self.helpers.values())
         with text.block("def kernel(count, table):"):
             text.line(*(f"{name}_ = load_int64(table + {8 * i})" for i, name in enumerate(HEADER)))
-            text.line(*self.head, *self.first)
+            text.line(*self.table_loads, *self.prologue)
             with text.block("for i in range(first_, count):"):
                 text.line("at = load_int64(at_ + 8 * i)")
                 if self.is_root:
@@ -88,76 +95,77 @@ class _Kernel(Filling):
                     with text.block("if at != 0:"):
                         text.line(*str(self.body).splitlines())
                     with text.block("else:"):
-                        text.line(*str(self.absent).splitlines())
+                        text.line(*str(self.if_null).splitlines())
                 else:
                     text.line(*str(self.body).splitlines())
-            text.line(*self.tail, "return 0")
+            text.line(*self.table_stores, "return 0")
         return KernelText(tuple(nodes), f"{text}\n", tuple(self.entries))
 
-    def _call(self, node: Filled, k: str) -> None:
-        """Fill a node by a function of what is its own, that all nodes like it share."""
-        inner = _Function()
-        inner.fill(node, "0")
-        given = [*_PLACE, *inner.outputs, *inner.constants]
+    def _fill_by_call(self, node: Filled, suffix: str) -> None:
+        """Fill a node by calling a function. Its name is a hash of its text, so nodes of one shape share it."""
+        function = _FunctionWriter()
+        function.fill(node, "0")
+        parameters = [*_LOOP_VARIABLES, *function.outputs, *function.constants]
         body = Lines()
-        with body.block(f"({', '.join(given)}):"):
-            body.line(*str(inner.body).splitlines())
-            body.line(f"return {', '.join(inner.counts) or 0}")
+        with body.block(f"({', '.join(parameters)}):"):
+            body.line(*str(function.body).splitlines())
+            body.line(f"return {', '.join(function.counters) or 0}")
         name = f"fill_{sha256(str(body).encode()).hexdigest()[:24]}"
         self.helpers[name] = f"@shared\ndef {name}{body}\n"
-        outside, self.body = self.body, Lines()
-        self.fill(node, k)  # for all but its body, which is the function's
-        self.body = outside
+        # The kernel still needs the node's table entries and its other statements. The call replaces only the body.
+        kernel_body = self.body
+        self.body = Lines()
+        self.fill(node, suffix)
+        self.body = kernel_body
         arguments = [
-            *_PLACE,
-            *(f"{entry}_{k}" for entry in inner.outputs.values()),
-            *map(str, inner.constants.values()),
+            *_LOOP_VARIABLES,
+            *(f"{entry}_{suffix}" for entry in function.outputs.values()),
+            *map(str, function.constants.values()),
         ]
-        counts = ", ".join(f"{inner.outputs[variable]}_{k}" for variable in inner.counts)
-        self.body.line(f"{counts or 'done'} = {name}({', '.join(arguments)})")
+        counters = ", ".join(f"{function.outputs[variable]}_{suffix}" for variable in function.counters)
+        self.body.line(f"{counters or 'done'} = {name}({', '.join(arguments)})")
 
-    def entry(self, node: Filled, k: str, name: str) -> str:
-        """A variable with an entry of the table: the address of an output, or its capacity."""
-        self.head.append(f"{name}_{k} = load_int64(table + {self._next_entry()})")
+    def entry(self, node: Filled, suffix: str, name: str) -> str:
+        self.table_loads.append(f"{name}_{suffix} = load_int64(table + {self._next_entry_offset()})")
         self.entries.append((node.number, name))
-        return f"{name}_{k}"
+        return f"{name}_{suffix}"
 
-    def count(self, node: Filled, k: str, name: str) -> str:
-        """A running count that the table holds at the end."""
-        self.head.append(f"{name}_{k} = load_int64(table + {self._next_entry()}) if first_ != 0 else 0")
-        self.tail.append(f"store_int64(table + {self._next_entry()}, {name}_{k})")
+    def counter(self, node: Filled, suffix: str, name: str) -> str:
+        self.table_loads.append(
+            f"{name}_{suffix} = load_int64(table + {self._next_entry_offset()}) if first_ != 0 else 0"
+        )
+        self.table_stores.append(f"store_int64(table + {self._next_entry_offset()}, {name}_{suffix})")
         self.entries.append((node.number, name))
-        return f"{name}_{k}"
+        return f"{name}_{suffix}"
 
     def constant(self, value: int) -> str:
-        """A number of the format: a literal, or a variable with its table entry."""
         if self.is_fused:
             return str(value)
         variable = f"constant_{len(self.entries)}"
-        self.head.append(f"{variable} = load_int64(table + {self._next_entry()})")
+        self.table_loads.append(f"{variable} = load_int64(table + {self._next_entry_offset()})")
         self.entries.append(value)
         return variable
 
-    def _next_entry(self) -> int:
+    def _next_entry_offset(self) -> int:
         return 8 * (len(HEADER) + len(self.entries))
 
 
-class _Function(Filling):
-    """Makes the body of a function that fills a node, and notes what it must be given."""
+class _FunctionWriter(NodeWriter):
+    """Writes the body of a shared function, whose variables are parameters. It returns its counters."""
 
     def __init__(self) -> None:
         super().__init__()
         self.outputs: dict[str, str] = {}
-        self.counts: list[str] = []
+        self.counters: list[str] = []
         self.constants: dict[str, int] = {}
 
-    def entry(self, node: Filled, k: str, name: str) -> str:
-        self.outputs[f"{name}_{k}"] = name
-        return f"{name}_{k}"
+    def entry(self, node: Filled, suffix: str, name: str) -> str:
+        self.outputs[f"{name}_{suffix}"] = name
+        return f"{name}_{suffix}"
 
-    def count(self, node: Filled, k: str, name: str) -> str:
-        self.counts.append(self.entry(node, k, name))
-        return self.counts[-1]
+    def counter(self, node: Filled, suffix: str, name: str) -> str:
+        self.counters.append(self.entry(node, suffix, name))
+        return self.counters[-1]
 
     def constant(self, value: int) -> str:
         variable = f"constant_{len(self.constants)}"

@@ -1,18 +1,17 @@
-"""The plan for turning records of one format into columns of one Arrow schema, independent of code.
+"""A plan says where the bytes of each requested column are stored, as a tree with a node for each nested column.
 
-A plan is a tree of **nodes**, one for each column and nested column, attached to **levels**. A level is a list of
-places in the batch that hold an image of the same thing: the root level has the base records; the elements of an array
-of structures form a separate level, as do the targets of a pointer field. Structures in place add no level: their
-fields are fields of the level at a greater offset.
+Plans are plain values, so formats with equal plans can share kernels. Every node that a kernel fills has a `number`,
+which is unique in its plan and identifies its buffers. A node's `type` is the Arrow type of its column.
 
-A kernel then fills all nodes of a level in one run over its places (`generate`), and determines the places of the
-levels below. Everything that a kernel fills has a number, unique in its plan.
+An offset counts from the start of an instance of the node's level (see `levels`). The *extents* of an array are the
+lengths of its dimensions. Each is a constant, or a count field of the structure that declares the array. The address
+from which the offset of a count field counts is the array's *home*. That is the instance itself, unless the array is
+inside another array or behind a pointer: then its count is stored in an outer level.
 """
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator
 from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import TypeAlias
@@ -27,7 +26,12 @@ from pbio_spark.formats.format import Format
 
 @dataclass(frozen=True, slots=True)
 class Load:
-    """A number in an image: `type` is its name in `ecode.native.memory`, `order` the byte order to convert from."""
+    """Describes how to load a stored number.
+
+    Attributes:
+        type: its name in `ecode.native.memory`, such as `int32`.
+        order: the suffix of the load function that converts its byte order, such as `_swapped`.
+    """
 
     offset: int
     type: str
@@ -40,9 +44,11 @@ class Load:
 
 @dataclass(frozen=True, slots=True)
 class Scalar:
-    """A number of the image, and its stored form.
+    """A column is filled from one number.
 
-    With `symbols` the number becomes the name of its value. `operations` are what transforms do to it first.
+    Attributes:
+        symbols: the names of an enumeration's values, if the column shows names.
+        operations: the arithmetic that transforms apply to the number before its conversion.
     """
 
     number: int
@@ -65,7 +71,7 @@ class Scalar:
 
 @dataclass(frozen=True, slots=True)
 class Text:
-    """A string: the slot holds the offset of NUL-terminated bytes."""
+    """A column is filled from a C string, whose offset is in `slot`. `is_latin` asks for conversion to UTF-8."""
 
     number: int
     type: pa.DataType
@@ -75,29 +81,35 @@ class Text:
 
 @dataclass(frozen=True, slots=True)
 class Chars:
-    """Characters as one string or binary value, `cut` at the first NUL: in place, or where a slot points.
+    """A string or binary column is filled from an array of characters.
 
-    `apart` are the extents whose product is the distance between characters, if they are not contiguous: rows
-    of a column-major array.
+    Attributes:
+        place: the offset of an inline array, or the slot of a dynamic one.
+        ends_at_nul: whether the value ends at its first NUL.
+        stride_factors: the extents whose product is the distance between two characters in a row of a column-major
+            array. It is empty if the characters are contiguous.
     """
 
     number: int
     type: pa.DataType
     place: int | Load
     extents: tuple[int | Load, ...]
-    cut: bool
+    ends_at_nul: bool
     is_latin: bool = False
-    apart: tuple[int | Load, ...] = ()
+    stride_factors: tuple[int | Load, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Items:
-    """An array in place (`place` is an offset) or where a slot points, as nested lists.
+    """A column of lists is filled from an array, with one depth of nesting for each extent.
 
-    `stride` is the size of an element in memory, or the field that holds it. Numbers are copied in the same run;
-    anything else makes a level. With `homes` that level also gets the places of this one's structures: their fields are
-    extents of arrays further down. `parts` are the structures and arrays that lie in an element. `marks` is the array
-    of bytes beside this one that says which elements are null.
+    Attributes:
+        place: the offset of an inline array, or the slot of a dynamic one.
+        stride: the bytes of an element, or the count field that holds them.
+        item: the node of the elements. Numbers are copied at once; other elements form a level.
+        homes: whether that level needs the home of this array, because its counts are stored there too.
+        parts: how many structures and arrays are inline in an element. They count towards the limit of expansion.
+        marks: the parallel array of bytes that says which elements are null.
     """
 
     number: int
@@ -114,8 +126,10 @@ class Items:
 
 @dataclass(frozen=True, slots=True)
 class Deref:
-    """The target of a slot, or null. `size` is the size of the target's image; `homes` and `parts` as for
-    `Items`."""
+    """A column is filled from the target of a pointer, which has `size` bytes.
+
+    The targets form a level. `homes` and `parts` mean what they mean in `Items`.
+    """
 
     number: int
     type: pa.DataType
@@ -128,7 +142,7 @@ class Deref:
 
 @dataclass(frozen=True, slots=True)
 class Structure:
-    """A structure in place."""
+    """A struct column is filled from an inline structure."""
 
     type: pa.StructType
     nodes: tuple[Node, ...]
@@ -157,17 +171,18 @@ class Absent:
 
 
 Filled: TypeAlias = Scalar | Text | Chars | Items | Deref
+"""These nodes have buffers that a kernel fills. The others matter only when arrays are assembled."""
 Node: TypeAlias = Filled | Structure | Masked | Absent
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """The plan for one schema and the formats that have its fields at the same places.
+    """A plan serves one schema, and all formats that store its fields at the same offsets.
 
     Attributes:
-        size: of the base record, in bytes.
+        size: the bytes of the base record.
         nodes: one for each column, in the schema's order.
-        parts: as for `Items`.
+        parts: how many structures and arrays are inline in the base record.
     """
 
     size: int
@@ -176,42 +191,25 @@ class Plan:
     parts: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class Level:
-    """A list of places, and the nodes to fill there.
-
-    Attributes:
-        parent: the number of the node that makes the places; None at the root.
-        is_nullable: some places may be empty (address 0).
-        has_homes: the structures whose fields are extents here are elsewhere.
-        nodes: the nodes that a kernel fills here.
-    """
-
-    parent: int | None
-    is_nullable: bool
-    has_homes: bool
-    nodes: tuple[Filled, ...]
-
-
 def order_of(format_: Format) -> str:
     """The suffix of memory's loads that reads this format's integers on this machine."""
     return "" if format_.byte_order == sys.byteorder else "_swapped"
 
 
 def slot_at(format_: Format, offset: int) -> Load:
-    """The slot of a pointer at an offset."""
+    """Describe the slot at an offset."""
     return Load(offset, f"uint{8 * format_.pointer_size}", order_of(format_))
 
 
 def number_at(format_: Format, basic: Basic, offset: int) -> Load:
-    """A number at an offset (ffs-wire-format 5.6)."""
+    """Describe the number at an offset (ffs-wire-format 5.6)."""
     order = order_of(format_) if basic.size > 1 else ""
     if basic.kind is not Kind.FLOAT:
         return Load(offset, f"{'' if basic.kind is Kind.INTEGER else 'u'}int{8 * basic.size}", order)
     match format_.float_format:
-        case 1 | 2 as code:
+        case 1 | 2 as code:  # IEEE 754, big-endian or little-endian
             order = "" if code == (2 if sys.byteorder == "little" else 1) else "_swapped"
-        case 3 if basic.size == 8:
+        case 3 if basic.size == 8:  # IEEE 754, mixed-endian
             order = "_mixed"
     return Load(offset, f"float{8 * basic.size}", order)
 
@@ -221,31 +219,15 @@ def is_contiguous(node: Items) -> bool:
     return isinstance(node.item, Scalar)
 
 
-def levels_of(plan: Plan) -> tuple[Level, ...]:
-    """The levels of a plan, parents first; the root is the first."""
-    levels: list[Level] = []
-
-    def add(nodes: tuple[Node, ...], parent: int | None, is_nullable: bool, has_homes: bool) -> None:
-        filled = tuple({node.number: node for node in _filled(nodes)}.values())  # fields share bytes of flags
-        levels.append(Level(parent, is_nullable, has_homes, filled))
-        for node in filled:
-            if isinstance(node, Items) and not is_contiguous(node):
-                add((node.item,), node.number, False, node.homes)
-            elif isinstance(node, Deref):
-                add((node.target,), node.number, True, node.homes)
-
-    add(plan.nodes, None, False, False)
-    return tuple(levels)
+def has_validity(node: Filled) -> bool:
+    """Say whether a node has a slot, so that it can be null even if its instance is not."""
+    return isinstance(node, Text) or (isinstance(node, Chars | Items) and not isinstance(node.place, int))
 
 
-def _filled(nodes: tuple[Node, ...]) -> Iterator[Filled]:
-    for node in nodes:
-        if isinstance(node, Structure):
-            yield from _filled(node.nodes)
-        elif isinstance(node, Masked):
-            yield node.flags
-            yield from _filled((node.node,))
-        elif not isinstance(node, Absent):
-            yield node
-            if isinstance(node, Items) and node.marks is not None:
-                yield node.marks
+_STORED_SIZE = {"bool": 1, "decimal": 16, "binary": 8, "float32": 4, "float64": 8}
+_STORED_SIZE |= {f"{sign}int{bits}": bits // 8 for sign in ("", "u") for bits in (8, 16, 32, 64)}
+
+
+def stored_size(node: Scalar) -> int:
+    """Return the bytes that one number takes in a kernel's output."""
+    return node.load.size if node.store == "bytes" else _STORED_SIZE[node.store]

@@ -1,106 +1,38 @@
-"""`Runner`: a kernel, and all about its calls that is the same for every batch; `Outputs`: what kernels make of one."""
+"""Calls one kernel: allocates its buffers, fills in its table, and reads its counts afterwards.
+
+These methods run for every batch, so whatever is the same for all batches is worked out in the constructor.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from math import prod
-from typing import Any, TypeAlias
+from typing import NamedTuple
 
-import numpy as np
-import numpy.typing as npt
 import pyarrow as pa
 
 from ecode.native import Kernel, Table
-from pbio_spark.columns.decode.fill import stored_size
+from pbio_spark.columns.decode.buffers import Key, Outputs, size_of
+from pbio_spark.columns.decode.capacity import INSTANCE_BYTES, MAX_ELEMENTS, CapacityEstimate, RoomError
 from pbio_spark.columns.decode.generate import HEADER, KernelText
-from pbio_spark.columns.decode.plan import Chars, Deref, Filled, Items, Scalar, Text, is_contiguous
+from pbio_spark.columns.decode.plan import Chars, Deref, Filled, Items, Scalar, Text, stored_size
 from pbio_spark.columns.decode.steps import KernelCall
 
-Key: TypeAlias = tuple[int, str]
-"""The number of a node, and the name of an entry: `values`, `offsets`, `data`, `valid`, `addresses`, `extents0` ..."""
-
-Int64s: TypeAlias = npt.NDArray[np.int64]
-
-_MAX_TEXT = 2**31 - 1
-
-BATCH_ROOM, BATCH_LIMIT, BATCH_MOST = 128 << 20, 8, 1 << 40
-"""The most bytes, or the most times their own size, that the columns of several records may take; a single record's
-expansion is bounded separately. Larger batches are decoded in parts."""
-
-GUESSED_BYTES = 32
-"""What a record is taken to hold of a string or an array, if neither its size nor an earlier record is known."""
-
-_OF_CALL = [8 * HEADER.index(name) for name in ("at", "ends", "first")]
+_CALL_OFFSETS = [8 * HEADER.index(name) for name in ("at", "ends", "first")]
 
 
-class RoomError(Exception):
-    """A kernel ran out of room. Its runner has taken note, so a second run of the batch has enough."""
+class _BufferEntry(NamedTuple):
+    """An entry of the table points to a buffer with `item_size` bytes for each item, and `extra_size` more."""
+
+    position: int
+    key: Key
+    item_size: int
+    extra_size: int
 
 
-class Outputs:
-    """What the kernels of a plan make of one batch.
+class _CountEntry(NamedTuple):
+    """An entry of the table holds a number of elements of the node with this `number`."""
 
-    Attributes:
-        blocks: Arrow memory. That of elements has room for more of them than `used`.
-        used: the number of elements (or bytes of text) of each node that has any.
-        rows: int32, by the number of a node that makes places: the record that each place belongs to.
-        made: the approximate bytes of all that.
-        total: gives the bytes of all records.
-    """
-
-    def __init__(self, records: int, total: Callable[[], int]) -> None:
-        self.blocks: dict[Key, pa.Buffer] = {}
-        self.used: dict[int, int] = {}
-        self.rows: dict[int, npt.NDArray[np.int32]] = {}
-        self.made = 0
-        self.records, self.total = records, total
-
-    def array(self, key: Key, kind: npt.DTypeLike, count: int) -> npt.NDArray[Any]:
-        """The first numbers of a block."""
-        return np.frombuffer(self.blocks[key], kind, count)
-
-    def take(self, made: int) -> None:
-        """Account for so many bytes.
-
-        Raises:
-            OverflowError: the batch exceeds its size.
-        """
-        self.made += made
-        if self.made > BATCH_ROOM and self.made > (BATCH_LIMIT * self.total() if self.records > 1 else BATCH_MOST):
-            raise OverflowError("these records exceed the size of a batch")
-
-
-class _Growing:
-    """A node with elements, whose number only its kernel finds."""
-
-    def __init__(self, node: Text | Chars | Items) -> None:
-        self.number = node.number
-        self.stride = node.stride if isinstance(node, Items) and isinstance(node.stride, int) else 1
-        extents = getattr(node, "extents", ())
-        is_fixed = bool(extents) and isinstance(node.place, int) and all(isinstance(one, int) for one in extents)  # type: ignore[union-attr]
-        self.fixed = prod(extents) if is_fixed else None
-        self.factor = 2 if isinstance(node, Text | Chars) and node.is_latin else 1
-        self.cost = 1 if isinstance(node, Text | Chars) else 20
-        if isinstance(node, Items) and isinstance(node.item, Scalar):
-            self.cost = stored_size(node.item)
-        self.per_record: float | None = None
-        """The elements that records of the last batch had."""
-        self.least = 0
-        """The elements of this batch, if it ran out of room before."""
-
-    @property
-    def row_bytes(self) -> float:
-        """The bytes of its `room` for each record, at the root level."""
-        elements = (self.fixed or GUESSED_BYTES / self.stride) if self.per_record is None else self.per_record * 1.25
-        return self.cost * self.factor * elements
-
-    def room(self, count: int, outputs: Outputs) -> int:
-        """The room in elements: by the last batch, else the maximum without sharing."""
-        if self.per_record is not None:
-            room = int(self.per_record * outputs.records * 1.25) + 1024
-        else:
-            room = outputs.total() // self.stride + 1 if self.fixed is None else count * self.fixed
-        return max(min(self.factor * room, _MAX_TEXT), self.least)
+    position: int
+    number: int
 
 
 class Runner:
@@ -109,121 +41,100 @@ class Runner:
     def __init__(self, text: KernelText, kernel: Kernel) -> None:
         nodes = {node.number: node for node in text.nodes}
         self.kernel = kernel
-        self._growing = [_Growing(node) for node in text.nodes if isinstance(node, Text | Chars | Items)]
-        self._cost = sum(map(_cost_of_place, text.nodes))
+        self._estimates = [CapacityEstimate(node) for node in text.nodes if isinstance(node, Text | Chars | Items)]
+        self._instance_bytes = sum(map(_bytes_per_instance, text.nodes))
         self._constants = Table(entry if isinstance(entry, int) else 0 for entry in text.entries)
-        self._by_place: list[tuple[int, Key, int, int]] = []
-        """Where the table names a block, its key, its bytes for each place, and how many more."""
-        self._by_element: list[tuple[int, Key, int]] = []
-        self._capacities: list[tuple[int, int]] = []
-        self._used: list[tuple[int, int]] = []
-        self._lists: list[int] = []
-        for at, entry in enumerate(text.entries, len(HEADER)):
+        self._instance_buffers: list[_BufferEntry] = []
+        self._element_buffers: list[_BufferEntry] = []
+        self._capacities: list[_CountEntry] = []
+        self._used: list[_CountEntry] = []
+        self._empty_list_counts: list[int] = []
+        for position, entry in enumerate(text.entries, len(HEADER)):
             match entry:
                 case int():
                     pass
                 case (number, "capacity"):
-                    self._capacities.append((at, number))
+                    self._capacities.append(_CountEntry(position, number))
                 case (number, "used"):
-                    self._used.append((at, number))
+                    self._used.append(_CountEntry(position, number))
                 case (_, "lists"):
-                    self._lists.append(at)
+                    self._empty_list_counts.append(position)
                 case (number, name):
-                    size, is_of_element = size_of(nodes[number], name)
-                    if is_of_element:
-                        self._by_element.append((at, entry, size))
-                    else:
-                        self._by_place.append((at, entry, size, size if name == "offsets" else 0))
+                    size, is_per_element = size_of(nodes[number], name)
+                    buffers = self._element_buffers if is_per_element else self._instance_buffers
+                    buffers.append(_BufferEntry(position, entry, size, size if name == "offsets" else 0))
 
     @property
     def row_bytes(self) -> float:
-        return self._cost + sum([node.row_bytes for node in self._growing])
+        return self._instance_bytes + sum([estimate.row_bytes for estimate in self._estimates])
 
     def to_call(self, table: Table) -> KernelCall:
-        """For a kernel of the root level."""
-        return KernelCall(self.kernel.address, table.address, *[table.address + at for at in _OF_CALL])
+        """Describe the call of a kernel of the root level, so that compiled code can make it."""
+        return KernelCall(self.kernel.address, table.address, *[table.address + position for position in _CALL_OFFSETS])
 
     def list_limits(self, table: Table) -> list[tuple[int, int]]:
-        """For `Steps.limits`: a batch ends while there is still some room for elements."""
-        rooms = {number: table[at] for at, number in self._capacities}
-        return [(table.address + 8 * at, rooms[number] * 7 // 8) for at, number in self._used]
+        """List the `Steps.limits` that end a batch when a buffer is seven eighths full."""
+        capacities = {number: table[position] for position, number in self._capacities}
+        return [(table.address + 8 * position, capacities[number] * 7 // 8) for position, number in self._used]
 
     def run(self, header: Table, count: int, outputs: Outputs) -> None:
-        """Run over the places of a level.
-
-        Args:
-            header: the table's first entries.
+        """Run the kernel over `count` instances. `header` has the first entries of its table.
 
         Raises:
-            RoomError: run the batch again: the counts in `header` are those of a kernel that came too far.
-            OverflowError: the batch exceeds its size.
+            RoomError: a buffer was too small. Start the batch again with a new header, since the kernel has already
+                charged the records in this one.
+            OverflowError: the batch is too large, and must be split.
         """
         table = self.prepare(header, count, outputs)
         self.kernel(count, table)
         self.collect(table, count, outputs)
 
     def prepare(self, header: Table, count: int, outputs: Outputs) -> Table:
-        """The table of a call, with outputs for so many places."""
+        """Allocate the buffers for `count` instances, and return the table that points to them."""
         table = header + self._constants
-        blocks, allocate = outputs.blocks, pa.allocate_buffer
-        for at, key, size, more in self._by_place:
-            table[at] = blocks[key] = allocate(size * count + more)
-        if not self._growing:
+        buffers = outputs.buffers
+        allocate = pa.allocate_buffer
+        for position, key, size, extra_size in self._instance_buffers:
+            table[position] = buffers[key] = allocate(size * count + extra_size)
+        if not self._estimates:
             return table
-        rooms = {node.number: node.room(count, outputs) for node in self._growing}
-        for at, number in self._capacities:
-            table[at] = rooms[number]
-        for at, key, size in self._by_element:
-            table[at] = blocks[key] = allocate(size * rooms[key[0]])
+        capacities = {estimate.number: estimate.capacity(count, outputs) for estimate in self._estimates}
+        for position, number in self._capacities:
+            table[position] = capacities[number]
+        for position, key, size, _ in self._element_buffers:
+            table[position] = buffers[key] = allocate(size * capacities[key[0]])
         return table
 
     def collect(self, table: Table, count: int, outputs: Outputs) -> None:
-        """Note what the kernel has made of so many places. Raises what `run` raises."""
-        if not self._growing:
-            outputs.take(self._cost * count)
+        """Record the counts of a finished kernel, and update the estimates. It raises what `run` raises."""
+        if not self._estimates:
+            outputs.charge(self._instance_bytes * count)
             return
         numbers = table.numbers
-        rooms = {number: numbers[at] for at, number in self._capacities}
-        for at, number in self._used:
-            outputs.used[number] = numbers[at]
-        made, is_short = self._cost * count, False
-        for at in self._lists:
-            made += 20 * numbers[at]
-        for node in self._growing:
-            used = outputs.used[node.number]
-            made += node.cost * used
-            is_short = is_short or used > rooms[node.number]
-        outputs.take(made)
-        for node in self._growing:
-            used = outputs.used[node.number]
-            if used > _MAX_TEXT:
+        capacities = {number: numbers[position] for position, number in self._capacities}
+        for position, number in self._used:
+            outputs.used[number] = numbers[position]
+        byte_count = self._instance_bytes * count
+        is_short = False
+        for position in self._empty_list_counts:
+            byte_count += INSTANCE_BYTES * numbers[position]
+        for estimate in self._estimates:
+            used = outputs.used[estimate.number]
+            byte_count += estimate.element_bytes * used
+            is_short = is_short or used > capacities[estimate.number]
+        outputs.charge(byte_count)
+        for estimate in self._estimates:
+            used = outputs.used[estimate.number]
+            if used > MAX_ELEMENTS:
                 raise OverflowError("these records exceed the size of a batch")
-            node.per_record = used / outputs.records if outputs.records else node.per_record
-            node.least = used if is_short else 0
+            estimate.per_record = used / outputs.records if outputs.records else estimate.per_record
+            estimate.required = used if is_short else 0
         if is_short:
             raise RoomError
 
 
-def _cost_of_place(node: Filled) -> int:
-    """The approximate bytes of a node's outputs for each place, apart from its elements."""
+def _bytes_per_instance(node: Filled) -> int:
+    """Estimate the bytes that a node writes for each instance, apart from its elements."""
     if isinstance(node, Scalar):
         return stored_size(node)
-    return 16 if isinstance(node, Deref) else 5
-
-
-def size_of(node: Filled, name: str) -> tuple[int, bool]:
-    """The bytes in a block for each place of the node's level, or for each of the node's elements."""
-    has_elements = isinstance(node, Items) and not is_contiguous(node)
-    match name:
-        case "values":
-            assert isinstance(node, Scalar)
-            return stored_size(node), False
-        case "data":
-            return (stored_size(node.item) if isinstance(node, Items) and isinstance(node.item, Scalar) else 1), True
-        case "addresses" | "homes":
-            return 8, has_elements
-        case "rows":
-            return 4, True
-        case "valid":
-            return 1, False
-    return 4, False  # offsets, extents
+    return 16 if isinstance(node, Deref) else 5  # An address and a home, or an offset and a validity byte.

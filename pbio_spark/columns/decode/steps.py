@@ -1,4 +1,8 @@
-"""A decoder's work as calls of kernels, for a loop that has only a few records of a batch in memory at a time."""
+"""Describes a decoder's work as kernel calls, so that a compiled loop can make them without Python.
+
+That loop, the *sweep* of `reading.walking`, has only a few records in memory at a time. `Stepper.begin` allocates a
+batch. The sweep then makes all `Steps.calls` for each piece of the file, and `Steps.finish` returns the batch.
+"""
 
 from __future__ import annotations
 
@@ -9,12 +13,13 @@ import pyarrow as pa
 
 
 class KernelCall(NamedTuple):
-    """A kernel that goes on where it has stopped, and appends to its outputs. All attributes are addresses.
+    """Describes a kernel that resumes where it stopped, and appends to its buffers. All attributes are addresses.
 
     Attributes:
-        starts_at, ends_at: of the entries of its table that point to the places of records.
-        first_at: of the number of its next record.
-        passed: of a byte for each record, 1 if later calls get it and else 0; 0 if they get all.
+        entry, of_call: the kernel's machine code, and its table.
+        starts_at, ends_at: the entries of the table that point to the starts and the ends of the records.
+        first_at: the index of the kernel's next record.
+        passed: a byte for each record, which is 1 if later calls get the record. The address 0 means that they get all.
     """
 
     entry: int
@@ -26,12 +31,12 @@ class KernelCall(NamedTuple):
 
 
 class Steps(NamedTuple):
-    """One batch in the making.
+    """Describes how to fill one batch that has been allocated.
 
     Attributes:
         limits: the addresses of counters, each with the value beyond which the batch should end.
-        finish: gets the number of records that have passed all calls, and returns their rows; None if a record is bad.
-            After RoomError, the next batch has more room. It keeps the memory of the calls alive.
+        finish: takes the number of records that passed all calls, and returns their rows, or None if a record is bad.
+            If it raises RoomError, the next batch gets larger buffers. It keeps the memory of the calls alive.
     """
 
     calls: Sequence[KernelCall]
@@ -40,10 +45,11 @@ class Steps(NamedTuple):
 
 
 class Stepper(NamedTuple):
-    """
+    """Starts the batches of one decoder.
+
     Attributes:
         row_bytes: the memory that a batch takes for each record, judged by earlier batches.
-        begin: makes room for a number of records.
+        begin: allocates a batch for a number of records.
     """
 
     row_bytes: float
@@ -53,17 +59,23 @@ class Stepper(NamedTuple):
 def chain_steppers(
     steppers: Sequence[Stepper | None], join: Callable[[Sequence[pa.RecordBatch], int], pa.RecordBatch]
 ) -> Stepper | None:
-    """Several over the same records, unless one is missing. `join` gets their batches and the number of rows."""
-    present = [stepper for stepper in steppers if stepper is not None]
+    """Combine steppers that run over the same records, or return None if one is missing.
 
-    def begin(most: int) -> Steps:
-        parts = [stepper.begin(most) for stepper in present]
+    `join` gets their batches and the number of rows.
+    """
+    present = [stepper for stepper in steppers if stepper is not None]
+    if len(present) < len(steppers):
+        return None
+
+    def begin(max_records: int) -> Steps:
+        parts = [stepper.begin(max_records) for stepper in present]
 
         def finish(rows: int) -> pa.RecordBatch | None:
             batches = [part.finish(rows) for part in parts]
             return None if any(batch is None for batch in batches) else join(batches, rows)
 
         calls = [call for part in parts for call in part.calls]
-        return Steps(calls, [limit for part in parts for limit in part.limits], finish)
+        limits = [limit for part in parts for limit in part.limits]
+        return Steps(calls, limits, finish)
 
-    return Stepper(sum(stepper.row_bytes for stepper in present), begin) if len(present) == len(steppers) else None
+    return Stepper(sum(stepper.row_bytes for stepper in present), begin)

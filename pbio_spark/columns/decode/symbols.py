@@ -1,4 +1,4 @@
-"""The names of an enumeration's values, from other versions if a format lacks them.
+"""Collects the names of an enumeration's values from all versions, for the formats that lack them.
 
 FFS's own writers leave no symbols in a format; this package's do. A column of names takes those of the versions that
 have them. If versions name numbers differently, numbers have no common meaning: such a column must be one of names.
@@ -17,8 +17,7 @@ from pbio_spark.formats.arrow.names import Names
 
 
 def schema_to_symbols(schema: pa.Schema, records: Iterable[Record], aliases: Mapping[str, str]) -> dict[str, Symbols]:
-    """The symbols of each column that is an enumeration in some record type, by path; empty if they contradict each
-    other.
+    """Return the symbols of each enumeration column by path. A column gets none if versions contradict each other.
 
     Raises PBIO_INCOMPATIBLE_TYPE where they contradict each other and the column is one of numbers.
 
@@ -31,18 +30,19 @@ def schema_to_symbols(schema: pa.Schema, records: Iterable[Record], aliases: Map
     names: dict[str, dict[int, str]] = {}
     contradicting: set[str] = set()
     for record in records:
-        for path, field, want in _enumerations(record, record.structs[0], list(schema), aliases, ()):
+        for path, field, column_type in _enumerations(record, record.structs[0], list(schema), aliases, ()):
             known = names.setdefault(path, {})
             for symbol, number in field.notes.symbols:
-                if known.setdefault(number, symbol) != symbol:
-                    contradicting.add(path)
-                    if not pa.types.is_string(want):
-                        raise PbioError(
-                            "PBIO_INCOMPATIBLE_TYPE",
-                            f"{number} means {known[number]!r} in one version, {symbol!r} in another",
-                            field=path_to_text(path.split(".")),
-                            hint="numbers would mix them: ask for the names, STRING",
-                        )
+                if known.setdefault(number, symbol) == symbol:
+                    continue
+                contradicting.add(path)
+                if not pa.types.is_string(column_type):
+                    raise PbioError(
+                        "PBIO_INCOMPATIBLE_TYPE",
+                        f"{number} means {known[number]!r} in one version, {symbol!r} in another",
+                        field=path_to_text(path.split(".")),
+                        hint="numbers would mix them: ask for the names, STRING",
+                    )
     return {
         path: () if path in contradicting else tuple((symbol, number) for number, symbol in known.items())
         for path, known in names.items()
@@ -52,18 +52,19 @@ def schema_to_symbols(schema: pa.Schema, records: Iterable[Record], aliases: Map
 def _enumerations(
     record: Record, struct: Struct, wanted: list[pa.Field], aliases: Mapping[str, str], path: tuple[str, ...]
 ) -> Iterator[tuple[str, Field, pa.DataType]]:
-    """The path, field and wanted type of each requested enumeration; the columns end every recursion."""
-    for want in wanted:
-        here = (*path, want.name)
-        field = Names(aliases).find(struct, want.name, here)
+    """Yield the path, field and column type of each requested enumeration. The columns bound the recursion."""
+    for column in wanted:
+        column_path = (*path, column.name)
+        field = Names(aliases).find(struct, column.name, column_path)
         if field is None:
             continue
-        core, leaf = field.type, want.type
-        while isinstance(core, Array | Pointer):
-            core = core.element if isinstance(core, Array) else core.target
-        while pa.types.is_list(leaf):
-            leaf = leaf.value_type
-        if isinstance(core, Basic) and core.kind is Kind.ENUMERATION:
-            yield ".".join(here), field, leaf
-        elif isinstance(core, Ref) and pa.types.is_struct(leaf):
-            yield from _enumerations(record, record.struct(core.name), list(leaf), aliases, here)
+        field_type = field.type
+        column_type = column.type
+        while isinstance(field_type, Array | Pointer):
+            field_type = field_type.element if isinstance(field_type, Array) else field_type.target
+        while pa.types.is_list(column_type):
+            column_type = column_type.value_type
+        if isinstance(field_type, Basic) and field_type.kind is Kind.ENUMERATION:
+            yield ".".join(column_path), field, column_type
+        elif isinstance(field_type, Ref) and pa.types.is_struct(column_type):
+            yield from _enumerations(record, record.struct(field_type.name), list(column_type), aliases, column_path)

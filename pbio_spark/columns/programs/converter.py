@@ -31,8 +31,9 @@ from morph.chains.record_route import RecordRoute
 from morph.chains.steps import ChainStep, route_to_steps, with_presence
 from morph.effects import programs_to_effects, unwritten_paths
 from morph.refusals import NOT_NULLABLE, find_refusal
-from pbio_spark.columns.decode.converter import AnyDecoder, CompiledPlan, Converter, Decoded, SharedPlans
-from pbio_spark.columns.decode.runner import Int64s
+from pbio_spark.columns.decode.compiled import CompiledPlan, SharedPlans
+from pbio_spark.columns.decode.converter import Converter
+from pbio_spark.columns.decode.decoded import AnyDecoder, Decoded, Int64s
 from pbio_spark.columns.decode.steps import KernelCall, Stepper, Steps, chain_steppers
 from pbio_spark.columns.programs.binding import WireBinding
 from pbio_spark.columns.programs.direct import ColumnGroup, find_fallible, split_columns

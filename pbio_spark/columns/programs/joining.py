@@ -8,8 +8,7 @@ from collections.abc import Sequence
 import numpy as np
 import pyarrow as pa
 
-from pbio_spark.columns.decode.converter import AnyDecoder, Decoded
-from pbio_spark.columns.decode.runner import Int64s
+from pbio_spark.columns.decode.decoded import AnyDecoder, Decoded, Int64s
 from pbio_spark.columns.decode.steps import Stepper, chain_steppers
 from pbio_spark.errors import PbioError
 from pbio_spark.pushdown.pruning import leaves

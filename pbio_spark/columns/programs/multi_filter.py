@@ -12,7 +12,7 @@ import pyarrow as pa
 from ecode.columns import BatchResult, OutputMemory, run_apart, run_together
 from ecode.columns import runs_apart as programs_run_apart
 from ecode.outcome import Statics
-from pbio_spark.columns.decode.converter import Decoded
+from pbio_spark.columns.decode.decoded import Decoded
 from pbio_spark.columns.programs.converter import (
     AnyConverter,
     FilterConverter,

@@ -10,11 +10,23 @@ import numpy.typing as npt
 
 from ecode.native import Table, compile_kernel, loads
 from ecode.native.table import TableEntry, address_of
-from pbio_spark.columns.decode.converter import CompiledPlan
-from pbio_spark.columns.decode.fill import has_validity, stored_size
+from pbio_spark.columns.decode.buffers import BATCH_ALLOWANCE, Key, size_of
+from pbio_spark.columns.decode.compiled import CompiledPlan
+from pbio_spark.columns.decode.decoded import Int64s
 from pbio_spark.columns.decode.generate import HEADER, KernelText
-from pbio_spark.columns.decode.plan import Absent, Chars, Deref, Items, Masked, Node, Scalar, Structure, Text
-from pbio_spark.columns.decode.runner import BATCH_ROOM, Int64s, Key, size_of
+from pbio_spark.columns.decode.plan import (
+    Absent,
+    Chars,
+    Deref,
+    Items,
+    Masked,
+    Node,
+    Scalar,
+    Structure,
+    Text,
+    has_validity,
+    stored_size,
+)
 from pbio_spark.columns.single.text import Conditions, RowText, as_nested, as_text, unless_null
 from pbio_spark.wire import EXPANSION_ROOM, VALUE_COST
 from pbio_spark.wire.images import align
@@ -88,7 +100,7 @@ class StoredColumns:
         """Note the room that a `repeater` has lacked, which a new one then has; False if none."""
         counts = {number: int(used[0]) for number, used in self._used.items()}
         rooms = {
-            number: 2 * count for number, count in counts.items() if self._rooms[number] < count < BATCH_ROOM // 32
+            number: 2 * count for number, count in counts.items() if self._rooms[number] < count < BATCH_ALLOWANCE // 32
         }
         self._rooms |= rooms
         return bool(rooms)

@@ -14,7 +14,9 @@ from hypothesis import strategies as st
 from ecode.native.table import address_of
 from ecode.types import FLOAT64, INT32, STRING, Array, Field, Pointer, Ref, Struct
 from ecode.types import record as record_type
-from pbio_spark.columns.decode.converter import Decoder, Int64s, compile_plan
+from pbio_spark.columns.decode.compiled import compile_plan
+from pbio_spark.columns.decode.decoded import Int64s
+from pbio_spark.columns.decode.decoder import Decoder
 from pbio_spark.columns.decode.planner import format_to_plan
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import FieldLayout, Format, StructLayout

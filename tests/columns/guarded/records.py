@@ -35,7 +35,8 @@ from ecode.types import (
     Struct,
     record,
 )
-from pbio_spark.columns.decode.converter import Decoder, compile_plan
+from pbio_spark.columns.decode.compiled import compile_plan
+from pbio_spark.columns.decode.decoder import Decoder
 from pbio_spark.columns.decode.planner import format_to_plan
 from pbio_spark.columns.programs.binding import WireBinding
 from pbio_spark.errors import PbioError

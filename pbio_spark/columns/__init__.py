@@ -63,27 +63,27 @@ if TYPE_CHECKING:
     from pbio_spark.columns.lossless import exactly as exactly
     from pbio_spark.columns.lossless import text_to_number as text_to_number
     from pbio_spark.columns.numbers import field_to_conversion as field_to_conversion
+    from pbio_spark.columns.programs.arguments import samples_of as samples_of
+    from pbio_spark.columns.programs.arguments import statics_of as statics_of
+    from pbio_spark.columns.programs.arguments import with_parameters as with_parameters
+    from pbio_spark.columns.programs.arguments import with_samples as with_samples
+    from pbio_spark.columns.programs.arguments import with_state as with_state
+    from pbio_spark.columns.programs.compile import route_to_converter as route_to_converter
     from pbio_spark.columns.programs.converter import AnyConverter as AnyConverter
     from pbio_spark.columns.programs.converter import FilterConverter as FilterConverter
-    from pbio_spark.columns.programs.converter import FilterDecoder as FilterDecoder
     from pbio_spark.columns.programs.converter import ProgramConverter as ProgramConverter
-    from pbio_spark.columns.programs.converter import ProgramDecoder as ProgramDecoder
-    from pbio_spark.columns.programs.converter import route_to_converter as route_to_converter
-    from pbio_spark.columns.programs.converter import samples_of as samples_of
-    from pbio_spark.columns.programs.converter import statics_of as statics_of
-    from pbio_spark.columns.programs.converter import with_parameters as with_parameters
-    from pbio_spark.columns.programs.converter import with_samples as with_samples
-    from pbio_spark.columns.programs.converter import with_state as with_state
+    from pbio_spark.columns.programs.decoders import FilterDecoder as FilterDecoder
+    from pbio_spark.columns.programs.decoders import ProgramDecoder as ProgramDecoder
     from pbio_spark.columns.programs.direct import split_columns as split_columns
     from pbio_spark.columns.programs.excluded import NOTHING_EXCLUDED as NOTHING_EXCLUDED
     from pbio_spark.columns.programs.excluded import BlockFilter as BlockFilter
-    from pbio_spark.columns.programs.excluded import stored_predicate as stored_predicate
     from pbio_spark.columns.programs.inputs import hops_before as hops_before
     from pbio_spark.columns.programs.multi_filter import decode_apart as decode_apart
     from pbio_spark.columns.programs.multi_filter import find_selector as find_selector
     from pbio_spark.columns.programs.multi_filter import runs_apart as runs_apart
     from pbio_spark.columns.programs.multi_filter import select_apart as select_apart
     from pbio_spark.columns.programs.multi_filter import select_together as select_together
+    from pbio_spark.columns.programs.query_predicate import stored_predicate as stored_predicate
     from pbio_spark.columns.row_decoder import RowDecoder as RowDecoder
     from pbio_spark.columns.row_decoder import format_to_item_check as format_to_item_check
     from pbio_spark.columns.row_decoder import format_to_row_decoder as format_to_row_decoder

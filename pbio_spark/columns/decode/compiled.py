@@ -24,7 +24,7 @@ class LevelKernel(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class CompiledLevel:
-    """A level with its kernels."""
+    """Holds a level with its kernels."""
 
     level: Level
     kernels: tuple[LevelKernel, ...]
@@ -32,7 +32,7 @@ class CompiledLevel:
 
 @dataclass(frozen=True, slots=True)
 class CompiledPlan:
-    """A plan with its kernels, which serves every format that has this plan.
+    """Holds a plan with its kernels, and serves every format that has this plan.
 
     The driver compiles it. It pickles with its machine code, so that an executor only runs it.
     """
@@ -84,5 +84,5 @@ def compile_plan(plan: Plan, *, fused: bool) -> CompiledPlan:
 
 
 def _has_fused(plan: Plan) -> bool:
-    """Whether all fused kernels of a plan are in the cache."""
+    """Say whether all fused kernels of a plan are in the cache."""
     return all(is_compiled(text.source) for level in levels_of(plan) for text in level_to_texts(level, True))

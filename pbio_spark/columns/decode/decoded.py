@@ -60,3 +60,8 @@ class AnyDecoder(Protocol):
 
     def find_stepper(self) -> Stepper | None:
         """Offer the work to a sweep (see `steps`), unless it keeps state or visits a record more than once."""
+
+
+def rows_of(decoded: Decoded) -> Int64s:
+    """Return the row of each record, or -1 if it has none."""
+    return np.arange(len(decoded.status)) if decoded.rows is None else decoded.rows

@@ -20,7 +20,8 @@ The statements rely on these variables, which the loop of `generate` sets:
     home           the address from which the offsets of count fields count (see `plan`)
     status_, visited_, minimum_   the entries of `generate.HEADER`
 
-Kernels are cached by their source, so any change to the generated text makes every user compile again.
+Kernels are cached by their source, so any change to the generated text makes every user compile again. In that text,
+`room` is the most characters that a string can have, and `apart` is the distance between two of them.
 """
 
 from __future__ import annotations

@@ -150,7 +150,7 @@ class Structure:
 
 @dataclass(frozen=True, slots=True)
 class Masked:
-    """A value that is null if a bit of the byte `flags` is set, whatever its bytes are."""
+    """A value is null if a bit of the byte `flags` is set, whatever its bytes are."""
 
     flags: Scalar
     bit: int
@@ -159,7 +159,7 @@ class Masked:
 
 @dataclass(frozen=True, slots=True)
 class Absent:
-    """A column that the format lacks: null, or its default."""
+    """A column that the format lacks is null, or has its default."""
 
     type: pa.DataType
     value: bool | int | float | str | Decimal | None = field(default=None, compare=False)
@@ -192,7 +192,7 @@ class Plan:
 
 
 def order_of(format_: Format) -> str:
-    """The suffix of memory's loads that reads this format's integers on this machine."""
+    """Return the suffix of the load functions that read this format's integers on this machine."""
     return "" if format_.byte_order == sys.byteorder else "_swapped"
 
 
@@ -215,7 +215,7 @@ def number_at(format_: Format, basic: Basic, offset: int) -> Load:
 
 
 def is_contiguous(node: Items) -> bool:
-    """Whether the elements are plain numbers, copied without a level of their own."""
+    """Say whether the elements are plain numbers, copied without a level of their own."""
     return isinstance(node.item, Scalar)
 
 

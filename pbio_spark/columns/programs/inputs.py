@@ -1,4 +1,7 @@
-"""What the programs of a reader need of the transforms before them."""
+"""Finds the fields that the reader's programs read, and cuts the transforms before them down to those fields.
+
+A filter on `input.id` thus neither pays for the statement that computes `area`, nor fails when that statement traps.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,7 @@ from morph.chains.assembly import assemble_chain
 from morph.chains.record_route import ColumnGapError, RecordRoute
 from morph.chains.renumbering import renumber
 from morph.chains.steps import ChainStep, route_to_steps
-from morph.effects import (
-    parameter_type,
-)
+from morph.effects import parameter_type
 from morph.units import Path, record_to_leaves
 from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.names import Names, struct_to_counts
@@ -22,6 +23,7 @@ from pbio_spark.formats.arrow.names import Names, struct_to_counts
 
 @contextmanager
 def reporting_gaps() -> Iterator[None]:
+    """Report a column that a route cannot fill as PBIO_INCOMPATIBLE_TYPE."""
     try:
         yield
     except ColumnGapError as gap:
@@ -31,7 +33,7 @@ def reporting_gaps() -> Iterator[None]:
 
 @reporting_gaps()
 def hops_before(programs: Sequence[ecode.Program], record: Record, route: RecordRoute, names: Names) -> list[ChainStep]:
-    """The transforms of a route, as far as programs of the reader need them.
+    """Return the steps of a route, reduced to what the reader's programs need.
 
     Raises PBIO_AMBIGUOUS_NAME, PBIO_INCOMPATIBLE_TYPE.
     """
@@ -45,7 +47,7 @@ def hops_before(programs: Sequence[ecode.Program], record: Record, route: Record
 def _parts_read_by(
     programs: Sequence[ecode.Program], reached: Record, fields: Collection[str], names: Names
 ) -> Iterator[Path]:
-    """Of some outermost fields, the parts that programs name; a whole field if they name none, or copy structures."""
+    """Yield the leaves of `fields` that programs name. If that is unclear for a field, yield all its leaves."""
     nodes = [node for program in programs for node in walk(program.typed.body)]
     is_exact = not names.aliases and not any(isinstance(node, CopyRecord) for node in nodes)
     mentioned = {node.name.lower() for node in nodes if isinstance(node, FieldOf) and is_exact}
@@ -55,15 +57,22 @@ def _parts_read_by(
 
 
 def fields_read_by(programs: Iterable[ecode.Program], reached: Record, names: Names) -> set[str]:
-    top, used = reached.structs[0], set[str]()
+    """Return the names of the outermost fields of `reached` that programs may read."""
+    top = reached.structs[0]
+    used = set[str]()
     for program in programs:
         nodes = list(walk(program.typed.body))
         mentioned = [node.name for node in nodes if isinstance(node, FieldOf) and _is_input(node.record)]
         if len(mentioned) < sum(map(_is_input, nodes)):
+            # The program uses its input as a whole, for example to copy it.
             return {field.name for field in top.fields}
+        # A count reads as the length of its array, so it needs that array.
         counts = struct_to_counts(parameter_type(program, ecode.Mode.IN).structs[0])
         mentioned += [array for name in mentioned for array, _ in counts.get(name, ())]
-        used |= {field.name for name in mentioned if (field := names.find(top, name, (name,))) is not None}
+        for name in mentioned:
+            field = names.find(top, name, (name,))
+            if field is not None:
+                used.add(field.name)
     return used
 
 

@@ -1,4 +1,8 @@
-"""Several filters over the same records, and programs with several states."""
+"""Runs the programs of many derived channels, or of many producers, without a call for each.
+
+*Together*, several filters without state take turns on each tile of records, while it is in the processor's cache.
+*Apart*, one pipeline runs over records that are sorted by producer, and switches to the state of each producer.
+"""
 
 from __future__ import annotations
 
@@ -12,58 +16,53 @@ import pyarrow as pa
 from ecode.columns import BatchResult, OutputMemory, run_apart, run_together
 from ecode.columns import runs_apart as programs_run_apart
 from ecode.outcome import Statics
-from pbio_spark.columns.decode.decoded import Decoded
-from pbio_spark.columns.programs.converter import (
-    AnyConverter,
-    FilterConverter,
-    FilterDecoder,
-    ProgramConverter,
-    Programs,
-)
+from pbio_spark.columns.decode.decoded import Decoded, Int64s
+from pbio_spark.columns.programs.converter import AnyConverter, FilterConverter, ProgramConverter
+from pbio_spark.columns.programs.decoders import FilterDecoder
+from pbio_spark.columns.programs.pipeline import Programs
 from pbio_spark.errors import PbioError
 
-Int64s: TypeAlias = "npt.NDArray[np.int64]"
 Selected: TypeAlias = "tuple[npt.NDArray[np.int64], Mapping[int, PbioError | None]]"
-"""The numbers of the records that pass a filter, and those on which it ended in a trap, with the reasons."""
+"""A filter returns the indices of the records that pass, and the errors of those on which it trapped."""
 
 TILE = 2048
-"""How many records all filters see before the next ones: as many as stay in a processor's cache."""
+"""A tile has so many records."""
 
 
 def find_selector(converter: AnyConverter) -> FilterDecoder | None:
-    """What selects records without decoding them, if the converter is a filter that needs no second try."""
+    """Return a decoder that can select records without decoding them, if this is a filter without a fallback."""
     decoder = converter.decoder() if converter.is_filter else None
     return decoder if isinstance(decoder, FilterDecoder) else None
 
 
 def select_together(filters: Sequence[AnyConverter], starts: Int64s, ends: Int64s) -> list[Selected]:
-    """What each of some filters that keep no state selects of records.
+    """Run filters without state over the same records, and return what each selects.
 
     Args:
         starts, ends: int64, addresses: of the first byte of each record, and of the byte after it.
     """
     if not filters:
         return []
-    results = run_together([_filter_of(one).begin(starts, ends) for one in filters], TILE)
-    every = np.arange(len(starts))
+    results = run_together([_filter_of(converter).begin(starts, ends) for converter in filters], TILE)
+    all_records = np.arange(len(starts))
     selected: list[Selected] = []
-    for one, result in zip(filters, results, strict=True):
+    for converter, result in zip(filters, results, strict=True):
         passed = np.asarray(result.passed).view(np.bool_)
         # Filters that keep everything share the numbers: 64 of them would fill the memory.
-        kept = every if passed.all() else np.flatnonzero(passed)
-        selected.append((kept, _filter_of(one).traps(result)))
+        kept = all_records if passed.all() else np.flatnonzero(passed)
+        selected.append((kept, _filter_of(converter).traps(result)))
     return selected
 
 
 def runs_apart(converter: AnyConverter) -> bool:
-    """Whether the next two take it; otherwise its state or what it makes is too much for memory that does not grow."""
+    """Say whether `select_apart` and `decode_apart` accept a converter: its state and output have fixed sizes."""
     return converter.programs is not None and programs_run_apart(converter.programs.program)
 
 
 def select_apart(
     converter: AnyConverter, starts: Int64s, ends: Int64s, stops: Int64s, states: Sequence[Statics]
 ) -> Selected:
-    """What a filter selects of records, with a state for those of each producer.
+    """Run a filter with a separate state for the records of each producer.
 
     Args:
         starts, ends: int64, addresses, as of `select_together`.
@@ -77,7 +76,7 @@ def select_apart(
 def decode_apart(
     converter: AnyConverter, starts: Int64s, ends: Int64s, stops: Int64s, states: Sequence[Statics]
 ) -> Decoded:
-    """The same for programs that make something of records: all at once."""
+    """Decode all records with a separate state for each producer. The arguments are those of `select_apart`."""
     assert isinstance(converter, ProgramConverter)
     return converter.decoded(_run_apart(converter.programs, starts, ends, stops, states))
 

@@ -1,4 +1,4 @@
-"""The statistics of what the linear functions of transforms make of stored numbers.
+"""Applies the linear arithmetic of transforms to the min/max statistics of a stored number.
 
 >>> from ecode.types import FLOAT64, INT32
 >>> from morph.linear import Operation
@@ -24,26 +24,33 @@ _KINDS = (Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT)
 
 
 def can_scale(operations: Operations) -> bool:
-    """Whether there are operations, and all are on plain numbers."""
+    """Say whether there are operations, and all are on plain numbers."""
     return bool(operations) and all(operation.type.kind in _KINDS for operation in operations)
 
 
 def scaled_statistics(stored: Statistics, operations: Operations) -> Statistics | None:
-    """The statistics of the results; None if an integer may wrap around, or if NaN may become one.
+    """Return the statistics of the results, or None if an integer may wrap around or a float becomes an integer.
 
     Rounding keeps the order of numbers, so the results of the bounds are the exact bounds. Only NaN becomes NaN.
     """
-    if any(before.type.kind is Kind.FLOAT is not after.type.kind for before, after in pairwise(operations)):
+    if any(
+        before.type.kind is Kind.FLOAT and after.type.kind is not Kind.FLOAT for before, after in pairwise(operations)
+    ):
         return None
     is_empty = stored.least > stored.most
     if is_empty.all():
         return stored
-    least, most = stored.least[~is_empty], stored.most[~is_empty]
+    least = stored.least[~is_empty]
+    most = stored.most[~is_empty]
     if operations[0].type.kind is not Kind.FLOAT and may_wrap(operations, int(least.min()), int(most.max())):
         return None
     ends = _scaled(stored.least, operations), _scaled(stored.most, operations)
-    low, high = np.minimum(*ends), np.maximum(*ends)
-    low[is_empty], high[is_empty] = 1, 0
+    # A negative factor swaps the ends.
+    low = np.minimum(*ends)
+    high = np.maximum(*ends)
+    # A block without values keeps its minimum above its maximum.
+    low[is_empty] = 1
+    high[is_empty] = 0
     wide = np.float64 if low.dtype.kind == "f" else np.uint64 if low.dtype == np.uint64 else np.int64
     return Statistics(low.astype(wide), high.astype(wide), stored.has_nan)
 
@@ -56,6 +63,7 @@ def _scaled(numbers: Numbers, operations: Operations) -> Numbers:
 
 
 def _applied(operation: Operation, numbers: Numbers) -> Numbers:
+    """Apply one operation as C would."""
     constant = numbers.dtype.type(operation.constant)
     results: Numbers
     match operation.op:
@@ -75,7 +83,6 @@ def _applied(operation: Operation, numbers: Numbers) -> Numbers:
             results = (numbers - np.fmod(numbers, constant)) // constant
         case "nearest":
             division = replace(operation, op="/")
-            results = _applied(division, numbers) + _applied(
-                division, np.fmod(numbers, constant) * numbers.dtype.type(2)
-            )
+            doubled_remainder = np.fmod(numbers, constant) * numbers.dtype.type(2)
+            results = _applied(division, numbers) + _applied(division, doubled_remainder)
     return results

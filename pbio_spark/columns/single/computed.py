@@ -47,7 +47,7 @@ class _Place:
 class _Values:
     def __init__(self, output: ProgramOutput, run: Run, text: RowText) -> None:
         self._output, self._text = output, text
-        self._encoding = "latin-1" if output.choice.encoding == "ISO-8859-1" else "utf-8"
+        self._encoding = "latin-1" if output.presentation.encoding == "ISO-8859-1" else "utf-8"
         self._buffers: dict[tuple[Path, str], npt.NDArray[Any]] = {}
         for entry, buffer in run.program.outputs[0].buffers.items():
             memory = run.memory[entry]

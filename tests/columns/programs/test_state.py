@@ -31,15 +31,8 @@ from ecode.types import (
     Struct,
     record,
 )
-from pbio_spark.columns.programs.converter import (
-    FilterConverter,
-    ProgramConverter,
-    samples_of,
-    statics_of,
-    with_parameters,
-    with_samples,
-    with_state,
-)
+from pbio_spark.columns.programs.arguments import samples_of, statics_of, with_parameters, with_samples, with_state
+from pbio_spark.columns.programs.converter import FilterConverter, ProgramConverter
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow

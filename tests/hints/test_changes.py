@@ -72,6 +72,7 @@ HINTS = [
     Hint(partial(change, "int64"), r"did you mean (\{.*\})", 2, '{"y": "v"}'),
     Hint(partial(change, "int64"), r"changes=(.*)\.\.\.\}", 3, "{}", r'\1"z"}'),
     Hint(add_loads, 'as a string: "(.*)"', 3, None),
+    Hint(read_null, r'elements, as in "(.*?)\[', [None, 1], "float64"),
     Hint(partial(read_null, "float64"), 'a value, as in "(.*?)"', [0, 1], "x"),
     Hint(choose, "as in C: (.*)", 3, "a > 0 ? x"),
 ]

@@ -19,8 +19,9 @@ def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format) -> 
     if reason:
         hint = "name a type that has the value with readerFormat, or a wider column"
         if reason.endswith(NOT_NULLABLE):
-            hint = 'let the field be null in the type that the transform leads to, as in "*float64"; or let its '
-            hint += 'expression give a value, as in "present(x) ? x : 0"'
+            hint = 'let the field be null in the type that the transform leads to, as in "*float64", or its '
+            hint += 'elements, as in "(*float64)[3]"; or let its expression give a value, '
+            hint += 'as in "present(x) ? x : 0"'
         return PbioError(
             "PBIO_VALUE_BEYOND_TYPE",
             f"the {name} cannot read the record: {reason}",

@@ -24,7 +24,7 @@ Say that version 2 has replaced `area` and `metres`:
 >>> step = Transform("v2", "v1", "old.area = new.side * new.side; old.metres = new.km * 1000;")
 >>> graph = TransformGraph({"v1": old, "v2": new}, [step])
 >>> plan = FormatPlanner(History(graph), ReaderSpec(read=("v1", "v2"))).plan("v2").plan
->>> route = RecordRoute(plan=plan, step_programs={step: NamedProgram("v2 -> v1", graph.program(step))})
+>>> route = RecordRoute(plan=plan, steps={step: NamedProgram("v2 -> v1", graph.program(step))})
 
 The chain for `area` has one program. It no longer computes `metres`. If a sender stores `side` with nulls, of which
 the step knows nothing, then `area` is null with it:

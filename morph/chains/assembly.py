@@ -55,7 +55,7 @@ def assemble_chain(route: RecordRoute, paths: Collection[Path]) -> RecordRoute:
     # A column that was emptied on purpose must not be filled by the steps of another.
     has_emptied = any(route.plan.sources[path].route is None for path in route.plan.unwritten)
     if not has_emptied and (steps := _find_shared_route(plan, paths)):
-        chain = [route.step_programs[step] for step in steps]
+        chain = [route.steps[step] for step in steps]
         chain += _rename(plan, _output_of(chain))
     else:
         chain = _join_routes(plan, route)
@@ -103,7 +103,7 @@ def _join_routes(plan: FormatPlan, route: RecordRoute) -> list[NamedProgram]:
     current = plan.record
     for number, (steps, columns) in enumerate(columns_by_route.items()):
         chain.append(_write_glue(current, graft(plan.record, carried), tuple(starting.items())))
-        programs = [route.step_programs[step] for step in steps]
+        programs = [route.steps[step] for step in steps]
         for name, program in programs:
             chain.append(NamedProgram(name, _carry(program, tuple(carried.items()))))
         end = _output_of(programs)

@@ -44,7 +44,7 @@ def narrow(route: RecordRoute, wanted: Collection[Path]) -> RecordRoute:
     plan = route.plan
     if plan is None:
         return route
-    programs = {named.program for named in route.step_programs.values()}
+    programs = {named.program for named in route.steps.values()}
     idle = _find_idle(plan, programs, wanted)
     if len(idle) < MIN_PASSED_FIELDS:
         return route
@@ -54,12 +54,10 @@ def narrow(route: RecordRoute, wanted: Collection[Path]) -> RecordRoute:
         if smaller is None:
             return route
         narrowed[program] = smaller
-    step_programs = {
-        step: NamedProgram(name, narrowed[program]) for step, (name, program) in route.step_programs.items()
-    }
+    step_programs = {step: NamedProgram(name, narrowed[program]) for step, (name, program) in route.steps.items()}
     transforms = tuple(step_programs[step] for step in plan.route)
     plan = _narrow_plan(plan, idle)
-    return replace(route, transforms=transforms, step_programs=step_programs, plan=plan, reached=plan.reached)
+    return replace(route, transforms=transforms, steps=step_programs, plan=plan, reached=plan.reached)
 
 
 def _find_idle(plan: FormatPlan, programs: Collection[ecode.Program], wanted: Collection[Path]) -> set[Path]:

@@ -37,8 +37,8 @@ class RecordRoute:
         text: what the metadata column shows: `direct`, or `via` and the IDs of the formats on the route.
         target: the name of the reader's type that MaxMatch chose; None if the reader names no type.
         plan: where each column comes from; None if no version has a step and the reader names no type.
-        steps: all steps that the plan needs.
-        step_programs: the program of each of these steps.
+        hops: all steps that the plan needs.
+        steps: the program of each of these steps.
         transforms: the chain that fills the columns, if there is one yet.
         reached: the record type whose fields fill the columns by name; None without a plan.
         filter, transform: the reader's programs, which run after the chain.
@@ -55,12 +55,12 @@ class RecordRoute:
     transform: ecode.Program | None = None
     seen: Record | None = None
     defaults: Mapping[str, Default] = field(default_factory=dict)
-    steps: Route = ()
+    hops: Route = ()
     counts: Mapping[str, tuple[tuple[str, int], ...]] = field(default_factory=dict)
     reached: Record | None = None
     warnings: tuple[str, ...] = ()
     plan: FormatPlan | None = None
-    step_programs: Mapping[Transform, NamedProgram] = field(default_factory=dict)
+    steps: Mapping[Transform, NamedProgram] = field(default_factory=dict)
 
     @property
     def is_direct(self) -> bool:

@@ -48,6 +48,10 @@ class ChainStep:
     absences: Absences
 
 
+Hop = ChainStep
+"""The name under which `columns` has exported it."""
+
+
 def route_to_steps(
     record: Record, route: RecordRoute, fields: Collection[str], *, fills_columns: bool
 ) -> list[ChainStep]:

@@ -23,7 +23,7 @@ from ecode.exports import lazy_exports
 
 if TYPE_CHECKING:
     from morph.chains.record_route import RecordRoute as RecordRoute
-    from morph.chains.steps import ChainStep as ChainStep
+    from morph.chains.steps import Hop as Hop
     from pbio_spark.columns.checksums import checksum_kernel as checksum_kernel
     from pbio_spark.columns.checksums import record_checksums as record_checksums
     from pbio_spark.columns.decode.capacity import RoomError as RoomError

@@ -400,7 +400,7 @@ def _add_formats(plan: ReadPlan, formats: Sequence[Format], size: int, is_strict
 
 def _find_hops(plan: ReadPlan, form: Format) -> Route:
     route = route_in_plan(plan, form)
-    return () if isinstance(route, Rejection) else route.steps
+    return () if isinstance(route, Rejection) else route.hops
 
 
 def _is_fused(size: int, columns: pa.Schema) -> bool:

@@ -14,8 +14,9 @@ import ecode
 from ecode.in_a_row import EACH, Inputs
 from ecode.interpreter.convert import NULL
 from ecode.types import Array, Basic, Default, Field, Pointer, Record, Ref, Struct, Type, item_type
+from morph.chains.steps import ChainStep
 from pbio_spark.channels.commits.derivation import block_to_inputs
-from pbio_spark.columns import ChainStep, Encoded, RecordRoute, hops_before
+from pbio_spark.columns import Encoded, RecordRoute, hops_before
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.names import Names
 from pbio_spark.reading.request import PARAMETERS

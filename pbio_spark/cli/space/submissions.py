@@ -105,7 +105,7 @@ def _store_route(form: Format, known: Sequence[Format], channel: Channel) -> boo
         request = ReadRequest(reader_types=(version,), policy=WHOLE)
         route = ReadPlanner(request, Catalogue([version, *known], store)).resolve(form)
         if not isinstance(route, Rejection):
-            passed = {key for hop in route.steps for key in (hop.source, hop.target)}
+            passed = {key for hop in route.hops for key in (hop.source, hop.target)}
             for prior in known:
                 if prior.id.hex() in passed:
                     store.put(prior)

@@ -195,5 +195,5 @@ def find_fallible(plan: FormatPlan, route: RecordRoute) -> list[Path]:
     return [
         path
         for path, source in plan.foreign.items()
-        if source.is_optional and can_trap([route.step_programs[step][1] for step in source.route or ()], [path])
+        if source.is_optional and can_trap([route.steps[step][1] for step in source.route or ()], [path])
     ]

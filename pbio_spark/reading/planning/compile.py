@@ -211,7 +211,7 @@ def _compile_best_route(plan: ReadPlan, form: Format, shared: SharedPlans, *, fu
         except ecode.NotCompilable as error:
             sources = () if route.plan is None else route.plan.foreign.values()
             running = (source.route or () for source in sources if isinstance(source.effect, Computed))
-            last = next(reversed(max(running, key=len, default=route.steps)), None)
+            last = next(reversed(max(running, key=len, default=route.hops)), None)
             if last is None or last in unusable or last.is_own:
                 raise PbioError(
                     "PBIO_BAD_PROGRAM",

@@ -174,7 +174,7 @@ def _plan_to_route(plan: FormatPlan, history: History) -> RecordRoute:
         f"via {', '.join(hop.target for hop in plan.steps if hop.target in history.labels)}" if plan.steps else "direct"
     )
     transforms = tuple(steps[hop] for hop in plan.route)
-    return RecordRoute(text, None, transforms, steps=plan.steps, reached=plan.reached, plan=plan, step_programs=steps)
+    return RecordRoute(text, None, transforms, hops=plan.steps, reached=plan.reached, plan=plan, steps=steps)
 
 
 def _name_step(hop: Transform, history: History) -> str:

@@ -87,7 +87,7 @@ def test_a_reader_calls_the_two_records_as_he_likes(sensors: Path, words: tuple[
 def test_a_name_that_several_types_have_lists_their_versions(sensors: Path) -> None:
     with pytest.raises(PbioError, match=r"(?s)PBIO_SEVERAL_FORMATS.*2 record types.*'sensor'.*sensor@1 \("):
         load(sensors, transforms=option("sensor", "sensor@2"))
-    with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_FORMAT.*hint.*'sensor@[12]'"):
+    with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_FORMAT.*hint.*the result of evolve"):
         load(sensors, readerFormat="sensor@3")
 
 

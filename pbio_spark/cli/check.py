@@ -111,9 +111,8 @@ _Side = tuple[Sequence[Format], Sequence[Format]]
 
 
 def _formats(said: str, machine: str, query: TableFlags) -> _Side:
+    from pbio_spark.formats.open_store import is_kafka, open_store
     from pbio_spark.formats.store import FORMATS
-    from pbio_spark.kafka.address import is_kafka
-    from pbio_spark.kafka.stores import open_store
 
     if (declared := declared_format(said, machine, query)) is not None:
         return [declared], [declared]

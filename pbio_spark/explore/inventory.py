@@ -96,8 +96,7 @@ def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | 
     Raises PBIO_NO_SCHEMA without a format, PBIO_BAD_OPTION, PBIO_BAD_PATH, and what listing and opening raise.
     """
     from pbio_spark.channels import ChannelSpace
-    from pbio_spark.kafka.address import is_kafka
-    from pbio_spark.kafka.stores import open_store
+    from pbio_spark.formats.open_store import is_kafka, open_store
     from pbio_spark.options.from_python import options_to_strings
     from pbio_spark.options.parse import locations_of
     from pbio_spark.tables.api import listed_paths
@@ -157,7 +156,7 @@ def is_store(given: object) -> bool:
 
 def _of_topic(paths: Sequence[str]) -> dict[str, str]:
     """Options `kafka.*` are valid only beside a store in Kafka."""
-    from pbio_spark.kafka.address import is_kafka
+    from pbio_spark.formats.open_store import is_kafka
 
     return {"formatStore": paths[0]} if len(paths) == 1 and is_kafka(paths[0]) else {}
 

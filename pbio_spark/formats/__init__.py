@@ -15,6 +15,7 @@ python_types      a dataclass, a numpy dtype or a ctypes structure -> format
 arrow             record types <-> the schemas of Arrow and Spark
 merge             the union of versions of a record type
 store             format stores: memory, a folder
+open_store        the store of an address: a folder or a topic
 chosen            `FILE#NAME` -> the format that it names
 formats_to_graph  formats and their transforms -> the graph that MaxMatch walks
 """

@@ -37,11 +37,6 @@ class Address:
         return f"{SCHEME}{self.brokers}/{self.topic}"
 
 
-def is_kafka(address: str) -> bool:
-    """Whether an address, such as that of a format store, is meant for Kafka, even misspelled: `kafka:/h:1/x`."""
-    return address.lower().startswith("kafka:")
-
-
 def parse_address(address: str) -> Address:
     """The brokers and the topic. Raises PBIO_BAD_OPTION."""
     brokers, slash, topic = address[len(SCHEME) :].partition("/")

@@ -34,10 +34,11 @@ from pbio_spark.channels import (
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import with_history
+from pbio_spark.formats.open_store import open_store
 from pbio_spark.kafka.address import Address
 from pbio_spark.kafka.client import READ_ONLY, Client, log
 from pbio_spark.kafka.outward import FORMATS
-from pbio_spark.kafka.stores import format_of_record, open_store, refuse_own
+from pbio_spark.kafka.stores import format_of_record, refuse_own
 from pbio_spark.quantities import Duration
 from pbio_spark.wire.container import legible_id
 from pbio_spark.wire.writer import record_to_item

@@ -18,11 +18,12 @@ from pbio_spark.channels import Channel, Position, Start, Subscription, describe
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import with_history
+from pbio_spark.formats.open_store import open_store
 from pbio_spark.kafka.address import Address
 from pbio_spark.kafka.client import Client, log
 from pbio_spark.kafka.events import EventReader, RecordEvent
 from pbio_spark.kafka.log_reader import TopicReader
-from pbio_spark.kafka.stores import open_store, refuse_own
+from pbio_spark.kafka.stores import refuse_own
 from pbio_spark.kafka.topics import is_compacted, loses, make_compacted, oldest_message, refuse_loss, topic_config
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.versions import RELAY_PROGRESS

@@ -30,10 +30,11 @@ from pbio_spark.doubts import report_doubt
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import prior_ids, with_history
+from pbio_spark.formats.open_store import to_store
 from pbio_spark.formats.spellings import RecordType, is_label, is_spelling, type_to_format, type_to_reader_type
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.kafka.settings import NO_SETTINGS
-from pbio_spark.kafka.stores import format_of_record, to_store
+from pbio_spark.kafka.stores import format_of_record
 from pbio_spark.keywords import suggesting_class
 from pbio_spark.quantities import Duration
 from pbio_spark.reading.batches import MODE_HINT

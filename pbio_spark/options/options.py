@@ -23,7 +23,6 @@ from pbio_spark.options import values
 
 if TYPE_CHECKING:
     from ecode import Function
-    from pbio_spark.channels import Modulator
     from pbio_spark.options.raw_files import RawFiles
     from pbio_spark.pushdown.predicates import Predicate
     from pbio_spark.reading.walking.raw_checksums import RecordChecksum
@@ -504,7 +503,7 @@ class Options:
         *READS,
         doc="The channels to read, by name; a stream also reads matching channels that are created while it runs.",
     )
-    modulator: Modulator | None = option(
+    modulator: Any = option(  # a `Modulator` of channels, or None
         values.modulator,
         None,
         *READS,

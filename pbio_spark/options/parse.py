@@ -26,10 +26,11 @@ from ecode.json_text import DuplicateKeyError
 from ecode.suggest import suggest_names
 from ecode.text import TextError
 from pbio_spark.errors import PbioError
-from pbio_spark.kafka.address import is_kafka, parse_address
+from pbio_spark.formats.open_store import is_kafka
 from pbio_spark.options.options import DECODES, KAFKA_PREFIX, OLDER_NAMES, READS, WRITES, Options, Scope, option_name
 from pbio_spark.options.session import STRICT_SETTING, setting_to_strict, settings_to_defaults
 from pbio_spark.options.values import NotAValue, instant, predicate
+from pbio_spark.plugins import load_plugin
 from pbio_spark.storage.settings import STORAGE, StorageSettings, is_storage
 
 HADOOP = "hadoopsecrets"
@@ -340,7 +341,7 @@ def _check_store(parsed: Mapping[str, object]) -> None:
         hint = "it waits for formats that a store lacks: name the store, or leave it out"
         raise PbioError("PBIO_BAD_OPTION", "option 'formatWait' needs formatStore", hint=hint)
     if isinstance(store, str) and is_kafka(store):
-        parse_address(store)
+        load_plugin("parse_address")(store)
 
 
 def _check_nulls(parsed: Mapping[str, object]) -> None:

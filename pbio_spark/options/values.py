@@ -27,6 +27,7 @@ from pbio_spark.formats.history import with_histories
 from pbio_spark.formats.machine import MACHINES, machine_named
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.formats.transform_text import TransformText, json_to_transform
+from pbio_spark.plugins import load_plugin
 from pbio_spark.quantities import parse_duration, parse_size
 from pbio_spark.storage.files import opened, saved_text
 from pbio_spark.storage.globs import compile_glob
@@ -36,7 +37,6 @@ from pbio_spark.storage.settings import STORAGE, to_arguments
 
 if TYPE_CHECKING:
     from ecode import Function
-    from pbio_spark.channels import Modulator
     from pbio_spark.pushdown.predicates import Predicate
     from pbio_spark.reading.walking.raw_checksums import RecordChecksum
 
@@ -82,13 +82,12 @@ def names(value: str) -> tuple[str, ...]:
 def services(value: str) -> tuple[Function | str, ...]:
     """names of services with commas between: `clock`, `load`, `process`, and as `module:name` those that a module has \
 from `ecode.service`"""
-    from pbio_spark.channels import SERVICES
-
+    built_in = load_plugin("SERVICES")
     found: list[Function | str] = []
     for name in names(value):
-        if name not in SERVICES and ":" not in name:
-            raise NotAValue(did_you_mean(name, SERVICES) or f"unknown service {name[:80]!r}")
-        found.append(name if name in SERVICES else _own_service(name))
+        if name not in built_in and ":" not in name:
+            raise NotAValue(did_you_mean(name, built_in) or f"unknown service {name[:80]!r}")
+        found.append(name if name in built_in else _own_service(name))
     return tuple(found)
 
 
@@ -121,14 +120,13 @@ def _own_service(name: str) -> Function:
     return replace(found, call=_OfModule(place, attribute))
 
 
-def modulator(value: str) -> Modulator:
+def modulator(value: str) -> object:
     """E-code of a filter, `{ return input.price > 75; }`, or a JSON object of programs and more, `{"transform": \
 program, "type": {"name": {"field": "type"}}}`, with the names `filter`, `transform`, `type`, `state`, `dequeue`, \
 `period`, `every`, `services`, `maxCost`, `maxTraps`, `frozen`"""
-    from pbio_spark.channels import Modulator
-
+    make_modulator = load_plugin("Modulator")
     if not re.match(r"\s*\{\s*(\"|\}\s*$)", value):
-        return Modulator(filter=value)
+        return make_modulator(filter=value)
     said = parse_json(value)
     if not said:
         raise NotAValue("it is empty")
@@ -146,7 +144,7 @@ program, "type": {"name": {"field": "type"}}}`, with the names `filter`, `transf
         raise NotAValue("frozen is true or false")
     if not isinstance(listed := made.get("services", []), list) or not all(isinstance(one, str) for one in listed):
         raise NotAValue("services is a JSON list of strings")
-    return Modulator(**made)
+    return make_modulator(**made)
 
 
 def parameters(value: str) -> Mapping[str, Any] | str:

@@ -26,6 +26,7 @@ from pbio_spark.keywords import check_storage_options
 from pbio_spark.options.from_python import options_of, options_to_strings
 from pbio_spark.options.options import Options, Scope
 from pbio_spark.options.parse import locations_of
+from pbio_spark.plugins import load_plugin
 from pbio_spark.pushdown.pruning import Pushdown, chosen
 from pbio_spark.storage.settings import with_options
 from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS, Scan, Table
@@ -100,13 +101,8 @@ def read_batches(
 
 def open_table(paths: Sequence[str], options: Options) -> Table:
     """The channels that options name, or else the files at the paths. Nothing is read yet."""
-    table: Table
-    if options.reads_channels:
-        from pbio_spark.tables.channels.table import ChannelTable
-
-        table = ChannelTable(paths, options)
-    else:
-        table = FileTable(paths, options)
+    make_table = load_plugin("ChannelTable") if options.reads_channels else FileTable
+    table: Table = make_table(paths, options)
     if options.column_notes == "all":
         return table
     return UntaggedTable(table, has_units_in_comments=options.column_notes == "comment")

@@ -19,8 +19,8 @@ from pbio_spark import describe
 from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.open_store import open_store
 from pbio_spark.kafka.store import KafkaStore, shared_store
-from pbio_spark.kafka.stores import open_store
 from pbio_spark.options.options import Scope
 from pbio_spark.options.parse import parse_options
 from pbio_spark.tables.query.request import store_of
@@ -294,7 +294,7 @@ def test_brokers_that_want_a_login(brokers: tuple[str, str], topic: str) -> None
 def test_a_forked_process_reads_with_connections_of_its_own(broker: str, topic: str) -> None:
     code = f"""
 import os
-from pbio_spark.kafka.stores import open_store
+from pbio_spark.formats.open_store import open_store
 store = open_store("kafka://{broker}/{topic}")
 store.put(open_store("kafka://{broker}/{topic}-other").get(bytes.fromhex("{ONE.id.hex()}")))
 if not (child := os.fork()):

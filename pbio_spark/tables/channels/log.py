@@ -78,7 +78,7 @@ class ChannelLog(LogFollower):
 
 def options_to_modulator(options: Options) -> Modulator:
     """The code for the sources, by the options."""
-    assert options.modulator is not None
+    assert isinstance(options.modulator, Modulator)
     return replace(options.modulator, parameters=options.parameters)
 
 
@@ -112,6 +112,14 @@ def choose_channels(channels: Mapping[int, ChannelInfo], options: Options, root:
                 else did_you_mean(name, by_name) or channels_hint(by_name),
             )
     return [by_name[name] for name in names]
+
+
+def suggest_channels(root: str) -> str:
+    """The channels of a space, for somebody who has read it as a plain folder."""
+    try:
+        return channels_hint([info.name for info in ChannelSpace.open(root).channels()])
+    except PbioError as error:
+        return f"but it cannot be read: {error}"
 
 
 def channels_hint(names: Collection[str]) -> str:

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from ecode.suggest import did_you_mean
 from pbio_spark.errors import PbioError
+from pbio_spark.plugins import load_plugin
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import FrameIndex
 from pbio_spark.storage.globs import compile_glob, expand, is_glob, is_hidden, is_literal, unescape
@@ -433,13 +434,7 @@ def _is_space(fs: AbstractFileSystem, folder: str) -> bool:
 
 
 def _space_to_error(root: str) -> PbioError:
-    from pbio_spark.channels import ChannelSpace
-    from pbio_spark.tables.channels.log import channels_hint
-
-    try:
-        known = channels_hint([info.name for info in ChannelSpace.open(root).channels()])
-    except PbioError as error:
-        known = f"but it cannot be read: {error}"
+    known = load_plugin("suggest_channels")(root)
     return PbioError(
         "PBIO_CHANNEL_SPACE",
         "this folder is a channel space: read its channels",

@@ -16,8 +16,8 @@ from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
 from pbio_spark.formats.arrow.schema import Presentation
+from pbio_spark.formats.open_store import open_store
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.kafka.stores import open_store
 from pbio_spark.options.options import Options, Unstated, declared_formats, tolerates_tail
 from pbio_spark.pushdown.binding import bound
 from pbio_spark.pushdown.predicates import Predicate, all_of

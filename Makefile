@@ -82,8 +82,8 @@ fixtures: $(READY)  ## At a release: keep what this version stores and offers in
 kills: $(READY)  ## Kill writers, Spark streams, subscribers and gateways KILLS times (100) while code and parameters change
 	@$(SPARK) PBIO_KILLS=$(or $(KILLS),100) $(BIN)/python -m pytest -s -m kills
 
-soak: $(READY)  ## Run the long forms of tests of channels and gateways only; ONLY=tests/gateways picks some
-	@$(SPARK) PBIO_LONG=1 $(BIN)/python -m pytest $(or $(ONLY),tests/channels tests/spark/channels/test_kills.py tests/gateways)
+soak: $(READY)  ## Run the long forms of tests of channels and gateways only; ONLY=tests/connectors/gateways picks some
+	@$(SPARK) PBIO_LONG=1 $(BIN)/python -m pytest $(or $(ONLY),tests/channels tests/spark/channels/test_kills.py tests/connectors/gateways)
 
 lint: $(READY)  ## ruff, mypy --strict, and the direction of imports
 	@status=0; $(BIN)/ruff check --quiet . || status=1; $(BIN)/ruff format --check . || status=1; \

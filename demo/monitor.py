@@ -25,7 +25,7 @@ from pyspark.sql import DataFrame, SparkSession  # noqa: E402
 import pbio_spark as pbio  # noqa: E402
 from demo.sample import take_sample  # noqa: E402
 from demo.senders import SENDERS  # noqa: E402
-from pbio_spark.text import table  # noqa: E402
+from pbio_spark.base.text import table  # noqa: E402
 
 DATA = Path("build/demo")
 SAMPLES = 3

@@ -7,49 +7,42 @@
     {'host': 'a', 'load': 0.5}
 
 This module exports all that a program needs (docs/reference/api.md); deeper modules may move. Each name is loaded at
-its first use, which keeps the import light. The packages below import only those before them:
+its first use, which keeps the import light.
 
-    name_clashes  other projects' packages called `ecode` or `morph`
-    errors     `PbioError`, with a stable code and the facts that help to locate the problem
-    extras     optional libraries, and what to install if one is missing
-    keywords   misspelled keyword arguments
-    text       untrusted names made printable, aligned columns
-    storage    local disks and object stores: paths, listing, exclusive creation, errors
-    c_parser   a C or C++ header -> its structs, by libclang in a child process
-    formats    the layout of a sender's records, byte for byte, and their record type
-    wire       files and records in plain Python: the oracle for everything compiled
-    values     Python and JSON <-> Arrow: one table of rules
-    c_sender   a format -> a C header that writes its records
-    pushdown   predicates, statistics and the pruning of columns
-    columns    record bytes <-> Arrow record batches, by kernels generated per format and schema
-    reading    the read planner, and what tasks do with its plan
-    channels   durable, typed streams of events in a folder, for any number of writers and readers
-    kafka      formats in topics, serialisers, relays between topics and channels
-    options    every option, in one table
-    tables     the `Table` interface; files and channels as tables, with and without Spark; writing folders
-    bp5        ADIOS2's BP5 folders: their metadata, arrays and rows
-    spark      the Spark data sources "pbio" and "bp5"
-    gateways   events from and to other programs, over the network
-    functions  records in binary columns of a DataFrame
-    explore    `describe`; pictures of the evolution of formats and of the flow through channels
-    testing    hypothesis strategies of formats and records
-    cli        the `pbio` command
+The core reads and writes files. Each of its packages imports only those before it:
 
-Only `spark` and `functions` know Spark.
+    base        errors, doubts, and the other small things that all packages need
+    storage     local disks, object stores and HDFS
+    formats     the layout and the type of a sender's records, and the history of their versions
+    wire        files and records in plain Python: the oracle for everything compiled
+    engine      MaxMatch plans a read, and generated kernels turn records into Arrow columns and back
+    tables      the options, and the `Table` that Spark, Python and the command line read; writing folders
+
+These parts stand on the core:
+
+    channels    typed streams of events, durable or live, for any number of writers and readers
+    connectors  BP5, Kafka, the gateways, and senders in C
+    spark       the data sources "pbio" and "bp5"; with `functions`, the only code that knows Spark
+    explore     `describe`, and pictures of versions and channels
+    testing     hypothesis strategies of formats and records
+    cli         the `pbio` command
 """
 
 # A thread that outlives the main one could no longer import this. Its hook before a fork must also run after that of
 # channels.lifetime, since a commit may need its lock.
 import concurrent.futures.thread  # noqa: F401
+import sys
+from importlib import import_module
 from importlib.util import find_spec
 from typing import TYPE_CHECKING
 
-from pbio_spark.name_clashes import refuse_foreign_packages
+from pbio_spark.base.moved import MOVED, MovedModules
+from pbio_spark.base.name_clashes import refuse_foreign_packages
 
 refuse_foreign_packages()
 
 from ecode.exports import lazy_exports  # noqa: E402
-from pbio_spark.text import escape_logs  # noqa: E402
+from pbio_spark.base.text import escape_logs  # noqa: E402
 
 __version__ = "1.5.0.dev0"
 
@@ -78,8 +71,7 @@ if TYPE_CHECKING:
     from ecode.types import record as record
     from pbio_spark import explore as explore
     from pbio_spark import testing as testing
-    from pbio_spark.bp5.table.api import read_bp5 as read_bp5
-    from pbio_spark.bp5.table.api import read_bp5_batches as read_bp5_batches
+    from pbio_spark.base.errors import PbioError as PbioError
     from pbio_spark.channels import Channel as Channel
     from pbio_spark.channels import ChannelSpace as ChannelSpace
     from pbio_spark.channels import Columns as Columns
@@ -100,7 +92,17 @@ if TYPE_CHECKING:
     from pbio_spark.channels import Submission as Submission
     from pbio_spark.channels import Subscription as Subscription
     from pbio_spark.channels import derivations_to_arrow as derivations_to_arrow
-    from pbio_spark.errors import PbioError as PbioError
+    from pbio_spark.connectors.bp5.table.api import read_bp5 as read_bp5
+    from pbio_spark.connectors.bp5.table.api import read_bp5_batches as read_bp5_batches
+    from pbio_spark.connectors.gateways.evpath import ThinGateway as ThinGateway
+    from pbio_spark.connectors.gateways.evpath import ThinSender as ThinSender
+    from pbio_spark.connectors.gateways.evpath import ThinSettings as ThinSettings
+    from pbio_spark.connectors.gateways.grid import GridConsumer as GridConsumer
+    from pbio_spark.connectors.gateways.grid import GridEvent as GridEvent
+    from pbio_spark.connectors.gateways.grid import GridProducer as GridProducer
+    from pbio_spark.connectors.kafka.serializers import PbioDeserializer as PbioDeserializer
+    from pbio_spark.connectors.kafka.serializers import PbioSerializer as PbioSerializer
+    from pbio_spark.connectors.kafka.store import KafkaStore as KafkaStore
     from pbio_spark.explore.description import FormatDescription as FormatDescription
     from pbio_spark.explore.description import describe as describe
     from pbio_spark.formats.evolve import evolve as evolve
@@ -116,15 +118,6 @@ if TYPE_CHECKING:
     from pbio_spark.functions import from_pbio as from_pbio
     from pbio_spark.functions import schema_of_pbio as schema_of_pbio
     from pbio_spark.functions import to_pbio as to_pbio
-    from pbio_spark.gateways.evpath import ThinGateway as ThinGateway
-    from pbio_spark.gateways.evpath import ThinSender as ThinSender
-    from pbio_spark.gateways.evpath import ThinSettings as ThinSettings
-    from pbio_spark.gateways.grid import GridConsumer as GridConsumer
-    from pbio_spark.gateways.grid import GridEvent as GridEvent
-    from pbio_spark.gateways.grid import GridProducer as GridProducer
-    from pbio_spark.kafka.serializers import PbioDeserializer as PbioDeserializer
-    from pbio_spark.kafka.serializers import PbioSerializer as PbioSerializer
-    from pbio_spark.kafka.store import KafkaStore as KafkaStore
     from pbio_spark.spark.dispatch import dispatch as dispatch
     from pbio_spark.spark.session import register as register
     from pbio_spark.spark.session import spark_session as spark_session
@@ -142,6 +135,7 @@ if TYPE_CHECKING:
     from pbio_spark.wire.writer import FileWriter as FileWriter
 else:
     escape_logs()
+    sys.meta_path.insert(0, MovedModules())
     __all__, _exported, __dir__ = lazy_exports(__name__)
     _SPARK = ("spark_session", "register", "from_pbio", "to_pbio", "schema_of_pbio", "format_id_of")
 
@@ -152,8 +146,10 @@ else:
                 __all__.remove(_name)
 
     def __getattr__(name):
+        if name in MOVED:
+            return import_module(f"{__name__}.{name}")
         if name in _SPARK:
-            from pbio_spark.extras import require
+            from pbio_spark.base.extras import require
 
             require("pyspark", "spark")
         return _exported(name)

@@ -21,21 +21,21 @@ from pyspark.sql import SparkSession
 from pyspark.sql import functions as F  # noqa: N812 - as everyone calls it
 from pyspark.sql.types import BinaryType, DataType, StructType
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.binary import ValueReader, structs_to_values
+from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.engine.reading.planning.own_transforms import list_linked_names
+from pbio_spark.engine.reading.walking.raw import RawLayout
 from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
 from pbio_spark.formats.history import are_one_history
-from pbio_spark.options.from_python import options_to_strings
-from pbio_spark.options.options import Options, Scope, declared_formats, machine_of, nulls_of
-from pbio_spark.options.parse import parse_options
-from pbio_spark.options.session import STRICT_SETTING, setting_to_strict
-from pbio_spark.reading.binary import ValueReader, structs_to_values
-from pbio_spark.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.reading.planning.own_transforms import list_linked_names
-from pbio_spark.reading.walking.raw import RawLayout
 from pbio_spark.spark.arrow import spark_to_arrow
 from pbio_spark.spark.compat import arrow_function
 from pbio_spark.spark.errors import reason_first
+from pbio_spark.tables.options.from_python import options_to_strings
+from pbio_spark.tables.options.options import Options, Scope, declared_formats, machine_of, nulls_of
+from pbio_spark.tables.options.parse import parse_options
+from pbio_spark.tables.options.session import STRICT_SETTING, setting_to_strict
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request, store_of
 from pbio_spark.tables.query.schema import check_names, infer_schema, is_wanted, several_formats, tag_columns
 from pbio_spark.tables.write.encoder import PlacedEncoder

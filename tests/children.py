@@ -21,10 +21,10 @@ _CONTEXT.set_forkserver_preload(
         "pydantic.type_adapter",  # these two are imported by others when they are used
         "pyarrow.pandas_compat",
         "pbio_spark.channels.space",
-        "pbio_spark.gateways.evpath.inward",
-        "pbio_spark.gateways.evpath.outward",
-        "pbio_spark.gateways.server",
-        "pbio_spark.kafka.inward",
+        "pbio_spark.connectors.gateways.evpath.inward",
+        "pbio_spark.connectors.gateways.evpath.outward",
+        "pbio_spark.connectors.gateways.server",
+        "pbio_spark.connectors.kafka.inward",
         "confluent_kafka",
         "s3fs",
     ]

@@ -25,7 +25,7 @@ pytest_plugins = [
     "tests.tiers",
     "tests.command",
     "tests.adapter",
-    "tests.kafka.fixtures",
+    "tests.connectors.kafka.fixtures",
     "tests.hadoop.fixtures",
 ]
 

@@ -9,13 +9,13 @@ import pyarrow as pa
 
 from morph import PAPER
 from morph.planning.reader import ReaderSpec
+from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.engine.reading.planning.bind import bind_request
+from pbio_spark.engine.reading.planning.compile import with_converters
+from pbio_spark.engine.reading.request import BatchLimits, BoundRequest, ErrorPolicy, ReadRequest, Selection
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation
-from pbio_spark.options.options import Options
-from pbio_spark.reading.plan import ReadPlan
-from pbio_spark.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.reading.planning.bind import bind_request
-from pbio_spark.reading.planning.compile import with_converters
-from pbio_spark.reading.request import BatchLimits, BoundRequest, ErrorPolicy, ReadRequest, Selection
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
 
 _PARTS = {"selection": Selection, "errors": ErrorPolicy, "limits": BatchLimits}

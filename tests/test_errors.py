@@ -11,9 +11,9 @@ import pytest
 
 from ecode.errors import Category, CompileError, EcodeError, NotCompilable, ParameterError, diagnostic
 from morph.errors import MorphError, Problem
+from pbio_spark.base.doubts import STRICT_VARIABLE
+from pbio_spark.base.errors import CODES, PbioError
 from pbio_spark.channels.concentrator.address import FOLDER
-from pbio_spark.doubts import STRICT_VARIABLE
-from pbio_spark.errors import CODES, PbioError
 from pbio_spark.wire import TruncatedError
 
 SOURCES = sorted(Path(__file__).parents[1].glob("pbio_spark/**/*.py"))
@@ -50,7 +50,7 @@ def test_outer_layers_add_what_is_not_known() -> None:
 
 
 def test_every_code_in_the_sources_is_declared_and_every_declared_code_is_used() -> None:
-    table = Path(__file__).parents[1] / "pbio_spark" / "errors.py"
+    table = Path(__file__).parents[1] / "pbio_spark" / "base" / "errors.py"
     used = {
         code
         for path in SOURCES

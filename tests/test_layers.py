@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import pickle
 import re
 import subprocess
 import sys
@@ -15,6 +16,7 @@ from pathlib import Path
 import pytest
 
 import pbio_spark
+from pbio_spark.base.moved import MOVED
 
 ROOT = Path(__file__).parents[1]
 
@@ -55,7 +57,7 @@ def is_in(module: str, package: str) -> bool:
     return module == package or module.startswith(package + ".")
 
 
-CLOSED = ("pbio_spark.channels", "pbio_spark.columns")
+CLOSED = ("pbio_spark.channels", "pbio_spark.engine.columns")
 """Packages whose rooms only they themselves know: all others take names from the package."""
 
 
@@ -111,7 +113,7 @@ def test_only_channels_takes_the_lock_of_the_log() -> None:
 def test_only_the_planner_makes_a_plan() -> None:
     """The import contracts keep its steps private; this does the same for the constructor."""
     makers = {module for module, path in SOURCES.items() if re.search(r"(?<!\w)ReadPlan\(", path.read_text("utf-8"))}
-    assert makers == {"pbio_spark.reading.planner"}
+    assert makers == {"pbio_spark.engine.reading.planner"}
 
 
 MOST_FUNCTION_LINES, MOST_PARAMETERS = 60, 7
@@ -158,10 +160,13 @@ SAME_NAMES = {
     ("ecode.native.table", "pbio_spark.tables.base"): "the addresses that a kernel gets, and what Spark reads",
     ("ecode.syntax.tree", "ecode.typed.statements"): "a statement as it is written and as it is typed",
     ("ecode.syntax.tree", "ecode.typed.expressions"): "an expression as it is written and as it is typed",
-    ("pbio_spark.columns.decode.plan", "pbio_spark.columns.encode.plan"): "the two directions of one plan",
-    ("ecode.typed.places", "pbio_spark.bp5.meta.variables"): "E-code and ADIOS2 both call it a variable",
+    (
+        "pbio_spark.engine.columns.decode.plan",
+        "pbio_spark.engine.columns.encode.plan",
+    ): "the two directions of one plan",
+    ("ecode.typed.places", "pbio_spark.connectors.bp5.meta.variables"): "E-code and ADIOS2 both call it a variable",
     ("ecode.limits", "pbio_spark.testing.strategies"): "both are public, each in a room of its own",
-    ("pbio_spark.channels.subscribe.delivered", "pbio_spark.gateways.grid.protocol.messages"): (
+    ("pbio_spark.channels.subscribe.delivered", "pbio_spark.connectors.gateways.grid.protocol.messages"): (
         "the classes of messages have the names of their XML elements"
     ),
 }
@@ -188,7 +193,14 @@ def loaded_by(module: str) -> set[str]:
 
 @pytest.mark.parametrize(
     "module",
-    ["ecode", "pbio_spark", "pbio_spark.channels", "pbio_spark.columns", "pbio_spark.formats", "pbio_spark.wire"],
+    [
+        "ecode",
+        "pbio_spark",
+        "pbio_spark.channels",
+        "pbio_spark.engine.columns",
+        "pbio_spark.formats",
+        "pbio_spark.wire",
+    ],
 )
 def test_importing_is_light(module: str) -> None:
     assert HEAVY & loaded_by(module) == set()
@@ -198,3 +210,28 @@ def test_importing_is_light(module: str) -> None:
 def test_what_spark_imports_to_find_us_is_light(module: str) -> None:
     """Spark starts a process that does so for every load."""
     assert (HEAVY - {"pyspark"}) & loaded_by(module) == set()
+
+
+def test_a_scan_and_a_write_of_files_load_neither_channels_nor_connectors(tmp_path):
+    job = """
+import sys, pyarrow, pbio_spark as pbio
+pbio.write(pyarrow.table({"n": [1]}), "rows", formatStore="formats")
+assert pbio.scan("rows", formatStore="formats", readerFormat="latest").to_arrow().to_pylist() == [{"n": 1}]
+print(*sys.modules)
+"""
+    loaded = subprocess.check_output([sys.executable, "-c", job], cwd=tmp_path, text=True).split()
+    parts = {module.split(".")[1] for module in loaded if module.startswith("pbio_spark.")}
+    assert parts == {"base", "storage", "formats", "wire", "engine", "tables"}
+
+
+@pytest.mark.parametrize(("old", "new"), [*MOVED.items(), ("source.datasource", "spark.datasource")])
+def test_an_old_import_path_gives_the_module_of_the_new_one(old, new):
+    module = import_module(f"pbio_spark.{old}")
+    assert module is import_module(f"pbio_spark.{new}")
+    assert module.__spec__.name == f"pbio_spark.{new}"
+    with pytest.raises(ModuleNotFoundError):
+        import_module(f"pbio_spark.{old}.nothing")
+
+
+def test_a_pickle_of_an_earlier_release_finds_its_class():
+    assert pickle.loads(b"cpbio_spark.errors\nPbioError\n.") is pbio_spark.PbioError

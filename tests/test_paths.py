@@ -9,8 +9,8 @@ from pathlib import Path
 import fsspec
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened

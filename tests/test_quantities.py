@@ -14,10 +14,10 @@ import pytest
 from ecode.types import INT32, Field, record
 from pbio_spark import ChannelSpace, MemoryStore, PbioError
 from pbio_spark.channels.layout import new_temporary_path
+from pbio_spark.connectors.gateways.config import text_to_config
 from pbio_spark.formats.open_store import to_store
-from pbio_spark.gateways.config import text_to_config
-from pbio_spark.options.from_python import options_of
-from pbio_spark.options.options import Scope
+from pbio_spark.tables.options.from_python import options_of
+from pbio_spark.tables.options.options import Scope
 from tests.command import Ran
 
 PING = record("ping", [Field("n", INT32)])

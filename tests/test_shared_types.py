@@ -11,7 +11,7 @@ import ecode
 import morph
 import pbio_spark as pb
 from morph.evolution.names import split_name
-from pbio_spark.bp5.data.structures import structure_to_dtype
+from pbio_spark.connectors.bp5.data.structures import structure_to_dtype
 from tests.command import pbio  # noqa: F401
 
 LEVELS = 40

@@ -25,15 +25,15 @@ from xml.parsers.expat import ParserCreate
 from benchmarks import Row, side_by_side
 from ecode.types import FLOAT64, INT64, STRING, Field, Notes, record
 from pbio_spark.channels import ChannelSpace
+from pbio_spark.connectors.gateways.evpath import Stone, ThinGateway, ThinSettings
+from pbio_spark.connectors.gateways.grid import GridConsumer, GridGateway, GridProducer, GridSettings
+from pbio_spark.connectors.gateways.grid.peers.session import event_to_frame
+from pbio_spark.connectors.gateways.grid.protocol.messages import EVENTS
+from pbio_spark.connectors.gateways.grid.values.compiled import EventWriter
+from pbio_spark.connectors.gateways.grid.values.plan import record_to_plan
+from pbio_spark.connectors.gateways.grid.values.shapes import ShapeReader
+from pbio_spark.connectors.gateways.server import Listener, Server
 from pbio_spark.formats import Format
-from pbio_spark.gateways.evpath import Stone, ThinGateway, ThinSettings
-from pbio_spark.gateways.grid import GridConsumer, GridGateway, GridProducer, GridSettings
-from pbio_spark.gateways.grid.peers.session import event_to_frame
-from pbio_spark.gateways.grid.protocol.messages import EVENTS
-from pbio_spark.gateways.grid.values.compiled import EventWriter
-from pbio_spark.gateways.grid.values.plan import record_to_plan
-from pbio_spark.gateways.grid.values.shapes import ShapeReader
-from pbio_spark.gateways.server import Listener, Server
 from pbio_spark.wire import FileWriter
 
 NAME = "UptimeCPULoad"

@@ -21,8 +21,8 @@ import pyarrow as pa
 import pbio_spark as pbio
 from benchmarks import Row, side_by_side
 from pbio_spark import FolderStore, Format, evolve, from_pbio, to_pbio
-from tests.kafka.broker import running
-from tests.kafka.maven import AVRO, CONNECTOR, jars
+from tests.connectors.kafka.broker import running
+from tests.connectors.kafka.maven import AVRO, CONNECTOR, jars
 
 if TYPE_CHECKING:
     from pyspark.sql import Column, DataFrame, SparkSession

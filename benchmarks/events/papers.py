@@ -31,15 +31,15 @@ from benchmarks.events.live import (
 )
 from benchmarks.events.single import least, time_calls
 from pbio_spark import Channel, Format, Modulator
-from pbio_spark.columns import RowWriter, SingleConverter
-from pbio_spark.gateways.grid.peers.session import event_to_frame
-from pbio_spark.gateways.grid.protocol.messages import EVENTS
-from pbio_spark.gateways.grid.values.compiled import EventWriter
-from pbio_spark.gateways.grid.values.plan import record_to_plan
-from pbio_spark.gateways.grid.values.shapes import ShapeReader
-from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.reading.request import ReadRequest
+from pbio_spark.connectors.gateways.grid.peers.session import event_to_frame
+from pbio_spark.connectors.gateways.grid.protocol.messages import EVENTS
+from pbio_spark.connectors.gateways.grid.values.compiled import EventWriter
+from pbio_spark.connectors.gateways.grid.values.plan import record_to_plan
+from pbio_spark.connectors.gateways.grid.values.shapes import ShapeReader
+from pbio_spark.engine.columns import RowWriter, SingleConverter
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.engine.reading.request import ReadRequest
 
 Curves: TypeAlias = dict[str, dict[Any, float]]
 """By its name, each curve's values at some places."""

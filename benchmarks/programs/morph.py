@@ -18,18 +18,18 @@ from ecode.columns import BatchProgram, Column
 from ecode.columns.column import ITEMS
 from ecode.types import Record
 from morph import Rejection, compile_transform
-from pbio_spark.columns.encode.encoder import format_to_encoder
-from pbio_spark.columns.programs.converter import AnyConverter
-from pbio_spark.columns.programs.output import ProgramOutput
+from pbio_spark.engine.columns.encode.encoder import format_to_encoder
+from pbio_spark.engine.columns.programs.converter import AnyConverter
+from pbio_spark.engine.columns.programs.output import ProgramOutput
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.planner import FUSED, InputSummary, ReadPlanner
+from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import MemoryStore
-from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.planner import FUSED, InputSummary, ReadPlanner
-from pbio_spark.reading.request import ReadRequest
 from pbio_spark.wire import decode
 
 SIZES = (100, 1_000, 10_000, 100_000, 1_000_000)

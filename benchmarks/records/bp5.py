@@ -16,7 +16,7 @@ from benchmarks import Row, side_by_side
 from benchmarks.spark.spark_scan import Ready, scan, session
 from pbio_spark import read_bp5_batches
 from pbio_spark.spark.bp5 import Bp5DataSource
-from tests.bp5.made import make
+from tests.connectors.bp5.made import make
 
 
 def rows() -> Iterator[Row]:

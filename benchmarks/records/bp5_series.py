@@ -12,7 +12,7 @@ import numpy as np
 
 from benchmarks import Row, side_by_side
 from pbio_spark import read_bp5_batches
-from tests.bp5.made import Maker, make
+from tests.connectors.bp5.made import Maker, make
 
 NOTES = {"unitSI": 1.0, "timeOffset": 0.0, "unitDimension": np.zeros(7), "position": np.zeros(1), "comment": "text"}
 

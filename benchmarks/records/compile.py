@@ -16,17 +16,17 @@ from benchmarks import Row, clock
 from ecode.native import compile as compiler
 from ecode.types import FLOAT64, INT32, INT64, STRING, Array, Field, Record, record
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.columns.decode.converter import Converter
+from pbio_spark.engine.columns.decode.converter import Converter
+from pbio_spark.engine.reading.planner import FUSED, InputSummary, ReadPlanner
+from pbio_spark.engine.reading.request import ReadRequest, Selection
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.reading.planner import FUSED, InputSummary, ReadPlanner
-from pbio_spark.reading.request import ReadRequest, Selection
 from pbio_spark.tables.api import open_table, parse_read, query_table
 from pbio_spark.wire import FileWriter
 
 FRESH = """
 import pickle, sys, time
-import numpy, pyarrow, pbio_spark.columns.decode.converter, llvmlite.binding
+import numpy, pyarrow, pbio_spark.engine.columns.decode.converter, llvmlite.binding
 shipped = sys.stdin.buffer.read()
 start = time.perf_counter()
 converter, record, header = pickle.loads(shipped)

@@ -14,14 +14,14 @@ import pyarrow.parquet as pq
 import pbio_spark as pbio
 from benchmarks import Row, clock, in_turns, side_by_side
 from benchmarks.records.ffs_rates import SIZES, Sample, decode_seconds, read_seconds, sample
-from pbio_spark.columns.decode.converter import Converter
+from pbio_spark.engine.columns.decode.converter import Converter
+from pbio_spark.engine.reading.parts import read_batches
+from pbio_spark.engine.reading.plan import FilePart, ReadPlan
+from pbio_spark.engine.reading.planner import FUSED, InputSummary, ReadPlanner
+from pbio_spark.engine.reading.request import BatchLimits, ReadRequest, Selection
+from pbio_spark.engine.reading.walking.sweep import WINDOW
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import FilePart, ReadPlan
-from pbio_spark.reading.planner import FUSED, InputSummary, ReadPlanner
-from pbio_spark.reading.request import BatchLimits, ReadRequest, Selection
-from pbio_spark.reading.walking.sweep import WINDOW
 from pbio_spark.wire import FileWriter
 
 LIMITS = BatchLimits()

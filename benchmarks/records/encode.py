@@ -16,7 +16,7 @@ import pyarrow as pa
 import pbio_spark as pbio
 from benchmarks import Row, side_by_side
 from benchmarks.records.ffs_rates import SIZES, encode_seconds, event, sample
-from pbio_spark.columns.encode.encoder import Encoder, format_to_encoder
+from pbio_spark.engine.columns.encode.encoder import Encoder, format_to_encoder
 from pbio_spark.formats.arrow.schema import record_to_arrow
 
 BYTES = 48 << 20

@@ -24,11 +24,11 @@ from pyarrow.fs import S3FileSystem
 
 import pbio_spark as pbio
 from benchmarks import Row, in_turns
-from pbio_spark.options.options import Options
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.settings import with_options
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.write.job import TaskOutput, WriteJob
-from pbio_spark.wire.hints.sidecar import STEP
+from pbio_spark.wire.indexes.sidecar import STEP
 
 DELAY = float(os.environ.get("PBIO_BENCH_DELAY", "0.03"))
 FILES, LARGE, REPEATS = 200, 450_000, 3

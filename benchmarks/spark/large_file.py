@@ -19,10 +19,10 @@ from benchmarks import Row, side_by_side
 from benchmarks.spark.readings import reading, readings, save
 from benchmarks.spark.spark_scan import scan, session
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.options.options import Options
 from pbio_spark.tables.files.indexing import index_file
 from pbio_spark.tables.files.listing import list_files
-from pbio_spark.wire.hints.sidecar import write_sidecar
+from pbio_spark.tables.options.options import Options
+from pbio_spark.wire.indexes.sidecar import write_sidecar
 
 SIZE = int(float(os.environ.get("PBIO_BENCH_GB", "2")) * 1e9)
 RECORD = 1000

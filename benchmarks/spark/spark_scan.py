@@ -19,11 +19,11 @@ import pyarrow as pa
 from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
 
 from benchmarks import Row, side_by_side
+from pbio_spark.engine.reading.parts import read_batches
+from pbio_spark.engine.reading.plan import FilePart
+from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.engine.reading.request import ReadRequest, Selection
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import FilePart
-from pbio_spark.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.reading.request import ReadRequest, Selection
 from pbio_spark.wire import Scanner
 
 if TYPE_CHECKING:

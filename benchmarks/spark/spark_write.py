@@ -22,7 +22,7 @@ from pyspark.sql.datasource import DataSource, DataSourceArrowWriter, WriterComm
 from benchmarks import Row, in_turns
 from benchmarks.spark.spark_scan import KINDS, PARTITIONS, Ready, save_batches, scan, session
 from pbio_spark.channels import ChannelSpace
-from tests.kafka.maven import AVRO, NoMavenError, jars
+from tests.connectors.kafka.maven import AVRO, NoMavenError, jars
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession

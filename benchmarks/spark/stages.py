@@ -46,10 +46,10 @@ REPEATS = 3
 
 WATCHED = {
     "open the space": ["pbio_spark.spark.channel_writer:_opened"],
-    "compile": ["pbio_spark.columns.encode.encoder:compile_kernel"],
+    "compile": ["pbio_spark.engine.columns.encode.encoder:compile_kernel"],
     "concatenate": ["pyarrow:concat_batches"],
     "group": ["pbio_spark.channels.publish.prepare:group"],
-    "encode": ["pbio_spark.columns.encode.encoder:Encoder.encode_into"],
+    "encode": ["pbio_spark.engine.columns.encode.encoder:Encoder.encode_into"],
     "digest": ["pbio_spark.channels.publish.packed:contents_of_all"],
     "derive": ["pbio_spark.channels.derive.deriver:Deriver.derive"],
     "file": [
@@ -59,8 +59,8 @@ WATCHED = {
     ],
     "outline": ["pbio_spark.tables.write.staging:write_sidecar"],
     "wait for the disk": ["concurrent.futures:Future.result", "concurrent.futures:ThreadPoolExecutor.shutdown"],
-    "bytes": ["pbio_spark.reading.walking.chunks:Chunker.chunks"],
-    "decode": ["pbio_spark.reading.batches:BatchMaker.chunk_to_batches"],
+    "bytes": ["pbio_spark.engine.reading.walking.chunks:Chunker.chunks"],
+    "decode": ["pbio_spark.engine.reading.batches:BatchMaker.chunk_to_batches"],
 }
 """The stages, by the functions that they begin with."""
 

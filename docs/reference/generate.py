@@ -41,18 +41,18 @@ from ecode.types import (
 )
 from morph.comparison.convertible import INT128
 from morph.errors import CODES as MORPH_CODES
-from pbio_spark.bp5.table.options import Bp5Options
-from pbio_spark.columns.numbers import field_to_conversion
-from pbio_spark.errors import CODES as PBIO_CODES
+from pbio_spark.base.errors import CODES as PBIO_CODES
+from pbio_spark.base.quantities import parse_duration
+from pbio_spark.connectors.bp5.table.options import Bp5Options
+from pbio_spark.engine.columns.numbers import field_to_conversion
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.schema import DEFAULT, TABLE, Presentation, record_to_arrow
 from pbio_spark.formats.body.type_string import type_to_type_string
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spark_names import BINARY, SPARK_NAMES
-from pbio_spark.options.options import OLDER_NAMES, READS, Options, option_name
-from pbio_spark.options.values import age
-from pbio_spark.quantities import parse_duration
+from pbio_spark.tables.options.options import OLDER_NAMES, READS, Options, option_name
+from pbio_spark.tables.options.values import age
 
 REFERENCE = Path(__file__).parent
 

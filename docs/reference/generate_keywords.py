@@ -1,4 +1,4 @@
-"""pbio_spark/options/keywords.py: the table of options as types, from which editors complete keywords."""
+"""pbio_spark/tables/options/keywords.py: the table of options as types, from which editors complete keywords."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from dataclasses import Field, fields
 from pathlib import Path
 from typing import Any
 
-from pbio_spark.options import values
-from pbio_spark.options.options import Options, Scope, option_name
-from pbio_spark.options.parse import OF_CHANNELS
+from pbio_spark.tables.options import values
+from pbio_spark.tables.options.options import Options, Scope, option_name
+from pbio_spark.tables.options.parse import OF_CHANNELS
 
-KEYWORDS = Path(__file__).parents[2] / "pbio_spark" / "options" / "keywords.py"
+KEYWORDS = Path(__file__).parents[2] / "pbio_spark" / "tables" / "options" / "keywords.py"
 
 HEAD = '''\
 """Options as keywords, for editors. `make docs` generates this file from `Options`; only type checkers import it.

@@ -10,16 +10,16 @@ from morph.errors import MAX_PAIRS, MAX_PATHS
 from morph.evolution.names import LONGEST_GUESSED
 from morph.evolution.renames import MOST_GUESSED, NEAREST
 from morph.shortform.writer import STEP_LIMITS
-from pbio_spark.bp5.data import arrays, zfp
+from pbio_spark.connectors.bp5.data import arrays, zfp
+from pbio_spark.engine.reading.walking import raw_frames
+from pbio_spark.engine.values.inference import MOST_FIELDS
 from pbio_spark.explore.survey import MOST_COMPARED, MOST_FIELDS_COMPARED
 from pbio_spark.formats.arrow.schema import MAX_COLUMNS, MAX_NESTING
 from pbio_spark.formats.body.layouts import MAX_BODY
 from pbio_spark.formats.body.type_string import MAX_DEPTH, MAX_LENGTH
 from pbio_spark.formats.layout import LARGEST_STRUCT
-from pbio_spark.reading.walking import raw_frames
 from pbio_spark.storage.codecs import WINDOW
 from pbio_spark.storage.compressed import EXPANSION, LARGEST_EXPANDED, MEMORY_SHARE
-from pbio_spark.values.inference import MOST_FIELDS
 
 
 def limits() -> str:

@@ -1,5 +1,6 @@
 """Channels: named, typed streams of events, durable in one folder, for any number of writers and readers.
 
+    table      channels as a `Table`, for Spark and `scan`
     space      `ChannelSpace`: create, open, list, drop, derive, publish
     channel    `Channel`: submit, subscribe
     reader_versions
@@ -116,6 +117,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels.subscribe.streams.eager_stream import EagerStream as EagerStream
     from pbio_spark.channels.subscribe.streams.stream_subscriber import StreamSubscriber as StreamSubscriber
     from pbio_spark.channels.subscribe.subscription import Subscription as Subscription
+    from pbio_spark.channels.table.log import choose_channels as choose_channels
     from pbio_spark.channels.times import to_datetime as to_datetime
     from pbio_spark.channels.types import WHOLE as WHOLE
     from pbio_spark.channels.types import channel_format as channel_format

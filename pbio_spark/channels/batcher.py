@@ -9,8 +9,8 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import Generic, TypeVar
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.lifetime import fork_safe
-from pbio_spark.errors import PbioError
 
 Item = TypeVar("Item")
 

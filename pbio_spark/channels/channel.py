@@ -8,6 +8,9 @@ from dataclasses import is_dataclass, replace
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import suggesting
+from pbio_spark.base.quantities import Duration, Size, to_bytes, to_seconds
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.reports import DerivationVersion, versions_of
@@ -41,13 +44,10 @@ from pbio_spark.channels.subscribe.options import DEFAULT_START, OnError, Start,
 from pbio_spark.channels.subscribe.subscription import Subscription
 from pbio_spark.channels.types import AnyType, channel_format, event_format, is_event_type
 from pbio_spark.channels.versions import as_read
-from pbio_spark.columns import Rows
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.columns import Rows
 from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label
-from pbio_spark.keywords import suggesting
-from pbio_spark.quantities import Duration, Size, to_bytes, to_seconds
 
 if TYPE_CHECKING:
     from pbio_spark.channels.derive.modulator import Modulator

@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from morph import MorphError
 from morph.units import Path, record_to_leaves
+from pbio_spark.base.markup import Markup, counted, tag, to_output, to_table
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo
@@ -17,8 +18,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import formats_to_graph
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.type_names import TypeNames
-from pbio_spark.markup import Markup, counted, tag, to_output, to_table
-from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.formats.versioning.history import KnownVersions
 
 _ROWS, _VERSIONS = 60, 8
 """The most rows of a table, and how many of a channel's newest versions are shown."""

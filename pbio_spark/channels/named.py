@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Protocol, TypeAlias
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 
 
 class Info(Protocol):

@@ -7,15 +7,15 @@ from __future__ import annotations
 
 from functools import lru_cache
 
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.channels.versions import ChannelVersions, load_versions
-from pbio_spark.doubts import Doubt
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.doubts.names import check_number, counts_from_root
+from pbio_spark.engine.reading.version_names import suggest_ids
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.doubts.names import check_number, counts_from_root
-from pbio_spark.reading.version_names import suggest_ids
-from pbio_spark.versioning.forks import doubt_fork
-from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.formats.versioning.forks import doubt_fork
+from pbio_spark.formats.versioning.history import KnownVersions
 
 
 @lru_cache(maxsize=256)

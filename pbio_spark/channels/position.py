@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass
 from typing import Self
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 
 
 @dataclass(frozen=True, slots=True, order=True)

@@ -33,6 +33,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from morph.versions import record_to_shape
+from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.derive.check import check_derivation
 from pbio_spark.channels.derive.doubts import list_lost, name_versions, spell_handle
 from pbio_spark.channels.derive.modulator import Modulator
@@ -44,16 +46,14 @@ from pbio_spark.channels.subscribe.consumer import Handlers
 from pbio_spark.channels.subscribe.options import check_handlers
 from pbio_spark.channels.types import AnyType, channel_format, event_format, stored_format
 from pbio_spark.channels.versions import as_read, find_redefined, find_version, needs_step
-from pbio_spark.doubts import Doubt, report_doubt
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.reading.catalogue import resolve_label
+from pbio_spark.engine.reading.names import is_mentioned
+from pbio_spark.engine.reading.planning.reader_programs import check_filter
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.catalogue import resolve_label
-from pbio_spark.reading.names import is_mentioned
-from pbio_spark.reading.planning.reader_programs import check_filter
 
 if TYPE_CHECKING:
     from pbio_spark.channels.channel import Channel

@@ -10,6 +10,10 @@ from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack
 
+from pbio_spark.base.doubts import Strict
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import suggesting
+from pbio_spark.base.quantities import Duration, Size
 from pbio_spark.channels.channel import Channel
 from pbio_spark.channels.commits.checked import Keep, check_name, check_transaction, keep_to_value
 from pbio_spark.channels.commits.commit import Create, Drop
@@ -48,16 +52,12 @@ from pbio_spark.channels.upkeep.compaction import compact
 from pbio_spark.channels.upkeep.evolution import Evolution
 from pbio_spark.channels.upkeep.retention import Removed, vacuum
 from pbio_spark.channels.versions import find_version, is_successor
-from pbio_spark.columns import checksum_kernel
-from pbio_spark.doubts import Strict
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.columns import checksum_kernel
+from pbio_spark.engine.reading.catalogue import resolve_label
 from pbio_spark.formats import Format
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FolderStore
-from pbio_spark.keywords import suggesting
-from pbio_spark.quantities import Duration, Size
-from pbio_spark.reading.catalogue import resolve_label
-from pbio_spark.versioning.forks import doubt_new_format
+from pbio_spark.formats.versioning.forks import doubt_new_format
 
 if TYPE_CHECKING:  # ZeroMQ is imported with the first live channel
     from pbio_spark.channels.live.recording import Recording

@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from datetime import UTC, datetime, timedelta
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import EARLIEST, LATEST
-from pbio_spark.errors import PbioError
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MICROSECOND = timedelta(microseconds=1)

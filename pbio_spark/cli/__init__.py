@@ -33,6 +33,7 @@ import typer
 from ecode.pipe import ends_with_its_reader, is_reader_gone
 from morph import MorphError
 from pbio_spark import __version__
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli import (
     bp5,
     cat,
@@ -52,7 +53,6 @@ from pbio_spark.cli import (
     verify,
 )
 from pbio_spark.cli.storage import add_storage_flag
-from pbio_spark.errors import PbioError
 
 app = typer.Typer(
     name="pbio",

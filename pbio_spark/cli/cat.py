@@ -9,6 +9,7 @@ from typing import Annotated, TypeAlias
 
 import typer
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import (
     Files,
     each_file,
@@ -31,7 +32,6 @@ from pbio_spark.cli.query import (
     with_query,
 )
 from pbio_spark.cli.tables import batch_to_lines
-from pbio_spark.errors import PbioError
 from pbio_spark.wire import Item, ItemKind, Scanner, items_to_json, read_block, record_to_json
 from pbio_spark.wire.jsonl import to_text
 from pbio_spark.wire.resync import items_resumed

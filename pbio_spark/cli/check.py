@@ -18,6 +18,7 @@ from morph.evolution.suggest import changes_to_json, suggest_changes
 from morph.shortform.recovery import warn_of_scales
 from morph.suspects.find import check_step, check_stored
 from morph.units import record_to_paths
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import printable, printable_lines, report
 from pbio_spark.cli.matching import (
     TRANSFORM_HELP,
@@ -32,7 +33,6 @@ from pbio_spark.cli.matching import (
     split_spec,
 )
 from pbio_spark.cli.query import OF_TABLES, TableFlags, with_query
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import formats_to_graph, formats_to_history
 from pbio_spark.formats.transform_text import TransformText

@@ -19,9 +19,11 @@ import typer
 
 from ecode.errors import printable_lines as printable_lines
 from ecode.tracebacks import print_frames
-from pbio_spark.errors import PbioError, after_record
-from pbio_spark.hints import fit_hint
-from pbio_spark.quantities import parse_duration, parse_size
+from pbio_spark.base.errors import PbioError, after_record
+from pbio_spark.base.quantities import parse_duration, parse_size
+from pbio_spark.base.remedies import fit_hint
+from pbio_spark.base.text import printable as printable
+from pbio_spark.base.text import table as table
 from pbio_spark.storage.compressed import decompressed
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened as open_path
@@ -29,8 +31,6 @@ from pbio_spark.storage.files import saved_text
 from pbio_spark.storage.globs import is_hidden
 from pbio_spark.storage.listing import SPACE, PathEntry, find_entry, folder_entries, space_above
 from pbio_spark.storage.locations import for_reading, locate
-from pbio_spark.text import printable as printable
-from pbio_spark.text import table as table
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, refuse_bp_folder
 
 if TYPE_CHECKING:
@@ -89,9 +89,9 @@ def _as_items(scanner: Scanner, skip_bad: bool, is_strict: bool) -> Iterator[Sca
     if scanner.window.read(0, len(MAGIC)) == MAGIC:  # without the imports below, which are slow
         yield scanner
         return
-    from pbio_spark.reading.request import BatchLimits
-    from pbio_spark.reading.walking.chunkers import choose_chunker
-    from pbio_spark.reading.walking.ulog import ULogChunker, ulog_to_items
+    from pbio_spark.engine.reading.request import BatchLimits
+    from pbio_spark.engine.reading.walking.chunkers import choose_chunker
+    from pbio_spark.engine.reading.walking.ulog import ULogChunker, ulog_to_items
 
     chunker = choose_chunker(cast(BinaryIO, scanner.window.source), scanner.window.name, None, BatchLimits(), ())
     if not isinstance(chunker, ULogChunker):

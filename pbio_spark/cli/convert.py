@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Annotated, cast
 
 import typer
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import EntryOptions, fitting_hints
 from pbio_spark.cli.console import Files, TypeText, expand, printable, progress_bar, said_type
 from pbio_spark.cli.formats import Depth, Name
 from pbio_spark.cli.matching import formats_beside, one_format
@@ -25,8 +27,6 @@ from pbio_spark.cli.query import (
 )
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.cli.to_records import expand_glob, parquet_to_records, rewrite_records
-from pbio_spark.errors import PbioError
-from pbio_spark.hints import EntryOptions, fitting_hints
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.wire.writer import open_items
@@ -156,8 +156,8 @@ def _name_records(query: TableQuery) -> str:
 
 def _list_types(query: TableQuery) -> list[Record]:
     """The record types from which the columns come: the reader's, or else those in the files."""
-    from pbio_spark.reading.planner import ReadPlanner
-    from pbio_spark.reading.request import ReadRequest
+    from pbio_spark.engine.reading.planner import ReadPlanner
+    from pbio_spark.engine.reading.request import ReadRequest
     from pbio_spark.tables.query.request import options_to_catalogue
 
     files = cast("FileScan", query.table.snapshot)
@@ -275,7 +275,7 @@ def _write(table: TableQuery, partial: str, kind: FileKind, guards: bool) -> int
 def _to_records(paths: Sequence[str], target: str, form: Format, null_value: str | None, *, is_inferred: bool) -> int:
     """Write JSON lines as records. Returns their number."""
     from pbio_spark.cli.from_json import lines_of, lines_to_records
-    from pbio_spark.columns import null_replacement
+    from pbio_spark.engine.columns import null_replacement
 
     try:
         value = None if null_value is None else null_replacement(null_value)
@@ -301,10 +301,10 @@ def _record_type(
 ) -> Format:
     """The format for JSON lines."""
     from pbio_spark.cli.from_json import lines_of
+    from pbio_spark.engine.values.inference import infer_columns
     from pbio_spark.formats.arrow.written import columns_to_record
     from pbio_spark.formats.layout import record_to_format
-    from pbio_spark.values.inference import infer_columns
-    from pbio_spark.versioning.history import KnownVersions
+    from pbio_spark.formats.versioning.history import KnownVersions
 
     if type_ is not None and like is not None:
         raise typer.BadParameter("use only one of --type and --like")

@@ -10,9 +10,9 @@ from typing import Annotated
 
 import typer
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.name_clashes import PACKAGES, find_clash
 from pbio_spark.cli.console import printable_lines
-from pbio_spark.errors import PbioError
-from pbio_spark.name_clashes import PACKAGES, find_clash
 from pbio_spark.spark.doctor import check_adapter, check_java, check_spark, check_workers
 from pbio_spark.storage.atomic import CREATING_STORES, create_file, may_create
 from pbio_spark.storage.errors import translated

@@ -17,7 +17,7 @@ import pyarrow.compute as pc
 
 from ecode.types import Array, Pointer, Record, Type
 from morph.units import Path, field_at
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 
 MAX_ELEMENTS = 16_384
 """The most columns that one column may become. A spreadsheet has no more."""

@@ -12,9 +12,9 @@ import typer
 from ecode.errors import valid_text
 from ecode.suggest import did_you_mean
 from ecode.types import Notes, Struct
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, each_file, expand, items, printable, printable_lines, table
 from pbio_spark.cli.query import TableFlags, scan_files, with_query
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import without_history
 from pbio_spark.wire import ItemKind, Scanner
@@ -150,9 +150,9 @@ def schema(
         found = FoundFormats()
         each_file(files, found.add)
         if not (spark or arrow or json):
-            from pbio_spark.reading.catalogue import Catalogue
-            from pbio_spark.reading.planner import ReadPlanner
-            from pbio_spark.reading.request import ReadRequest
+            from pbio_spark.engine.reading.catalogue import Catalogue
+            from pbio_spark.engine.reading.planner import ReadPlanner
+            from pbio_spark.engine.reading.request import ReadRequest
 
             planner = ReadPlanner(ReadRequest(), Catalogue(found.formats.values()))
             for record in map(planner.find_table_type, found.versions(name).values()):

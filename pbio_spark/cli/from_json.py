@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pyarrow as pa
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import opened, printable, progress_bar
-from pbio_spark.columns import Encoded, NullValue, RowWriter
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.columns import Encoded, NullValue, RowWriter
+from pbio_spark.engine.values.json_lines import JsonLine, read_json_lines
+from pbio_spark.engine.values.rows import rows_to_batch
 from pbio_spark.formats import Format
 from pbio_spark.storage.codecs import without_codec_suffix
-from pbio_spark.values.json_lines import JsonLine, read_json_lines
-from pbio_spark.values.rows import rows_to_batch
 
 LINES = frozenset({".jsonl", ".ndjson", ".json"})
 BATCH_BYTES = 1 << 20

@@ -7,10 +7,10 @@ from typing import Annotated
 
 import typer
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import printable
 from pbio_spark.cli.matching import TRANSFORM_HELP, declared_format, named_header, one_format, parse_transform
 from pbio_spark.cli.query import OF_TABLES, TableFlags, with_query
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.chosen import split_choice
 
@@ -51,7 +51,7 @@ def c_sender(
       pbio generate c readings.ffs --machine cortex-m
       pbio generate c '{"T": {"id": "int"}}' --older '{"T": {"n": "int"}}' --transform '{"changes": {"n": "id"}}'
     """
-    from pbio_spark.c_sender import format_to_header
+    from pbio_spark.connectors.c_sender import format_to_header
     from pbio_spark.formats.evolve import evolve
 
     if len(older or ()) != len(transform or ()):

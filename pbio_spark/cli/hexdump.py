@@ -9,8 +9,8 @@ from typing import Annotated
 import typer
 
 from ecode.types import Array, Basic, Kind, Pointer
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import OneFile, items, printable, report, scanner_of
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.wire import Item, ItemKind, Scanner
 from pbio_spark.wire.images import FieldImage, images_of

@@ -8,8 +8,8 @@ from typing import Annotated
 
 import typer
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, printable, progress_bar, report
-from pbio_spark.errors import PbioError
 
 
 def index(
@@ -29,15 +29,15 @@ def index(
     Example:
       pbio index readings.ffs
     """
-    from pbio_spark.options.options import Options
     from pbio_spark.storage.compressed import decompressed, frames_of
     from pbio_spark.storage.errors import translated
     from pbio_spark.storage.files import opened_as_stored
     from pbio_spark.storage.locations import full_path, locate
     from pbio_spark.tables.files.indexing import index_file
     from pbio_spark.tables.files.listing import ListedFile, list_files
-    from pbio_spark.wire.hints.sidecar import FileIndex, load_sidecar, write_sidecar
-    from pbio_spark.wire.hints.summary import Summarized, add_to_summary
+    from pbio_spark.tables.options.options import Options
+    from pbio_spark.wire.indexes.sidecar import FileIndex, load_sidecar, write_sidecar
+    from pbio_spark.wire.indexes.summary import Summarized, add_to_summary
 
     def file_index_of(file: ListedFile) -> FileIndex:
         with opened_as_stored(file.path, [range(file.size)] if file.size else ()) as stored:

@@ -7,9 +7,9 @@ from typing import Annotated
 
 import typer
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.extras import require
 from pbio_spark.cli.console import printable
-from pbio_spark.errors import PbioError
-from pbio_spark.extras import require
 from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import locate
 

@@ -15,8 +15,8 @@ from functools import partial
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.delta_log import LOG_FOLDER, DeltaLog, FileState
-from pbio_spark.errors import PbioError
 from pbio_spark.storage.listing import folder_entries, map_requests
 from pbio_spark.storage.locations import for_reading, full_path, is_local, locate, protocols
 

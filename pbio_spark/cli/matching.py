@@ -28,17 +28,17 @@ from morph.history import History
 from morph.planning.planner import FormatPlanner
 from morph.planning.reader import ReaderSpec
 from morph.transforms import record_to_meaning
-from pbio_spark.c_parser.declarations import CPP_SUFFIXES
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_text, said_type, table
 from pbio_spark.cli.formats import FoundFormats, logical
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.reading.version_names import find_numbered
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CHeader, make_header
+from pbio_spark.formats.c_parser.declarations import CPP_SUFFIXES
 from pbio_spark.formats.chosen import only_choice, split_choice, unknown_choice
 from pbio_spark.formats.formats_to_graph import formats_to_graph, formats_to_history, versions
 from pbio_spark.formats.history import with_histories, without_history
 from pbio_spark.formats.transform_text import TransformText, json_to_transform
-from pbio_spark.reading.version_names import find_numbered
 from pbio_spark.tables.write.write_format import is_there
 
 TRANSFORM_HELP = (
@@ -223,7 +223,7 @@ def named_header(said: str, machine: str, query: Mapping[str, str]) -> CHeader |
 
 def said_names(text: str) -> tuple[str, ...]:
     """The names in the value of a flag. Raises PBIO_BAD_OPTION."""
-    from pbio_spark.options import values
+    from pbio_spark.tables.options import values
 
     try:
         return values.names(text)

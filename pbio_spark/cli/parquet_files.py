@@ -10,12 +10,12 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.dataset as ds
 
+from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.cli.spark_parquet import find_spark_footer
-from pbio_spark.errors import PbioError, path_to_text
+from pbio_spark.engine.values.leaves import has_decimals, list_leaves
+from pbio_spark.engine.values.losses import warn_of_folders, warn_of_partition
 from pbio_spark.formats.arrow.metadata import nested_fields
 from pbio_spark.tables.files.partitions import loses_spelling
-from pbio_spark.values.leaves import has_decimals, list_leaves
-from pbio_spark.values.losses import warn_of_folders, warn_of_partition
 
 _IN_MICROSECONDS: Final = ds.ParquetFileFormat(coerce_int96_timestamp_unit="us")
 """By default pyarrow reads INT96 as nanoseconds, which overflow outside the years 1678 to 2261."""

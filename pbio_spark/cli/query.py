@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 import typer
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import GIVEN_SCHEMA, EntryOptions, fitting_hints
 from pbio_spark.cli.console import FOR_SHELLS, expand, opened, said_text
-from pbio_spark.errors import PbioError
-from pbio_spark.hints import GIVEN_SCHEMA, EntryOptions, fitting_hints
 
 if TYPE_CHECKING:
     from pbio_spark.tables.api import TableQuery
@@ -98,7 +98,7 @@ def with_query(*without: str) -> Callable[[Callable[..., None]], Callable[..., N
 
 def _find_options(parameters: Collection[str]) -> EntryOptions:
     """The flags of a command with some parameters, in place of the options that hints name."""
-    from pbio_spark.options.options import Options, option_name
+    from pbio_spark.tables.options.options import Options, option_name
 
     names = [field.name for field in fields(Options)]
     spellings = {option_name(name): _flag(name) for name in names if name in parameters}
@@ -119,7 +119,7 @@ def flags_of(query: TableFlags) -> str:
 
 def flags_to_options(query: TableFlags) -> dict[str, str]:
     """The options that flags stand for, with the text of each @FILE. Raises OSError, PBIO_BAD_OPTION."""
-    from pbio_spark.options.options import option_name
+    from pbio_spark.tables.options.options import option_name
 
     return {option_name(name): said_text(text) if name in _MAY_BE_FILES else text for name, text in query.items()}
 
@@ -141,8 +141,8 @@ def query_files(files: list[str], query: TableFlags, skip_bad: bool = False, **o
 
     Without flags, a command reads all that it is given.
     """
-    from pbio_spark.options.values import names
     from pbio_spark.tables.api import open_table, parse_read, query_table
+    from pbio_spark.tables.options.values import names
 
     with open_input(files, query, skip_bad, options, reads_all=not query) as (paths, given):
         try:
@@ -184,8 +184,8 @@ def _save_input(folder: str) -> str:
 
 def _lists_every_file(paths: list[str]) -> bool:
     """Whether a table of some paths has every file below them: all their folders are `k=v` folders of one layout."""
-    from pbio_spark.options.options import Options
     from pbio_spark.tables.files.listing import list_files
+    from pbio_spark.tables.options.options import Options
 
     below = set(expand(paths))
     try:

@@ -7,10 +7,10 @@ from typing import Annotated, Any
 
 import typer
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import printable, progress_bar
 from pbio_spark.cli.formats import Name
 from pbio_spark.cli.query import TableFlags, flags_to_options, with_query
-from pbio_spark.errors import PbioError
 from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import locate
 
@@ -45,9 +45,9 @@ def report(
     Example:
       pbio report old.ffs readings.ffs -o report.html
     """
+    from pbio_spark.base.markup import counted
     from pbio_spark.explore.description import survey_of
     from pbio_spark.explore.html import page
-    from pbio_spark.markup import counted
 
     if output != "-" and not output.lower().endswith((".html", ".htm")):
         raise typer.BadParameter(f"--output {output!r} does not end in .html")

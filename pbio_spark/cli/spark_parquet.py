@@ -15,11 +15,11 @@ from typing import Any, Final
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.values.leaves import list_leaves
+from pbio_spark.engine.values.losses import warn_of_calendar, warn_of_encoding
 from pbio_spark.formats.arrow.metadata import SPARK_KEY
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
-from pbio_spark.values.leaves import list_leaves
-from pbio_spark.values.losses import warn_of_calendar, warn_of_encoding
 
 _SCHEMA_KEY: Final = b"org.apache.spark.sql.parquet.row.metadata"
 _VERSION_KEY: Final = b"org.apache.spark.version"

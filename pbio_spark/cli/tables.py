@@ -11,7 +11,7 @@ from pathlib import PurePath
 from typing import TYPE_CHECKING, Any, BinaryIO, Protocol
 
 from ecode.suggest import did_you_mean
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.codecs import without_codec_suffix
 
 if TYPE_CHECKING:
@@ -166,8 +166,8 @@ class _Csv:
         import pyarrow as pa
         import pyarrow.compute as pc
 
-        from pbio_spark.values.python_rows import check_years
-        from pbio_spark.values.rules import value_to_json
+        from pbio_spark.engine.values.python_rows import check_years
+        from pbio_spark.engine.values.rules import value_to_json
 
         check_years(column, name)
         if pa.types.is_binary(column.type):
@@ -189,8 +189,8 @@ class _Lines:
 
 def batch_to_lines(batch: pa.RecordBatch) -> Iterator[str]:
     """Rows as lines of JSON."""
-    from pbio_spark.values.json_lines import row_to_line
-    from pbio_spark.values.python_rows import batch_to_rows, time_to_text
+    from pbio_spark.engine.values.json_lines import row_to_line
+    from pbio_spark.engine.values.python_rows import batch_to_rows, time_to_text
 
     for number, row in enumerate(batch_to_rows(batch, time_to_text, maps_as_dicts=True)):
         if isinstance(row, PbioError):

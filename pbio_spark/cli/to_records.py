@@ -7,8 +7,8 @@ from itertools import combinations
 from typing import TYPE_CHECKING, Any
 
 from morph.units import units_differ
+from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.cli.console import progress_bar
-from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.listing import find_entry
@@ -31,8 +31,8 @@ def expand_glob(path: str) -> list[str]:
     """The files that a glob matches, as for records; any other path as it is. Raises PBIO_PATH_NOT_FOUND."""
     if not is_glob(path) or find_entry(*locate(for_reading(path))) is not None:
         return [path]
-    from pbio_spark.options.options import Options
     from pbio_spark.tables.files.listing import list_files
+    from pbio_spark.tables.options.options import Options
 
     return [file.path for file in list_files([path], Options(recursive_file_lookup=True))]
 
@@ -77,7 +77,7 @@ def _unify_meanings(columns: pa.Schema, files: Mapping[str, pa.Schema]) -> pa.Sc
     import pyarrow as pa
 
     from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
-    from pbio_spark.versioning.tags import ColumnTags
+    from pbio_spark.formats.versioning.tags import ColumnTags
 
     first_files: dict[bytes, str] = {}
     for path, schema in files.items():

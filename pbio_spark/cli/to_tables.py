@@ -15,12 +15,12 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.parquet as pq
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import progress_bar, report
-from pbio_spark.errors import PbioError
-from pbio_spark.options.from_python import options_of, options_to_strings
-from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import locations_of
 from pbio_spark.tables.files.by_name import read_by_name
+from pbio_spark.tables.options.from_python import options_of, options_to_strings
+from pbio_spark.tables.options.options import Scope
+from pbio_spark.tables.options.parse import locations_of
 
 BUFFERED = 256 << 20
 """The bytes of rows that wait in memory; beyond them, the largest table gets another file."""

@@ -8,13 +8,20 @@ from typing import Annotated, BinaryIO, cast
 
 import typer
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, each_file, items, name_damage, name_record, printable, report
-from pbio_spark.errors import PbioError
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import IndexCheck, Item, ItemKind, Scanner, decode
-from pbio_spark.wire.hints.sidecar import ChecksumBlock, FileIndex, SplitPoint, find_sidecar, load_sidecar, read_sidecar
+from pbio_spark.wire.indexes.sidecar import (
+    ChecksumBlock,
+    FileIndex,
+    SplitPoint,
+    find_sidecar,
+    load_sidecar,
+    read_sidecar,
+)
 from pbio_spark.wire.resync import damage_to_text, resume
 
 

@@ -7,9 +7,9 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from math import ceil
 from typing import TYPE_CHECKING, Any
 
+from pbio_spark.base.extras import require
+from pbio_spark.base.text import printable
 from pbio_spark.explore.palette import INK, PAPER, SOFT
-from pbio_spark.extras import require
-from pbio_spark.text import printable
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any
 
 from morph import lineage
 from morph.evolution.lineages import labels_of
+from pbio_spark.base.extras import require
+from pbio_spark.base.text import size_text
 from pbio_spark.explore.axes import SMALL, Legend, axes_of, height_of, width_of, with_plain_text, wrap
 from pbio_spark.explore.palette import INK, PAPER, RULE, SERIES, SOFT
-from pbio_spark.extras import require
 from pbio_spark.formats.formats_to_graph import formats_to_graph
-from pbio_spark.text import size_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

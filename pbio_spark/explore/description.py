@@ -18,13 +18,13 @@ from itertools import islice
 from typing import Any, TypeAlias
 
 from ecode.errors import valid_text
+from pbio_spark.base.extras import require
+from pbio_spark.base.text import printable, table
 from pbio_spark.explore import html
 from pbio_spark.explore.evidence.suggestions import suggest_entries
 from pbio_spark.explore.inventory import Advance, Place, take_inventory
 from pbio_spark.explore.steps import before_and_after
 from pbio_spark.explore.survey import FormatSurvey, spans_of
-from pbio_spark.extras import require
-from pbio_spark.text import printable, table
 
 _Row: TypeAlias = tuple[Any, ...]
 _ROWS, _LETTERS = 60, 48

@@ -8,7 +8,7 @@ from typing import TypeAlias
 
 from ecode.types import Record
 from morph import Lineage, TransformGraph, lineage
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.explore.inventory import Place, take_inventory
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import formats_to_graph

@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FORMATS, FolderStore, FormatStore
@@ -19,8 +19,8 @@ from pbio_spark.storage.locations import for_reading, full_path, like, locate
 
 if TYPE_CHECKING:
     from pbio_spark.channels import ChannelSpace
-    from pbio_spark.options.options import Options
     from pbio_spark.tables.files.listing import ListedFile
+    from pbio_spark.tables.options.options import Options
 
 Paths: TypeAlias = "str | os.PathLike[str] | Sequence[str | os.PathLike[str]]"
 Place: TypeAlias = "Paths | ChannelSpace | FormatStore"
@@ -97,9 +97,9 @@ def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | 
     """
     from pbio_spark.channels import ChannelSpace
     from pbio_spark.formats.open_store import is_kafka, open_store
-    from pbio_spark.options.from_python import options_to_strings
-    from pbio_spark.options.parse import locations_of
     from pbio_spark.tables.api import listed_paths
+    from pbio_spark.tables.options.from_python import options_to_strings
+    from pbio_spark.tables.options.parse import locations_of
 
     inventory = Inventory()
     paths = () if isinstance(place, ChannelSpace) or is_store(place) else listed_paths(place)  # type: ignore[arg-type]
@@ -126,9 +126,9 @@ def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | 
 
 def _parse(options: Mapping[str, Any], paths: Sequence[str]) -> Options:
     """The options of a description; without paths, of an open space or store. Raises PBIO_BAD_OPTION."""
-    from pbio_spark.options.from_python import options_of, options_to_strings
-    from pbio_spark.options.options import Scope
-    from pbio_spark.options.raw_files import OF_HEADERS
+    from pbio_spark.tables.options.from_python import options_of, options_to_strings
+    from pbio_spark.tables.options.options import Scope
+    from pbio_spark.tables.options.raw_files import OF_HEADERS
 
     parsed = options_of({**_of_topic(paths), **options}, Scope.READ, (), paths[0] if paths else "")
     given = options_to_strings(options)
@@ -195,8 +195,7 @@ def _add_priors(inventory: Inventory, store: FormatStore) -> None:
 
 def _add_space(inventory: Inventory, space: ChannelSpace, options: Options, advance: Advance | None) -> None:
     """The log knows the events that channels still keep; no data file is read."""
-    from pbio_spark.channels import Data
-    from pbio_spark.tables.channels.log import choose_channels
+    from pbio_spark.channels import Data, choose_channels
     from pbio_spark.wire import ITEM_HEAD
 
     channels = {info.id: info for info in space.channels()}
@@ -230,9 +229,9 @@ def _add_space(inventory: Inventory, space: ChannelSpace, options: Options, adva
 def _add_files(
     inventory: Inventory, path: str, options: Options, store: FormatStore | None, advance: Advance | None
 ) -> None:
-    from pbio_spark.options.options import declared_formats
     from pbio_spark.tables.files.indexing import index_files, indexes_to_formats
     from pbio_spark.tables.files.raw import list_with_layouts
+    from pbio_spark.tables.options.options import declared_formats
 
     files = list_with_layouts([path], options)
     inventory.add(declared_formats(options))
@@ -255,8 +254,8 @@ def _count_file(inventory: Inventory, file: ListedFile, origin: Origin, store: F
     """Count the records of a file as far as it is valid, and yield the share that is done."""
     import numpy as np
 
-    from pbio_spark.reading.walking.chunks import JUNK, OTHER_TAG, UNKNOWN_FORMAT, Chunker
-    from pbio_spark.reading.walking.ulog import EVERY_TOPIC, ULogChunker
+    from pbio_spark.engine.reading.walking.chunks import JUNK, OTHER_TAG, UNKNOWN_FORMAT, Chunker
+    from pbio_spark.engine.reading.walking.ulog import EVERY_TOPIC, ULogChunker
     from pbio_spark.tables.files.chunking import chunker_of
 
     name = origin.name

@@ -14,7 +14,7 @@ from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange
 from morph.evolution.lineages import Relative
 from morph.history import History
 from morph.resolution import Verdict
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.explore.steps import before_and_after
 from pbio_spark.formats import Format
 from pbio_spark.formats.type_names import TypeNames
@@ -161,7 +161,7 @@ def as_read(
 
     The plan finds fields in any case, and refuses a field whose values cannot become those of its column.
     """
-    from pbio_spark.columns import format_to_plan, schema_to_symbols
+    from pbio_spark.engine.columns import format_to_plan, schema_to_symbols
     from pbio_spark.formats.arrow.mapping import ColumnSpec, map_columns
     from pbio_spark.formats.arrow.names import record_to_counts
     from pbio_spark.formats.arrow.schema import record_to_arrow

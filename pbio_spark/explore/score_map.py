@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 import morph
 from ecode.types import Record
 from morph import Policy, Scores
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.extras import require
 from pbio_spark.explore.axes import (
     MANY,
     SIZE,
@@ -25,7 +26,6 @@ from pbio_spark.explore.axes import (
 )
 from pbio_spark.explore.given import Formats, given_to_versions
 from pbio_spark.explore.palette import AMBER, GREEN, INK, PAPER, RED, SOFT, mix
-from pbio_spark.extras import require
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

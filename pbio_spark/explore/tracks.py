@@ -9,7 +9,7 @@ from ecode.suggest import did_you_mean
 from morph.evolution.changes import OF_MEANING, ChangeKind
 from morph.evolution.lineages import Relative
 from morph.units import Path, record_to_leaves
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.explore.steps import VersionStep
 from pbio_spark.explore.survey import FormatSurvey
 

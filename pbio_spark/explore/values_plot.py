@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import numpy.typing as npt
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.extras import require
 from pbio_spark.explore.axes import SIZE, SMALL, Legend, height_of, with_plain_text, wrap
 from pbio_spark.explore.description import survey_of
 from pbio_spark.explore.evidence.series import Dots, FieldSample, ReadColumn, sample_field
 from pbio_spark.explore.inventory import Place
 from pbio_spark.explore.palette import INK, PAPER, RULE, SOFT, pick_colour
 from pbio_spark.explore.tracks import find_track
-from pbio_spark.extras import require
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -5,6 +5,8 @@ body              format bodies: the bytes that describe a record type and its l
 format            `Format`: a body and its meaning
 layout            record type -> format for a named machine
 c                 a struct in a C header -> format
+c_parser          a C or C++ header -> its structs, by libclang in a child process
+versioning        the history that folders and channels share, and the version of written rows
 spellings         a type of records in any spelling -> format
 evolve            a format with a transform to an older one
 history           the older formats that writers store with a format
@@ -20,6 +22,16 @@ chosen            `FILE#NAME` -> the format that it names
 formats_to_graph  formats and their transforms -> the graph that MaxMatch walks
 """
 
-from pbio_spark.formats.format import FieldLayout, Format, OptInfo, StructLayout, check_format
+from typing import TYPE_CHECKING
 
-__all__ = ["Format", "StructLayout", "FieldLayout", "OptInfo", "check_format"]
+from ecode.exports import lazy_exports
+
+# The child process of `c_parser` needs none of these, and starts faster without them.
+if TYPE_CHECKING:
+    from pbio_spark.formats.format import FieldLayout as FieldLayout
+    from pbio_spark.formats.format import Format as Format
+    from pbio_spark.formats.format import OptInfo as OptInfo
+    from pbio_spark.formats.format import StructLayout as StructLayout
+    from pbio_spark.formats.format import check_format as check_format
+else:
+    __all__, __getattr__, __dir__ = lazy_exports(__name__)

@@ -36,8 +36,8 @@ from morph.spellings import PREFIXED_TEMPERATURE
 from morph.suspects.find import check_step
 from morph.units import Path
 from morph.versions import IMPLIED, record_to_shape
-from pbio_spark.doubts import Doubt, Strict, report_doubt
-from pbio_spark.errors import PbioError
+from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.layouts import layouts_to_body
 from pbio_spark.formats.body.opt_info import (
     EVOL,

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING, Any, Literal, Self, Unpack, cast
 
 from ecode.errors import printable, valid_text
 from ecode.types import Field, Record
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.layouts import Layouts, body_to_layouts, layouts_to_body
 from pbio_spark.formats.body.layouts_to_record import layouts_to_record, recursive_structs, variant_structs
 from pbio_spark.formats.body.lookup3 import format_id, id_length

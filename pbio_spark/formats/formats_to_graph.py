@@ -20,7 +20,7 @@ from morph import MorphError, Problem, Transform, TransformGraph
 from morph.evolution.lineages import Relative, history_to_lineage
 from morph.history import History
 from morph.transforms import add_extension
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.history import base_id, prior_ids
 from pbio_spark.formats.store import FormatStore

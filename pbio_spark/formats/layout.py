@@ -16,7 +16,7 @@ from collections.abc import Container, Iterable, Mapping
 
 from ecode.semantics.layout import align
 from ecode.types import STRING, Array, Field, Pointer, Record, Ref, Struct, Type
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.opt_info import notes_to_opt_info, renamed
 from pbio_spark.formats.body.slots import innermost_first, slot_alignment, slot_size
 from pbio_spark.formats.body.struct_layout import FieldLayout, OptInfo, StructLayout

@@ -9,9 +9,9 @@ from functools import lru_cache
 from typing import Literal
 
 from ecode.suggest import suggest_spelling
-from pbio_spark.c_parser.targets import AVR, XTENSA, describe_target, target_flags
-from pbio_spark.errors import PbioError
-from pbio_spark.extras import install_hint
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.extras import install_hint
+from pbio_spark.formats.c_parser.targets import AVR, XTENSA, describe_target, target_flags
 
 ByteOrder = Literal["little", "big"]
 _TARGET_HINT = f"or a target of clang, such as mips-linux-gnu, after {install_hint('c')}"

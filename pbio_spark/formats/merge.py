@@ -24,7 +24,7 @@ from ecode.types import CHAR, INT64, STRING, Array, Basic, Field, Kind, Notes, P
 from morph.comparison.convertible import DECIMAL, shape
 from morph.twins import without_nulls
 from morph.units import Path, record_to_fields, units_differ
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.formats.body.type_string import shorten
 

@@ -8,11 +8,11 @@ from typing import cast
 
 from cachetools import FIFOCache
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.plugins import load_plugin
+from pbio_spark.base.quantities import Duration, to_seconds
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.store import FolderStore, FormatStore
-from pbio_spark.plugins import load_plugin
-from pbio_spark.quantities import Duration, to_seconds
 from pbio_spark.storage.backoff import Backoff
 
 MOST_IN_VAIN = 10_000

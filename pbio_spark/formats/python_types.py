@@ -36,7 +36,7 @@ from typing import Any, NoReturn
 import numpy as np
 
 from ecode.types import references
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.slots import slot_size
 from pbio_spark.formats.body.type_string import BASE_TYPES
 from pbio_spark.formats.format import Format

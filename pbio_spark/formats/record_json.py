@@ -61,7 +61,7 @@ from ecode.types import (
     Struct,
     Type,
 )
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.opt_info import json_to_notes
 from pbio_spark.formats.body.type_string import SIZES
 from pbio_spark.formats.layout import check_writable, record_to_format

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, TypeGuard
 import numpy as np
 
 from ecode.types import Record, references
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.layout import record_to_format

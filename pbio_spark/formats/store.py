@@ -8,11 +8,11 @@ import uuid
 from collections.abc import Iterable, Iterator
 from typing import Any, Protocol
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import check_storage_options
 from pbio_spark.formats.body.layouts import MAX_BODY
 from pbio_spark.formats.format import Format, check_format
 from pbio_spark.formats.history import oldest_first
-from pbio_spark.keywords import check_storage_options
 from pbio_spark.storage.atomic import create_file, sync_folder
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.errors import definite, into_what_is_there, translated

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from morph.suspects.find import Suspect
-from pbio_spark.doubts import Doubt
+from pbio_spark.base.doubts import Doubt
 
 
 def suspects_to_doubts(suspects: Iterable[Suspect], context: str = "") -> list[Doubt]:

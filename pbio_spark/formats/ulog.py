@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from functools import cache, lru_cache
 
 from ecode.types import CHAR, FLOAT32, FLOAT64, INT8, INT64, UINT8, UINT64, Array, Basic, Kind, Ref
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
 from pbio_spark.formats.body.type_string import type_to_type_string
 from pbio_spark.formats.c.header import CStruct

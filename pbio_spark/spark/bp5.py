@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NoReturn
 
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import paths_of
+from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.table import TableSource
+from pbio_spark.tables.options.options import Scope
+from pbio_spark.tables.options.parse import paths_of
 
 if TYPE_CHECKING:
     from pyspark.sql.types import StructType
@@ -25,14 +25,14 @@ class Bp5DataSource(TableSource):
         return "bp5"
 
     def open_table(self) -> Table:
-        from pbio_spark.bp5.table.options import parse_bp5_options
-        from pbio_spark.bp5.table.table import Bp5Table
+        from pbio_spark.connectors.bp5.table.options import parse_bp5_options
+        from pbio_spark.connectors.bp5.table.table import Bp5Table
 
         options = parse_bp5_options(self.options, Scope.READ, Scope.STREAM)
         return Bp5Table(paths_of(self.options), options)
 
     def check_options(self, scope: Scope) -> None:
-        from pbio_spark.bp5.table.options import parse_bp5_options
+        from pbio_spark.connectors.bp5.table.options import parse_bp5_options
 
         parse_bp5_options(self.options, scope)
 

@@ -21,6 +21,7 @@ from cachetools import LRUCache
 from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import (
     ChannelInfo,
     ChannelSpace,
@@ -41,7 +42,7 @@ from pbio_spark.channels import (
     stored_format,
     wait_for_subscribers,
 )
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.reading.version_names import LATEST
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.tags import list_carried, mark_as_untouched
@@ -49,18 +50,17 @@ from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.options.options import Options, machine_of, nulls_of, options_to_key
-from pbio_spark.reading.version_names import LATEST
+from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.spark.adapter.metrics import report_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.storage.locations import arguments_of
+from pbio_spark.tables.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.tables.query.request import options_to_catalogue
 from pbio_spark.tables.write.numbers import doubt_latest
 from pbio_spark.tables.write.steps import find_parent
-from pbio_spark.versioning.history import KnownVersions
 
 log = logging.getLogger("pbio_spark.source")
 

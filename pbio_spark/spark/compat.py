@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 import pyspark
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 
 TESTED = ((4, 0), (4, 1), (4, 2), (4, 3))
 """The versions of Spark that `make test-sparks` runs."""

@@ -9,8 +9,10 @@ import json
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import (
+from pbio_spark.spark.errors import says_reason_first
+from pbio_spark.spark.table import TableSource
+from pbio_spark.tables.options.options import Scope
+from pbio_spark.tables.options.parse import (
     IN_CATALOG,
     OVERWRITE_FILTERS,
     READ_LISTINGS,
@@ -19,18 +21,16 @@ from pbio_spark.options.parse import (
     parse_options,
     paths_of,
 )
-from pbio_spark.spark.errors import says_reason_first
-from pbio_spark.spark.table import TableSource
 
 if TYPE_CHECKING:
     import pyarrow as pa
     from pyspark.sql.types import StructType
 
-    from pbio_spark.options.options import Options
     from pbio_spark.spark.channel_writer import ChannelStreamWriter, ChannelWriter
     from pbio_spark.spark.stream_writer import FolderStreamWriter, RelayedStreamWriter
     from pbio_spark.spark.writer import PbioWriter
     from pbio_spark.tables.base import Table
+    from pbio_spark.tables.options.options import Options
 
 
 @says_reason_first

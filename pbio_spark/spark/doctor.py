@@ -9,8 +9,8 @@ import sys
 import tempfile
 import zipfile
 
-from pbio_spark.errors import PbioError
-from pbio_spark.extras import require
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.extras import require
 
 JAVA = 17
 

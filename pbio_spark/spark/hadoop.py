@@ -12,10 +12,10 @@ from typing import Any
 
 from pyspark import TaskContext
 
-from pbio_spark.options.parse import HADOOP, given_paths
 from pbio_spark.storage.hadoop import DEFAULT_FS, IS_PROXY, USER, acting_user, site_settings, wanted
 from pbio_spark.storage.locations import has_scheme
 from pbio_spark.storage.settings import default_to_error, is_local_default
+from pbio_spark.tables.options.parse import HADOOP, given_paths
 
 _OF_SPARK = "spark.hadoop."
 

@@ -11,8 +11,8 @@ from typing import Any
 
 from pyspark import TaskContext
 
-from pbio_spark.doubts import collect_doubts
-from pbio_spark.options.session import STRICT_SETTING, setting_to_strict
+from pbio_spark.base.doubts import collect_doubts
+from pbio_spark.tables.options.session import STRICT_SETTING, setting_to_strict
 
 _PLANNING = ("reader", "writer", "streamReader", "streamWriter", "partitions")
 

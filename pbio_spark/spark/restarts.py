@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from pyspark import TaskContext
 
-from pbio_spark.doubts import Doubt
+from pbio_spark.base.doubts import Doubt
 
 
 def refuse_unless_restarted(doubt: Doubt | None, place: str) -> None:

@@ -15,11 +15,11 @@ from pyspark import SparkContext
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
-from pbio_spark.doubts import resolve_strict
-from pbio_spark.errors import PbioError
-from pbio_spark.options.session import STRICT_SETTING
+from pbio_spark.base.doubts import resolve_strict
+from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.adapter.jar import adapter_jar
 from pbio_spark.spark.hadoop import session_settings
+from pbio_spark.tables.options.session import STRICT_SETTING
 
 VARIABLE = "PYSPARK_PYTHON"
 ADAPTER = "spark.pbio.adapter.enabled"

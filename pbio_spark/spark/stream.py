@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 from pyspark.sql.datasource import DataSourceStreamReader, InputPartition
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.adapter.errands import exchange_errands, unwrap_start
 from pbio_spark.spark.adapter.metrics import with_counts
 from pbio_spark.spark.adapter.micro_batch import read_with_null_column, unwrap_query

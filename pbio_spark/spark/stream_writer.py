@@ -10,13 +10,13 @@ from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
 from pbio_spark.formats.arrow.tags import mark_as_untouched
-from pbio_spark.options.options import Options
 from pbio_spark.spark.adapter.guards import refusal
 from pbio_spark.spark.adapter.metrics import report_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.restarts import refuse_unless_restarted
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.write.sink import StagedBatch, commit_batch, discard_batch, plan_batch, stage_batch
 
 

@@ -13,17 +13,17 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from pyspark.sql.datasource import DataSource
 
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Scope
+from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.hadoop import complete
 from pbio_spark.spark.reader import BatchReader
+from pbio_spark.tables.options.options import Scope
 
 if TYPE_CHECKING:
     import pyarrow as pa
     from pyspark.sql.datasource import DataSourceStreamReader
     from pyspark.sql.types import StructType
 
-    from pbio_spark.pushdown.pruning import Pushdown
+    from pbio_spark.engine.pushdown.pruning import Pushdown
     from pbio_spark.spark.adapter.relay import Relayed
     from pbio_spark.tables.base import Scan, Table
 
@@ -84,15 +84,15 @@ class TableSource(DataSource):
         """The columns, if the user gave none. Raises what `Table.schema` and `chosen` raise."""
         from pyspark.sql.types import StructType
 
+        from pbio_spark.engine.pushdown.pruning import chosen
         from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
-        from pbio_spark.pushdown.pruning import chosen
 
         table, names = self.table.schema(), self.table.chosen_columns
         self._inferred = StructType.fromJson(json.loads(arrow_to_spark_json(table)))
         return StructType.fromJson(json.loads(arrow_to_spark_json(chosen(table, names)))) if names else self._inferred
 
     def reader(self, schema: StructType) -> BatchReader:
-        from pbio_spark.pushdown.pruning import Pushdown
+        from pbio_spark.engine.pushdown.pruning import Pushdown
         from pbio_spark.spark.adapter.notices import suggest_adapter
         from pbio_spark.spark.arrow import spark_to_arrow
         from pbio_spark.spark.compat import refuse_empty_schema
@@ -140,7 +140,7 @@ class TableSource(DataSource):
 
 def _are_chosen(schema: pa.Schema, names: Sequence[str]) -> bool:
     """Whether a schema has the named columns and no others."""
-    from pbio_spark.pushdown.pruning import chosen
+    from pbio_spark.engine.pushdown.pruning import chosen
 
     try:
         return bool(chosen(schema, names) == schema)

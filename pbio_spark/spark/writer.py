@@ -9,15 +9,15 @@ import pyarrow as pa
 from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
+from pbio_spark.engine.pushdown.predicates import Predicate
 from pbio_spark.formats.arrow.tags import mark_as_untouched
-from pbio_spark.options.options import Options
-from pbio_spark.pushdown.predicates import Predicate
 from pbio_spark.spark.adapter.metrics import report_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.overwrite_guard import files_read
 from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.tables.files.read_listing import ReadListing
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.write.job import RowOrigin, TaskOutput, WriteJob
 
 OVERWRITES = "spark.sql.sources.partitionOverwriteMode"

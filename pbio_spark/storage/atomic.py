@@ -14,8 +14,8 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
-from pbio_spark.errors import PbioError
-from pbio_spark.extras import install_hint
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.extras import install_hint
 from pbio_spark.storage.buckets import requests_of
 from pbio_spark.storage.errors import translated, uncertain
 from pbio_spark.storage.locations import is_local, protocols

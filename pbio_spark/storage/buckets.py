@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias, TypeVar, cast
 
 from cachetools import LRUCache
 
-from pbio_spark.errors import LimitError, PbioError
+from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.errors import past_conflicts, status_of
 from pbio_spark.storage.locations import AZURE, BUCKETS, GCS, S3, full_path, protocols

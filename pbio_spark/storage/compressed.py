@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, BinaryIO, cast
 
-from pbio_spark.errors import LimitError, PbioError
+from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.storage.codecs import (
     CODECS,
     PIECE,

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, Protocol, Self
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.locations import full_path
 from pbio_spark.storage.pool import REQUESTS, submit
 from pbio_spark.storage.version import FileVersion

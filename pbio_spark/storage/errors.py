@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from traceback import walk_tb
 from typing import TYPE_CHECKING, NoReturn, TypeVar
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.locations import full_path
 from pbio_spark.storage.secrets import hidden, scrub

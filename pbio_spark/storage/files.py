@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, BinaryIO, cast
 
 from ecode.text import TextError, read_text
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import FrameIndex, decompressed
 from pbio_spark.storage.download import Download

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from typing import Any
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.locations import AZURE, GCS, HDFS, S3
 from pbio_spark.storage.site_files import expand_variables, read_site_files
 

@@ -16,7 +16,7 @@ from itertools import compress
 from os.path import realpath
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.buckets import Bucket, Info, bucket_of
 from pbio_spark.storage.errors import if_permitted, translated
 from pbio_spark.storage.locations import full_path, is_local, protocols

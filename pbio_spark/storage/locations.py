@@ -18,9 +18,9 @@ from contextlib import contextmanager, suppress
 from functools import cache
 from typing import TYPE_CHECKING, Any, Self
 
-from pbio_spark.errors import PbioError
-from pbio_spark.extras import install_hint
-from pbio_spark.keywords import OF_ANY_FILE_SYSTEM, unknown_argument
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.extras import install_hint
+from pbio_spark.base.keywords import OF_ANY_FILE_SYSTEM, unknown_argument
 from pbio_spark.storage.identity import drop_ambient_azure, forget_outdated, overridden, without_configured
 from pbio_spark.storage.pool import REQUESTS
 from pbio_spark.storage.secrets import hidden, remember

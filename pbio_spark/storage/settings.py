@@ -16,7 +16,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Self
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.hadoop import DEFAULT_FS, USER, hadoop_to_arguments
 from pbio_spark.storage.identity import overridden
 from pbio_spark.storage.locations import AZURE, GCS, HDFS, S3, Location, absolute, arguments_of, has_scheme

@@ -1,11 +1,11 @@
-"""Files and channels as tables, for Spark, the Python functions and the command line.
+"""Files as tables, for Spark, the Python functions and the command line.
 
-base           `Table`, `Scan` and `Follower`: the interface, which `pbio_spark.bp5.table` implements too
+base           `Table`, `Scan` and `Follower`: the interface, which channels and BP5 folders implement too
 api            `open_table`; `read_arrow` and the other functions that read without Spark
+options        every option, in one table
 query          options -> the request for the read planner, and the columns
 files          files of records as a table
 file_stream    a growing folder, from one offset of a stream to the next
-channels       channels as a table
 column_notes   a table without version tags, for Delta and Iceberg
 stored_schema  the columns that a stream keeps at `pbio.schemaLocation`
 write          batches -> files

@@ -19,24 +19,24 @@ from typing import TYPE_CHECKING, Any, TypeAlias, Unpack, overload
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import check_storage_options
+from pbio_spark.base.plugins import load_plugin
+from pbio_spark.engine.pushdown.pruning import Pushdown, chosen
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import with_histories
-from pbio_spark.keywords import check_storage_options
-from pbio_spark.options.from_python import options_of, options_to_strings
-from pbio_spark.options.options import Options, Scope
-from pbio_spark.options.parse import locations_of
-from pbio_spark.plugins import load_plugin
-from pbio_spark.pushdown.pruning import Pushdown, chosen
 from pbio_spark.storage.settings import with_options
 from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS, Scan, Table
 from pbio_spark.tables.column_notes import UntaggedTable
 from pbio_spark.tables.files.indexing import paths_to_formats
 from pbio_spark.tables.files.table import FileTable
+from pbio_spark.tables.options.from_python import options_of, options_to_strings
+from pbio_spark.tables.options.options import Options, Scope
+from pbio_spark.tables.options.parse import locations_of
 from pbio_spark.tables.python_rows import batches_to_rows
 
 if TYPE_CHECKING:
-    from pbio_spark.options.keywords import ReadOptions
+    from pbio_spark.tables.options.keywords import ReadOptions
 
 Path: TypeAlias = "str | os.PathLike[str]"
 

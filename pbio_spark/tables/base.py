@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, TypeAlias
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from pbio_spark.pushdown.pruning import Pushdown
+    from pbio_spark.engine.pushdown.pruning import Pushdown
     from pbio_spark.tables.files.read_listing import ReadListing
 
 PARTITION_BYTES = 128 << 20

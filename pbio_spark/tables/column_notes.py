@@ -9,10 +9,10 @@ from typing import Any
 
 import pyarrow as pa
 
+from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.formats.arrow.metadata import with_units_in_comments
 from pbio_spark.formats.arrow.tags import with_tags_of, without_tags
 from pbio_spark.formats.arrow.written import with_schema
-from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.tables.base import Follower, Scan, Table
 
 

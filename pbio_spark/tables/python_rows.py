@@ -9,9 +9,9 @@ from typing import Any
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
-from pbio_spark.reading.plan import METADATA_TYPE
-from pbio_spark.values.python_rows import batch_to_rows
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.plan import METADATA_TYPE
+from pbio_spark.engine.values.python_rows import batch_to_rows
 from pbio_spark.wire.resync import numbered
 
 log = logging.getLogger("pbio_spark.source")

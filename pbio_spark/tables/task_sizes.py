@@ -8,7 +8,7 @@ from typing import TypeVar
 
 import pyarrow as pa
 
-from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.threads import AHEAD
 

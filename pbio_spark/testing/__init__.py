@@ -5,7 +5,7 @@
 It needs hypothesis: `pip install hypothesis`.
 """
 
-from pbio_spark.extras import require
+from pbio_spark.base.extras import require
 
 require("hypothesis", "testing")
 

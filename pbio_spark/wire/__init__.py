@@ -5,7 +5,7 @@ Reading goes down this list, writing goes up:
     window      bytes by position, of a file or a buffer
     container   the items of a file: comments, formats, records, index blocks
     resync      where reading continues after damage
-    hints       index blocks and sidecar indexes: where items are, checked against them
+    indexes     index blocks and sidecar indexes: where items are, checked against them
     attributes  attribute lists, which an index attaches to records
     header      the header of a record
     images      the values of a format in memory
@@ -34,9 +34,9 @@ from pbio_spark.wire.decode import VALUE_COST as VALUE_COST
 from pbio_spark.wire.decode import decode as decode
 from pbio_spark.wire.decode import room_of as room_of
 from pbio_spark.wire.encode import encode as encode
-from pbio_spark.wire.hints.index import IndexBlock as IndexBlock
-from pbio_spark.wire.hints.index import IndexCheck as IndexCheck
-from pbio_spark.wire.hints.index import read_block as read_block
+from pbio_spark.wire.indexes.index import IndexBlock as IndexBlock
+from pbio_spark.wire.indexes.index import IndexCheck as IndexCheck
+from pbio_spark.wire.indexes.index import read_block as read_block
 from pbio_spark.wire.jsonl import items_to_json as items_to_json
 from pbio_spark.wire.jsonl import record_to_json as record_to_json
 from pbio_spark.wire.writer import FileWriter as FileWriter

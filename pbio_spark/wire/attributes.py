@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Literal, NoReturn, TypeAlias
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.lookup3 import atom
 
 AttributeType: TypeAlias = Literal["int4", "int8", "string", "opaque", "atom", "float8"]

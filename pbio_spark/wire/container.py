@@ -24,7 +24,7 @@ from enum import IntEnum
 from functools import partial
 from typing import NoReturn
 
-from pbio_spark.errors import LimitError, PbioError
+from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.lookup3 import id_length
 from pbio_spark.formats.ulog import ULOG_MAGIC

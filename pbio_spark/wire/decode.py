@@ -12,7 +12,7 @@ from typing import Any, NoReturn, TypeAlias
 
 from ecode.semantics.values import nest
 from ecode.types import Array, Basic, Kind, Pointer, Ref, Type
-from pbio_spark.errors import PbioError, path_to_text
+from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.formats import Format, check_format
 from pbio_spark.wire.header import check_header
 from pbio_spark.wire.images import Images, Path, StructImage, Value, align, images_of, steps_of

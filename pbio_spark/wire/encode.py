@@ -8,7 +8,7 @@ from typing import Any, NoReturn
 
 from ecode.suggest import did_you_mean
 from ecode.types import Array, Basic, Kind, Pointer, Ref, Type
-from pbio_spark.errors import PbioError, path_to_text
+from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.formats import Format, check_format
 from pbio_spark.wire.decode import path_to_element
 from pbio_spark.wire.header import header_to_bytes

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ecode.errors import valid_text
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.layouts import body_length
 from pbio_spark.wire.container import AVRO, MAGIC, legible_id

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.wire.images import align
 

@@ -23,13 +23,13 @@ from typing import Any, TypeAlias
 
 from ecode.types import CHAR, INT64, Array, Basic, Field, Kind, Pointer, Ref, Type, item_type
 from morph.comparison.convertible import shape
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format, StructLayout
 from pbio_spark.wire.attributes import Attribute, attributes_from_bytes
 from pbio_spark.wire.container import Item, ItemKind, Scanner
 from pbio_spark.wire.decode import VALUE_COST, decode, room_of
-from pbio_spark.wire.hints.index import IndexBlock, read_block
 from pbio_spark.wire.images import Value
+from pbio_spark.wire.indexes.index import IndexBlock, read_block
 
 _UNICODE = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False)
 

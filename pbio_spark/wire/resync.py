@@ -12,13 +12,13 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.wire.container import GO_ON, MAGIC, Item, ItemKind, Scanner
 from pbio_spark.wire.window import Source, Window
 
 if TYPE_CHECKING:
-    from pbio_spark.wire.hints.sidecar import SplitPoint
+    from pbio_spark.wire.indexes.sidecar import SplitPoint
 
 SOUND = 3
 """How many sound items must follow each other for a place to be believed."""

@@ -10,7 +10,7 @@ from itertools import pairwise
 from types import TracebackType
 from typing import TYPE_CHECKING, BinaryIO, Self, cast
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.storage.codecs import CODECS, Codec, codec_of_frame, codec_of_name
 from pbio_spark.storage.compressed import FRAME, Compressing, FrameIndex, decompressed
@@ -22,9 +22,9 @@ from pbio_spark.wire.attributes import Attribute, attributes_to_bytes
 from pbio_spark.wire.container import ITEM_HEAD, MAGIC, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.header import check_header
-from pbio_spark.wire.hints.index import IndexWriter, check_room, read_block
-from pbio_spark.wire.hints.sidecar import sidecar_path
 from pbio_spark.wire.images import Value
+from pbio_spark.wire.indexes.index import IndexWriter, check_room, read_block
+from pbio_spark.wire.indexes.sidecar import sidecar_path
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem

@@ -8,7 +8,7 @@ import struct
 import pytest
 
 import pbio_spark as pb
-from pbio_spark.reading.walking import raw_frames
+from pbio_spark.engine.reading.walking import raw_frames
 from tests.c.logs import FRAMES, HEADER, UBX, framed, position, sky, ubx_log
 from tests.corpus import CORPUS, needs_corpus
 from tests.selection import LONG

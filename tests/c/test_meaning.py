@@ -10,7 +10,7 @@ import pytest
 
 import pbio_spark
 from pbio_spark import Format, PbioError
-from pbio_spark.c_parser import process
+from pbio_spark.formats.c_parser import process
 from tests.c.compilers import needed, run
 
 PADDED = "{ char c; int x; }"

@@ -20,8 +20,8 @@ from pbio_spark.testing.strategies import Limits, record_types, values
 from pbio_spark.wire import FileWriter
 from tests.c.compilers import STRICT, compiled, needed, run
 from tests.channels.spaces import values as published
+from tests.connectors.gateways.evpath.streams import running
 from tests.ffs_library import read_file
-from tests.gateways.evpath.streams import running
 from tests.selection import LONG
 
 LOAD = {

@@ -6,9 +6,9 @@ import random
 from collections.abc import Callable
 from typing import Any
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Submission
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.errors import PbioError
 
 STEPS = ("create", "read", "replace")
 """The calls by which a commit touches a store of any kind."""

@@ -9,8 +9,8 @@ from queue import SimpleQueue
 
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Batcher
-from pbio_spark.errors import PbioError
 
 NEVER = 1e300
 

@@ -7,10 +7,10 @@ from datetime import timedelta
 import fsspec
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.tables.write.record_writer import open_writer

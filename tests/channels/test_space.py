@@ -11,8 +11,8 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.errors import PbioError
 from tests.channels.publish.test_publisher import WIDER, code_of
 from tests.channels.spaces import COUNT, READING, again, values
 

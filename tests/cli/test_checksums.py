@@ -12,16 +12,16 @@ import pytest
 
 from ecode.types import FLOAT64, INT64, Array, Field, record
 from pbio_spark import open_writer, read_arrow
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.options.options import Options
 from pbio_spark.storage import files as storage_files
 from pbio_spark.tables.files.indexing import index_files
 from pbio_spark.tables.files.listing import list_files
 from pbio_spark.tables.files.planning import files_to_read, plan_partitions, scan_files, scan_to_schema
 from pbio_spark.tables.files.splits import read_splits
+from pbio_spark.tables.options.options import Options
 from pbio_spark.wire import Scanner
-from pbio_spark.wire.hints.sidecar import STEP
+from pbio_spark.wire.indexes.sidecar import STEP
 from tests.command import Ran
 from tests.plans import plan_of
 from tests.spark.by_hand import save

@@ -20,7 +20,7 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.api import read
 from pbio_spark.wire import FileWriter, ItemKind, Scanner
-from pbio_spark.wire.hints.sidecar import read_sidecar
+from pbio_spark.wire.indexes.sidecar import read_sidecar
 from pbio_spark.wire.writer import format_to_item
 from tests.command import Ran
 from tests.corpus import CORPUS, expected_items, ffs_json

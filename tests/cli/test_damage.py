@@ -10,7 +10,7 @@ from fsspec.implementations.local import LocalFileSystem
 from ecode.types import INT64, STRING, Field, record
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.wire import FileWriter, ItemKind, Scanner
-from pbio_spark.wire.hints.sidecar import FileIndex, SplitPoint, write_sidecar
+from pbio_spark.wire.indexes.sidecar import FileIndex, SplitPoint, write_sidecar
 from tests.cli.test_cli import Pbio
 from tests.corpus import CORPUS, ffs_json
 

@@ -17,13 +17,13 @@ import typer
 
 from pbio_spark import cli
 from pbio_spark.channels import ChannelSpace
+from pbio_spark.connectors.gateways.grid import GridGateway, GridSettings
+from pbio_spark.connectors.gateways.server import Listener, Server
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.gateways.grid import GridGateway, GridSettings
-from pbio_spark.gateways.server import Listener, Server
 from pbio_spark.wire import FileWriter
-from tests.bp5.made import make
 from tests.cli.conftest import NEW, OLD
 from tests.command import Ran
+from tests.connectors.bp5.made import make
 
 
 def verbs(command: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, Any]]:
@@ -40,7 +40,7 @@ VERBS = dict(verbs(typer.main.get_command(cli.app)))
 TO_GRID = ("gateway names", "gateway query", "gateway subscribe", "gateway publish")
 """Verbs that speak with a peer."""
 WITH_A_BROKER = ("space relay", "space archive")
-"""Verbs whose examples run in tests/kafka."""
+"""Verbs whose examples run in tests/connectors/kafka."""
 
 LOGGING = ("gateway serve", "gateway send")
 """Verbs that say on standard error what happens."""

@@ -9,7 +9,7 @@ import pytest
 
 import pbio_spark as pb
 from ecode.semantics.values import zero
-from pbio_spark.text import LOGGERS
+from pbio_spark.base.text import LOGGERS
 
 FORGED = "\nforged"
 

@@ -9,7 +9,7 @@ import pyarrow.parquet as pq
 import pytest
 
 import pbio_spark as pb
-from pbio_spark.gateways.config import read_config
+from pbio_spark.connectors.gateways.config import read_config
 
 OLD = pb.Format.of(pb.parse_record({"r": {"s": "string"}}))
 

@@ -28,7 +28,7 @@ from ecode.types import (
     Struct,
     record,
 )
-from pbio_spark.pushdown.statistics import Statistics, bound_to_predicate, may_hold
+from pbio_spark.engine.pushdown.statistics import Statistics, bound_to_predicate, may_hold
 from tests.selection import LONG
 
 TYPES = {

@@ -9,9 +9,9 @@ import pytest
 
 import pbio_spark as pb
 from pbio_spark import cli
-from pbio_spark.bp5.table.options import Bp5Options
-from pbio_spark.kafka.serializers import PbioDeserializer
-from pbio_spark.options.options import DECODES, ENCODES, Options, Scope, option_name
+from pbio_spark.connectors.bp5.table.options import Bp5Options
+from pbio_spark.connectors.kafka.serializers import PbioDeserializer
+from pbio_spark.tables.options.options import DECODES, ENCODES, Options, Scope, option_name
 from tests.command import build_command
 from tests.conftest import ROOT
 
@@ -27,20 +27,20 @@ def list_options(*scopes):
 
 
 ENTRIES = {
-    "bp5": OF_BP5,
-    "c_parser": list_options(*DECODES),
+    "connectors/bp5": OF_BP5,
+    "formats/c_parser": list_options(*DECODES),
     "channels/publish": {"failOnDataLoss"},  # for a batch of a stream
     "channels/subscribe/data_files.py": set(),
     "channels/subscribe/follower.py": set(),
     "channels/subscribe/streams": list_options(Scope.STREAM),
-    "columns/decode": list_options(*DECODES),
-    "columns/encode": list_options(*ENCODES),
-    "columns/programs": list_options(*DECODES),
+    "engine/columns/decode": list_options(*DECODES),
+    "engine/columns/encode": list_options(*ENCODES),
+    "engine/columns/programs": list_options(*DECODES),
     "formats/c": list_options(*DECODES),
     "functions.py": list_options(Scope.FROM, Scope.TO),
-    "kafka": set(),
-    "reading": list_options(*DECODES),
-    "tables/channels": list_options(Scope.READ, Scope.STREAM),
+    "connectors/kafka": set(),
+    "engine/reading": list_options(*DECODES),
+    "channels/table": list_options(Scope.READ, Scope.STREAM),
     "tables/file_stream": list_options(Scope.STREAM),
     "tables/files": list_options(Scope.READ, Scope.STREAM),
     "tables/query": list_options(*DECODES),

@@ -8,10 +8,10 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.gateways.evpath import Stone
+from pbio_spark.connectors.gateways.evpath import Stone
 from tests.c.compilers import STRICT, needed, run
 from tests.channels.live.conftest import runtime
-from tests.gateways.evpath.streams import running
+from tests.connectors.gateways.evpath.streams import running
 
 __all__ = ["runtime"]
 

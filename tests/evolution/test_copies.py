@@ -8,8 +8,8 @@ import pyarrow.parquet as pq
 import pytest
 
 import pbio_spark as pbio
+from pbio_spark.base.stored_formats import UPGRADE
 from pbio_spark.cli.to_records import parquet_to_records
-from pbio_spark.versions import UPGRADE
 
 FRACTION = {"node": {"id": "int64", "load": "float64"}}
 SCHEMA = pa.schema({"id": pa.int64(), "load": pa.float64()})

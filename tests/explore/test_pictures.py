@@ -16,8 +16,8 @@ from matplotlib.text import Annotation, Text
 
 from ecode.types import FLOAT32, FLOAT64, INT32, Field, Pointer, Record, Ref, Struct, record
 from morph import Transform, TransformGraph, lineage, scores
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.errors import PbioError
 from pbio_spark.explore import channel_flow, lineage_plot, presence_timeline, score_map
 from pbio_spark.explore.presence_timeline import field_types
 from pbio_spark.formats.evolve import evolve

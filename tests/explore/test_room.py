@@ -15,8 +15,8 @@ from matplotlib.axis import Axis
 from matplotlib.text import Text
 
 from morph import scores
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.errors import PbioError
 from pbio_spark.explore import channel_flow, lineage_plot, presence_timeline, score_map
 from pbio_spark.formats import Format
 from pbio_spark.formats.evolve import evolve

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from ecode.types import INT32, Field, Notes, record
 from morph import MorphError, Resolution, resolve
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.opt_info import EVOL, NOTES
 from pbio_spark.formats.body.struct_layout import OptInfo

@@ -36,7 +36,7 @@ from ecode.types import (
     Type,
     record,
 )
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.opt_info import FormatTransform, transform_to_opt_info
 from pbio_spark.formats.layout import record_to_format

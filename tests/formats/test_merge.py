@@ -32,7 +32,7 @@ from ecode.types import (
     Type,
     record,
 )
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import Symbols, merge

@@ -11,7 +11,7 @@ from threading import Barrier
 import pytest
 
 from ecode.types import INT32, INT64, Field, record
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FolderStore, FormatStore, MemoryStore

@@ -13,16 +13,16 @@ from typing import Any
 
 import numpy as np
 
-from pbio_spark.bp5.data.places import place_blocks
-from pbio_spark.bp5.dataset import Dataset, open_dataset
-from pbio_spark.bp5.folder import DatasetFolder
-from pbio_spark.bp5.meta.blocks import read_blocks
-from pbio_spark.bp5.meta.metadata import Located
-from pbio_spark.bp5.meta.variables import NUMBERS
+from pbio_spark.connectors.bp5.data.places import place_blocks
+from pbio_spark.connectors.bp5.dataset import Dataset, open_dataset
+from pbio_spark.connectors.bp5.folder import DatasetFolder
+from pbio_spark.connectors.bp5.meta.blocks import read_blocks
+from pbio_spark.connectors.bp5.meta.metadata import Located
+from pbio_spark.connectors.bp5.meta.variables import NUMBERS
 from pbio_spark.formats import Format
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.wire import decode, encode
-from tests.bp5.values import spelled
+from tests.connectors.bp5.values import spelled
 
 
 def patch(file: Path, at: int, new: bytes) -> None:

@@ -15,8 +15,8 @@ from typing import Any, TypeAlias
 
 import numpy as np
 
-from tests.bp5.made import Joined, Local, Maker, PerWriter
-from tests.bp5.values import spelled
+from tests.connectors.bp5.made import Joined, Local, Maker, PerWriter
+from tests.connectors.bp5.values import spelled
 from tests.golden import bp5_bytes
 
 FOLDER = Path(__file__).parent / "bp5"

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from pbio_spark.gateways.grid.protocol.codec import encode
-from pbio_spark.gateways.grid.protocol.frames import to_frame
-from tests.gateways.grid.samples import MESSAGES
+from pbio_spark.connectors.gateways.grid.protocol.codec import encode
+from pbio_spark.connectors.gateways.grid.protocol.frames import to_frame
+from tests.connectors.gateways.grid.samples import MESSAGES
 
 if __name__ == "__main__":
     made = {}

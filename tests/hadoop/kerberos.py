@@ -7,10 +7,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.buckets.servers import running
+from tests.connectors.kafka.broker import free_ports
 from tests.hadoop.servers import SUPERUSER, java_with
-from tests.kafka.broker import free_ports
 from tests.selection import missing
+from tests.storage.servers import running
 
 REALM = "EXAMPLE.COM"
 

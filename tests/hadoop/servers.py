@@ -6,10 +6,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.buckets.servers import running
-from tests.kafka.broker import FEW_THREADS, free_ports
-from tests.kafka.maven import NoMavenError, jars, java
+from tests.connectors.kafka.broker import FEW_THREADS, free_ports
+from tests.connectors.kafka.maven import NoMavenError, jars, java
 from tests.selection import missing
+from tests.storage.servers import running
 
 HADOOP = "3.5.0"
 SUPERUSER = "hdfs"

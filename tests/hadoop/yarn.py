@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pyspark
 
-from tests.buckets.servers import running
+from tests.connectors.kafka.broker import free_ports
 from tests.hadoop.servers import HERE, configure, java_with
-from tests.kafka.broker import free_ports
+from tests.storage.servers import running
 
 SPARK = Path(pyspark.__file__).parent
 

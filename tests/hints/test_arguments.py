@@ -12,11 +12,11 @@ import pytest
 
 import pbio_spark as pbio
 from ecode.types import FLOAT64, Field
+from pbio_spark.connectors.kafka.serializers import PbioDeserializer, PbioSerializer
 from pbio_spark.explore.given import given_to_versions
 from pbio_spark.explore.values_plot import values_plot
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import record_to_json
-from pbio_spark.kafka.serializers import PbioDeserializer, PbioSerializer
 from pbio_spark.wire.attributes import Attribute
 from tests.hints.following import Hint, evaluating, put, read
 

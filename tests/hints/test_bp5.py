@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 import pbio_spark as pbio
-from tests.bp5.made import Local, Maker, make
+from tests.connectors.bp5.made import Local, Maker, make
 from tests.hints.following import Hint, to_options
 
 

@@ -14,10 +14,10 @@ import pytest
 
 from pbio_spark import ChannelSpace, PbioError, evolve
 from pbio_spark.channels import LiveTcp
+from pbio_spark.engine.values.inference import MOST_FIELDS
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.values.inference import MOST_FIELDS
-from pbio_spark.wire.hints.sidecar import read_sidecar, write_sidecar
-from tests.bp5.made import Maker
+from pbio_spark.wire.indexes.sidecar import read_sidecar, write_sidecar
+from tests.connectors.bp5.made import Maker
 from tests.hints.following import measured, put, read
 
 PLAIN = {"r": {"x": "float64"}}

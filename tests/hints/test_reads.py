@@ -13,9 +13,9 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.bp5.table.options import Bp5Options
-from pbio_spark.options.options import Options, Scope, option_name
-from pbio_spark.options.parse import parse_table
+from pbio_spark.connectors.bp5.table.options import Bp5Options
+from pbio_spark.tables.options.options import Options, Scope, option_name
+from pbio_spark.tables.options.parse import parse_table
 from tests.conftest import ROOT
 from tests.hints.following import SUGGESTED, Hint, measured, put, read, to_options
 

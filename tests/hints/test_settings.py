@@ -7,14 +7,14 @@ from operator import attrgetter
 import pytest
 
 from pbio_spark.channels import Position
-from pbio_spark.gateways.config import text_to_config
-from pbio_spark.gateways.evpath import Stone
-from pbio_spark.gateways.grid import EventName
-from pbio_spark.gateways.grid.peers.parameters import seconds_of, to_parameters
-from pbio_spark.gateways.grid.values.plan import record_to_plan
-from pbio_spark.gateways.grid.values.writing import event_to_node
-from pbio_spark.gateways.text import to_address
-from pbio_spark.kafka.address import Address, parse_address
+from pbio_spark.connectors.gateways.config import text_to_config
+from pbio_spark.connectors.gateways.evpath import Stone
+from pbio_spark.connectors.gateways.grid import EventName
+from pbio_spark.connectors.gateways.grid.peers.parameters import seconds_of, to_parameters
+from pbio_spark.connectors.gateways.grid.values.plan import record_to_plan
+from pbio_spark.connectors.gateways.grid.values.writing import event_to_node
+from pbio_spark.connectors.gateways.text import to_address
+from pbio_spark.connectors.kafka.address import Address, parse_address
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.settings import to_arguments
 from tests.hints.following import Hint, evaluating

@@ -12,7 +12,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.kafka.serializers import PbioDeserializer, PbioSerializer
+from pbio_spark.connectors.kafka.serializers import PbioDeserializer, PbioSerializer
 from tests.hints.following import SUGGESTED, Hint, evaluating, measured, put, read, to_options
 
 NOON = datetime(2026, 1, 31, 12, tzinfo=UTC)

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from pbio_spark.spark.adapter.jar import adapter_jar
-from tests.kafka.maven import jars
+from tests.connectors.kafka.maven import jars
 from tests.pages.manual import DOCS, blocks, code
 
 PAGE = DOCS / "lakehouse.md"

@@ -15,8 +15,8 @@ import pytest
 from ecode import EcodeError
 from morph import MorphError
 from pbio_spark import cli
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FolderStore
 from tests.selection import LONG
 from tests.spark.by_hand import save

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 
 LOAD = pbio.parse_record({"Load": {"host": "string", "load": "float64"}})
 

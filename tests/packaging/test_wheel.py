@@ -6,7 +6,7 @@ import tomllib
 
 import pytest
 
-from pbio_spark.extras import EXTRAS
+from pbio_spark.base.extras import EXTRAS
 from tests.conftest import ROOT
 from tests.packaging.environment import Environment
 

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from pbio_spark.gateways.config import Tls, text_to_config
-from pbio_spark.gateways.evpath import Stone, ThinSettings
-from pbio_spark.gateways.grid import GridSettings
-from pbio_spark.gateways.limits import GatewayLimits
+from pbio_spark.connectors.gateways.config import Tls, text_to_config
+from pbio_spark.connectors.gateways.evpath import Stone, ThinSettings
+from pbio_spark.connectors.gateways.grid import GridSettings
+from pbio_spark.connectors.gateways.limits import GatewayLimits
 from tests.command import Ran
 from tests.conftest import ROOT
 from tests.pages.manual import DOCS, EXAMPLES, blocks

@@ -4,8 +4,8 @@ import os
 import zipfile
 
 import pbio_spark as pbio
-from tests.kafka.broker import free_ports
-from tests.kafka.maven import jars
+from tests.connectors.kafka.broker import free_ports
+from tests.connectors.kafka.maven import jars
 from tests.lakehouse.page import read_settings, with_adapter
 
 CATALOG = "spark.sql.catalog.spark_catalog"

@@ -4,8 +4,8 @@ import pyspark
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.options.session import SETTINGS
 from pbio_spark.spark.adapter import guards
+from pbio_spark.tables.options.session import SETTINGS
 from tests.conftest import ROOT
 from tests.platforms.sparks import run_tests
 

@@ -11,7 +11,7 @@ from pyspark.sql import functions as sf
 
 import pbio_spark as pbio
 from tests.adapter import adapter
-from tests.bp5.made import make
+from tests.connectors.bp5.made import make
 from tests.parity import queries
 from tests.parity.queries import QUERIES
 

@@ -25,7 +25,7 @@ MAIN = (
     "tests/spark/test_functions.py",
     "tests/spark/channels/test_kills.py",
     INGEST,
-    "tests/pushdown",
+    "tests/engine/pushdown",
     "tests/parity",
     "tests/platforms/test_cluster.py",
     "tests/platforms/test_readme.py",

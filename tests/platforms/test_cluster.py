@@ -12,7 +12,7 @@ import pyspark
 import pytest
 
 from tests.conftest import ROOT
-from tests.pushdown.table import write
+from tests.engine.pushdown.table import write
 
 OWN_CACHE = 'import os; "SPARK_EXECUTOR_DIRS" in os.environ and os.environ.update(ECODE_CACHE_DIR="cache")'
 

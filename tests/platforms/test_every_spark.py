@@ -11,8 +11,8 @@ from pyspark.sql.types import StructType
 import pbio_spark as pb
 from pbio_spark.spark.compat import VERSION
 from tests.adapter import adapter, plan_of
-from tests.bp5.made import make
-from tests.pushdown.test_scan import save
+from tests.connectors.bp5.made import make
+from tests.engine.pushdown.test_scan import save
 
 EVERYDAY = """select * from values
     (1, 9007199254740993L, double('NaN'), timestamp'0001-01-02 03:04:05', interval '1 02:03:04.000005' day to second,

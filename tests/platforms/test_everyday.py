@@ -9,7 +9,7 @@ from pyspark.sql.types import StructType, VariantType
 
 import pbio_spark as pb
 from pbio_spark.spark.bp5 import Bp5DataSource
-from tests.bp5.made import make
+from tests.connectors.bp5.made import make
 from tests.spark import by_hand, local
 
 

@@ -8,7 +8,7 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-from tests.kafka.broker import running
+from tests.connectors.kafka.broker import running
 
 HERE = Path(__file__).parent
 

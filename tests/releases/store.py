@@ -25,7 +25,7 @@ IS_FIRST_RELEASE = find_spec("pbio_spark.kafka") is None
 IS_SINCE_1_0 = hasattr(ChannelSpace, "evolve_channel")
 IS_SINCE_1_2 = find_spec("morph.history") is not None
 IS_SINCE_1_3 = IS_SINCE_1_2 and find_spec("morph.planning.pins") is not None
-IS_SINCE_1_4 = find_spec("pbio_spark.versioning") is not None
+IS_SINCE_1_4 = find_spec("pbio_spark.formats.versioning") is not None
 ROOT = "@ROOT@"
 """Stands for the folder of the data in the offsets of streams."""
 
@@ -280,10 +280,10 @@ def store_receipt(root):
 def store_in_kafka(root, broker):
     from confluent_kafka.admin import AdminClient, NewTopic
 
-    from pbio_spark.kafka.address import Address
-    from pbio_spark.kafka.client import Client
-    from pbio_spark.kafka.log_reader import TopicReader
-    from pbio_spark.kafka.outward import RelayOut
+    from pbio_spark.connectors.kafka.address import Address
+    from pbio_spark.connectors.kafka.client import Client
+    from pbio_spark.connectors.kafka.log_reader import TopicReader
+    from pbio_spark.connectors.kafka.outward import RelayOut
 
     admin = AdminClient({"bootstrap.servers": broker})
     admin.create_topics([NewTopic("released", 1, 1)])["released"].result()

@@ -8,12 +8,12 @@ import pytest
 from pyspark.sql.datasource import CaseInsensitiveDict
 
 import pbio_spark as pbio
+from pbio_spark.base.stored_formats import UPGRADE
 from pbio_spark.channels.layout import missing_path
 from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.formats.body.opt_info import NOTES
 from pbio_spark.formats.format import OptInfo
 from pbio_spark.spark.bp5 import Bp5DataSource
-from pbio_spark.versions import UPGRADE
 from tests.releases.reading import COLUMNS, numbers, offset
 from tests.releases.store import METER
 from tests.spark.local import next_offset, source

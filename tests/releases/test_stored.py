@@ -7,13 +7,13 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
+from pbio_spark.base.stored_formats import UPGRADE
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.kafka.address import Address
-from pbio_spark.kafka.outward import OutwardOptions, RelayOut
-from pbio_spark.versions import UPGRADE
-from pbio_spark.wire.hints.summary import bytes_to_segment
-from tests.kafka.test_relay import messages
-from tests.kafka.test_store import make, say
+from pbio_spark.connectors.kafka.address import Address
+from pbio_spark.connectors.kafka.outward import OutwardOptions, RelayOut
+from pbio_spark.wire.indexes.summary import bytes_to_segment
+from tests.connectors.kafka.test_relay import messages
+from tests.connectors.kafka.test_store import make, say
 from tests.releases.conftest import after_the_first, since
 from tests.releases.reading import numbers
 from tests.releases.store import (

@@ -12,7 +12,7 @@ from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F  # noqa: N812
 
 from ecode.types import Record
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.functions import format_id_of, from_pbio, schema_of_pbio, to_pbio
 from pbio_spark.wire import encode

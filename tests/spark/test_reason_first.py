@@ -13,7 +13,7 @@ from pyspark.sql import functions as F  # noqa: N812
 from pyspark.util import handle_worker_exception
 
 from ecode.types import INT32, STRING, Field, record
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.functions import from_pbio
 from pbio_spark.spark.datasource import PbioDataSource
@@ -53,9 +53,9 @@ def test_a_worker_tells_the_reason_first(worker: None) -> None:
     with pytest.raises(PbioError) as raised:
         PbioDataSource({"path": "x", "nosuch": "1"}).schema()
     lines = told(raised.value).splitlines()
-    assert lines[0] == "pbio_spark.errors.PbioError: " + str(raised.value).splitlines()[0]
+    assert lines[0] == "pbio_spark.base.errors.PbioError: " + str(raised.value).splitlines()[0]
     assert lines[1].startswith("  hint: ")
-    assert lines[2].startswith("  raised at: pbio_spark.options.parse:")
+    assert lines[2].startswith("  raised at: pbio_spark.tables.options.parse:")
     assert len(lines) == 3
 
 
@@ -65,7 +65,7 @@ def test_generators_give_what_they_have_and_then_the_reason(worker: None) -> Non
     with pytest.raises(PbioError) as raised:
         next(rows)
     assert told(raised.value).startswith(
-        "pbio_spark.errors.PbioError: [PBIO_BAD_RECORD] it is broken\n  hint: mend it\n"
+        "pbio_spark.base.errors.PbioError: [PBIO_BAD_RECORD] it is broken\n  hint: mend it\n"
     )
 
 

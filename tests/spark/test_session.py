@@ -11,8 +11,8 @@ import pytest
 from pyspark import SparkContext
 
 from pbio_spark import spark_session
-from pbio_spark.errors import PbioError
-from tests.kafka.broker import free_ports
+from pbio_spark.base.errors import PbioError
+from tests.connectors.kafka.broker import free_ports
 from tests.pages.manual import DOCS, blocks
 from tests.test_layers import ROOT
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.wire import Attribute, attribute, attributes_from_bytes, attributes_to_bytes
 
 # ffs-wire-format 13.3

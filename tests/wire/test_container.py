@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.wire import MAGIC, FileWriter, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.window import CHUNK, Window
 from tests.wire.samples import POINT, READING, sample

@@ -11,7 +11,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.reading.walking import chunks
+from pbio_spark.engine.reading.walking import chunks
 from pbio_spark.storage import compressed
 from pbio_spark.wire import container
 from tests.spark.write.test_full_disk import files_of_at_most

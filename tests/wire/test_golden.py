@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.wire import FileWriter, ItemKind, Scanner, decode, encode, items_to_json
 from tests.golden.make import LAYOUTS, VARIANTS, files

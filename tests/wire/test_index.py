@@ -7,7 +7,7 @@ import struct
 
 import pytest
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.wire import (
     Attribute,
     FileWriter,

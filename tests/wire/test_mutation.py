@@ -16,7 +16,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.testing.strategies import formats, same_values, values
 from pbio_spark.wire import FileWriter, ItemKind, Scanner, decode, encode, items_to_json, record_to_json

@@ -30,7 +30,7 @@ from ecode.types import (
     Type,
     record,
 )
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import FieldLayout, Format, StructLayout
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record

@@ -13,11 +13,11 @@ import msgspec
 from msgspec import Meta
 
 from ecode.suggest import did_you_mean
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.quantities import Duration, span_to_microseconds
+from pbio_spark.base.stored_formats import StoredFormat
 from pbio_spark.channels.layout import FORMAT_NAME
 from pbio_spark.channels.position import Position
-from pbio_spark.errors import PbioError
-from pbio_spark.quantities import Duration, span_to_microseconds
-from pbio_spark.versions import StoredFormat
 
 MOST = 2**63 - 1
 LARGEST = 2**61

@@ -11,6 +11,7 @@ from typing import Any, TypeAlias
 import msgspec
 from msgspec import Struct
 
+from pbio_spark.base.stored_formats import COMMIT
 from pbio_spark.channels.commits.checked import (
     Digest,
     Number,
@@ -56,7 +57,6 @@ from pbio_spark.channels.commits.derivation import (
 from pbio_spark.channels.commits.groups import Groups, groups_to_json, json_to_groups
 from pbio_spark.channels.layout import is_data_path, kind_beside
 from pbio_spark.channels.position import Position
-from pbio_spark.versions import COMMIT
 
 KINDS: dict[str, type[AnyChange]] = {
     kind.__name__.lower(): kind

@@ -16,11 +16,11 @@ from msgspec import Meta
 
 from pbio_spark.channels.commits.checked import Number
 from pbio_spark.channels.commits.groups import NO_NUMBER, NO_TIME, Groups, Int64s
-from pbio_spark.columns import record_checksums
+from pbio_spark.engine.columns import record_checksums
 
 if TYPE_CHECKING:
     from ecode.native import Kernel
-    from pbio_spark.columns import Encoded
+    from pbio_spark.engine.columns import Encoded
 
 UInt64s = npt.NDArray[np.uint64]
 
@@ -54,7 +54,7 @@ def contents_of(encoded: Encoded, groups: Groups, kernel: Kernel | None = None) 
 
     >>> import pyarrow as pa
     >>> from pbio_spark.channels.commits.groups import Group
-    >>> from pbio_spark.columns import Encoded
+    >>> from pbio_spark.engine.columns import Encoded
     >>> def of(data, channel=1):
     ...     groups = Groups.of([Group(channel, 0, 0, 4, 0, 2, "02" * 12)])
     ...     return contents_of(Encoded(pa.py_buffer(data), np.array([0, 2, 4])), groups)

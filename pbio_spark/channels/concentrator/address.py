@@ -12,9 +12,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import IO
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.layout import SPACE
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.errors import PbioError
 
 CODE = "PBIO_CONCENTRATOR"
 FOLDER = "PBIO_RUNTIME_DIR"

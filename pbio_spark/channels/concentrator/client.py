@@ -13,6 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.concentrator.address import CODE, MeetingPlace, is_own_peer, is_private
 from pbio_spark.channels.concentrator.frames import PROTOCOL, FrameError, Words, frame, json_to_error
 from pbio_spark.channels.concentrator.serialize import prepared_to_message
@@ -20,7 +21,6 @@ from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.source import Source
 from pbio_spark.channels.lifetime import reset_in_child
 from pbio_spark.channels.publish.publisher import Published
-from pbio_spark.errors import PbioError
 
 log = logging.getLogger("pbio_spark.channels")
 

@@ -23,8 +23,8 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-from pbio_spark.errors import PbioError
-from pbio_spark.versions import COMMIT
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import COMMIT
 
 PROTOCOL = [2, COMMIT.version]
 """The version of these messages, and of the commits that both ends know."""

@@ -7,13 +7,13 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Transaction
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.datafiles.prepared import Prepared, by_channel, without
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.publish.deduplicate import known_of
 from pbio_spark.channels.publish.publisher import Published, Publisher
-from pbio_spark.errors import PbioError
 
 Announce: TypeAlias = "Callable[[Sequence[int]], tuple[tuple[str, int], set[int]]]"
 """Takes the indexes of the publications that the next attempt will publish. Returns the application and the new number

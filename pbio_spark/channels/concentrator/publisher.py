@@ -18,6 +18,8 @@ from typing import Literal
 
 import numpy as np
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.quantities import Duration, to_seconds
 from pbio_spark.channels.commits.checked import check_word
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.commits.groups import Int64s
@@ -32,8 +34,6 @@ from pbio_spark.channels.publish.grouping import Find
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.publish.submission import Submission
-from pbio_spark.errors import PbioError
-from pbio_spark.quantities import Duration, to_seconds
 from pbio_spark.storage.errors import PASSING, UNKNOWN
 
 log = logging.getLogger("pbio_spark.channels")

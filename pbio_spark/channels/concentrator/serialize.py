@@ -11,13 +11,13 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import LARGEST, is_name
 from pbio_spark.channels.commits.groups import ABSENT, NO_NUMBER, NO_TIME, ROW, Groups, Int64s, are_dates
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.layout import FORMAT_NAME
 from pbio_spark.channels.publish.submission import SEQUENCES
-from pbio_spark.columns import Encoded
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.columns import Encoded
 from pbio_spark.formats import Format
 from pbio_spark.wire import DATA_ITEM, ITEM_HEAD
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, Self
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.batcher import Batcher
 from pbio_spark.channels.concentrator.address import CODE, ListeningSocket, is_own_peer, place_of
 from pbio_spark.channels.concentrator.connection import Allowance, ClientConnection
@@ -21,7 +22,6 @@ from pbio_spark.channels.concentrator.group_commit import Publication, publish_e
 from pbio_spark.channels.concentrator.serialize import Part, message_to_parts, parts_to_prepared
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.types import stored_format
-from pbio_spark.errors import PbioError
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.errors import PASSING
 

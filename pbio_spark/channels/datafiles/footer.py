@@ -21,11 +21,11 @@ from typing import Any
 import msgspec
 import numpy as np
 
+from pbio_spark.base.stored_formats import FOOTER
 from pbio_spark.channels.commits.checked import Size
 from pbio_spark.channels.commits.groups import Int64s
-from pbio_spark.versions import FOOTER
 from pbio_spark.wire import ItemKind
-from pbio_spark.wire.hints.ranges import Ranges, ranges_from_json, ranges_to_json
+from pbio_spark.wire.indexes.ranges import Ranges, ranges_from_json, ranges_to_json
 
 MOST_BYTES = 4 << 20
 """The longest footer, and the longest JSON in one."""

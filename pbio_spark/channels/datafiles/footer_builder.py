@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, BinaryIO
 import numpy as np
 import numpy.typing as npt
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.footer import DamagedFooterError, Footer, footer_to_bytes, read_footer
-from pbio_spark.columns import Encoded
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.columns import Encoded
+from pbio_spark.engine.reading.ranges import RangeFinder, RangeMaker, limited
+from pbio_spark.engine.reading.request import BatchLimits
+from pbio_spark.engine.reading.walking.chunks import Chunker
 from pbio_spark.formats import Format
-from pbio_spark.reading.ranges import RangeFinder, RangeMaker, limited
-from pbio_spark.reading.request import BatchLimits
-from pbio_spark.reading.walking.chunks import Chunker
 from pbio_spark.wire import ITEM_HEAD, MAGIC
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ import numpy as np
 import pyarrow as pa
 
 from pbio_spark.channels.commits.groups import NO_NUMBER, Group, Groups, Int64s
-from pbio_spark.columns import (
+from pbio_spark.engine.columns import (
     Encoded,
 )
 from pbio_spark.formats import Format

@@ -11,13 +11,13 @@ from ecode.limits import Limits
 from ecode.outcome import static_names
 from ecode.syntax.lexer import Lexer, Unreadable
 from ecode.types import INT64, Record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.derivation import Derivation, block_to_record
 from pbio_spark.channels.derive.source import SERVICES, declared
 from pbio_spark.channels.derive.step import PARAMETERS_TYPE, STATE_TYPE
 from pbio_spark.channels.derive.writes import as_run
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.reading.request import PARAMETERS, STATE
 from pbio_spark.formats import Format
-from pbio_spark.reading.request import PARAMETERS, STATE
 
 EMITTED = "emitted"
 """The name under which `period` sees how many events it has made in this run."""

@@ -12,6 +12,9 @@ from typing import Any
 
 from ecode.suggest import did_you_mean
 from morph.suspects.find import check_text, check_units
+from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.quantities import Duration, span_to_microseconds
 from pbio_spark.channels.commits.checked import Keep, check_name
 from pbio_spark.channels.commits.commit import Change, Create, Drop, Replace, Share
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, When, derivation_to_json
@@ -31,12 +34,9 @@ from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
 from pbio_spark.channels.presence.watch import watch, watch_parent
 from pbio_spark.channels.types import channel_format, stored_format
 from pbio_spark.channels.versions import load_versions, needs_step
-from pbio_spark.doubts import Doubt, Strict, report_doubt
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.suspects import suspects_to_doubts
-from pbio_spark.quantities import Duration, span_to_microseconds
 
 _LONGEST_PARENT = 150
 

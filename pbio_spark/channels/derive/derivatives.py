@@ -7,12 +7,12 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Change, Data, Held, Made
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.step import Tally
 from pbio_spark.channels.log.state import ChannelInfo, State
-from pbio_spark.errors import PbioError
 
 log = logging.getLogger("pbio_spark.channels")
 

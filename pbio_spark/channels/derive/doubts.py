@@ -14,13 +14,13 @@ from dataclasses import replace
 
 from morph.equivalence import find_original
 from morph.units import record_to_leaves
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.types import stored_format
 from pbio_spark.channels.versions import find_redefined, load_versions
-from pbio_spark.doubts import Doubt
+from pbio_spark.engine.reading.names import is_mentioned
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.names import is_mentioned
 
 
 def name_versions(info: ChannelInfo, store: FormatStore, *format_ids: str) -> tuple[str, ...]:

@@ -8,14 +8,14 @@ from typing import Any, TypedDict
 
 from ecode.limits import SOURCE_WORK
 from ecode.suggest import did_you_mean
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import suggesting_class, unknown_argument
+from pbio_spark.base.quantities import Duration, span_to_microseconds
 from pbio_spark.channels.commits.checked import check_word, is_text
 from pbio_spark.channels.commits.derivation import MOST_TRAPS, NO_BLOCK, Derivation, ParameterBlock, When
 from pbio_spark.channels.derive.source import declared
 from pbio_spark.channels.types import AnyType, event_format
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.keywords import suggesting_class, unknown_argument
-from pbio_spark.quantities import Duration, span_to_microseconds
 
 _MOST_COST = 1 << 62
 
@@ -104,7 +104,7 @@ class Modulator:
 
         Raises PBIO_BAD_OPTION, and PBIO_BAD_PROGRAM for an empty filter.
         """
-        from pbio_spark.reading.planning.reader_programs import reject_empty_filter  # which needs the compiler
+        from pbio_spark.engine.reading.planning.reader_programs import reject_empty_filter  # which needs the compiler
 
         if self.when is not None:
             check_word(self.when, ("always", "subscribed"), "when")

@@ -24,6 +24,7 @@ from typing import Any
 import numpy as np
 
 import ecode
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Change, Held
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, block_to_inputs
 from pbio_spark.channels.commits.groups import NO_NUMBER
@@ -35,8 +36,7 @@ from pbio_spark.channels.derive.step import EventSlice, NativeStep, Stage, Stati
 from pbio_spark.channels.derive.timer import Period
 from pbio_spark.channels.derive.writes import FIELD, as_run, written
 from pbio_spark.channels.log.state import ChannelInfo, State
-from pbio_spark.errors import PbioError
-from pbio_spark.reading.request import PARAMETERS, STATE
+from pbio_spark.engine.reading.request import PARAMETERS, STATE
 from pbio_spark.wire.encode import encode
 from pbio_spark.wire.writer import record_to_item
 

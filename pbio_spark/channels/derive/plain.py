@@ -16,10 +16,10 @@ from ecode.interpreter.convert import NULL
 from ecode.types import Array, Basic, Default, Field, Pointer, Record, Ref, Struct, Type, item_type
 from morph.chains.steps import ChainStep
 from pbio_spark.channels.commits.derivation import block_to_inputs
-from pbio_spark.columns import Encoded, RecordRoute, hops_before
+from pbio_spark.engine.columns import Encoded, RecordRoute, hops_before
+from pbio_spark.engine.reading.request import PARAMETERS
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.names import Names
-from pbio_spark.reading.request import PARAMETERS
 from pbio_spark.wire import ITEM_HEAD
 from pbio_spark.wire.decode import decode
 from pbio_spark.wire.encode import encode

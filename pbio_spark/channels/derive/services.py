@@ -10,8 +10,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any, TypeAlias
 
 import ecode
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.log.state import ChannelInfo
-from pbio_spark.errors import PbioError
 
 _Call: TypeAlias = tuple[str, str]
 """The name of a service, and its arguments as text."""

@@ -22,7 +22,7 @@ from pbio_spark.channels.derive.source import Source
 from pbio_spark.channels.derive.step import NativeStep
 from pbio_spark.channels.log.derived import ACCEPTED, Derived
 from pbio_spark.channels.log.state import ChannelInfo, State
-from pbio_spark.columns import Encoder, Item, RowDecoder, SingleConverter, format_to_row_encoder, samples_of
+from pbio_spark.engine.columns import Encoder, Item, RowDecoder, SingleConverter, format_to_row_encoder, samples_of
 from pbio_spark.formats import Format
 
 _MOST_PRODUCERS = 1024

@@ -10,10 +10,10 @@ from dataclasses import dataclass, field, replace
 
 import ecode
 from ecode.suggest import did_you_mean
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import suggesting_class
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.derive.services import Granted
-from pbio_spark.errors import PbioError
-from pbio_spark.keywords import suggesting_class
 
 MOST_STATE = 64 << 10
 """The most characters of the state for one producer, as JSON."""

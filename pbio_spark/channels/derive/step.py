@@ -17,12 +17,13 @@ import pyarrow as pa
 import ecode
 from ecode.types import Record
 from morph import Rejection
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.derivation import ParameterBlock, block_to_record
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.derive.plain import PlainProgram
 from pbio_spark.channels.types import WHOLE
 from pbio_spark.channels.versions import load_versions
-from pbio_spark.columns import (
+from pbio_spark.engine.columns import (
     BLANK,
     AnyConverter,
     Decoded,
@@ -42,14 +43,13 @@ from pbio_spark.columns import (
     with_samples,
     with_state,
 )
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.plan import rejection_to_error
+from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.engine.reading.request import ProgramContext, ReadRequest, Selection
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.plan import rejection_to_error
-from pbio_spark.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.reading.request import ProgramContext, ReadRequest, Selection
 from pbio_spark.wire import ITEM_HEAD
 
 PARAMETERS_TYPE, STATE_TYPE = "parameter_block", "state_block"

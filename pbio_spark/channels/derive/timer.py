@@ -9,9 +9,9 @@ import weakref
 from collections.abc import Callable, Mapping
 from typing import TypeAlias
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import times
 from pbio_spark.channels.lifetime import reset_in_child
-from pbio_spark.errors import PbioError
 from pbio_spark.storage.errors import PASSING
 
 log = logging.getLogger("pbio_spark.channels")

@@ -11,7 +11,7 @@ from typing import Any
 from ecode.limits import Limits
 from ecode.syntax.lexer import Lexer
 from pbio_spark.channels.commits.derivation import NO_BLOCK, Derivation, ParameterBlock, block_to_inputs
-from pbio_spark.reading.request import PARAMETERS, STATE
+from pbio_spark.engine.reading.request import PARAMETERS, STATE
 
 FIELD = "shared_param"
 PROGRAMS = "filter", "transform", "dequeue", "period"

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import deque
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.live.deliveries import MALFORMED, MessageDecoder
 from pbio_spark.channels.live.gaps import Gap
 from pbio_spark.channels.live.messages import Events
@@ -16,7 +17,6 @@ from pbio_spark.channels.live.rows import FEW_EVENTS, RowReader, find_row_reader
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.delivered import Delivery, Event, new_event
 from pbio_spark.channels.times import to_datetime
-from pbio_spark.errors import PbioError
 
 _AT_ONCE = 200
 """How many events are made of a batch at a time: more would keep the garbage collector busy."""

@@ -12,19 +12,19 @@ import numpy as np
 import pyarrow as pa
 
 from morph import Rejection
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.live.messages import Events
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.delivered import Delivery
 from pbio_spark.channels.subscribe.plan import split_place
 from pbio_spark.channels.times import to_datetime
-from pbio_spark.columns import AnyDecoder
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.columns import AnyDecoder
+from pbio_spark.engine.reading.null_check import forbids_nulls, unexpected_nulls
+from pbio_spark.engine.reading.parts import read_batches
+from pbio_spark.engine.reading.plan import FilePart, ReadPlan
+from pbio_spark.engine.reading.walking.walk import Walker
 from pbio_spark.formats.arrow.written import with_schema
-from pbio_spark.reading.null_check import forbids_nulls, unexpected_nulls
-from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import FilePart, ReadPlan
-from pbio_spark.reading.walking.walk import Walker
 
 MALFORMED = frozenset(
     f"PBIO_{word}"

@@ -13,13 +13,13 @@ from typing import Annotated, Literal, TypeAlias
 
 from msgspec import Meta, Struct, structs
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import LIVE_ENTRY
 from pbio_spark.channels.commits.checked import parse, typed
 from pbio_spark.channels.concentrator.address import make_private, socket_path, sockets_folder
 from pbio_spark.channels.layout import LIVE, live_path, name_to_live
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.errors import PbioError
 from pbio_spark.storage.errors import translated
-from pbio_spark.versions import LIVE_ENTRY
 
 CODE = "PBIO_LIVE"
 Role: TypeAlias = Literal["source", "sink"]

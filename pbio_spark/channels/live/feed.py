@@ -11,6 +11,8 @@ from contextlib import contextmanager
 from functools import cache
 from typing import TYPE_CHECKING, TypeVar
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.quantities import Duration
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.live.cursor import EventCursor
 from pbio_spark.channels.live.gaps import Gap as Gap
@@ -22,8 +24,6 @@ from pbio_spark.channels.position import NOWHERE, Position
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.delivered import Delivery, Event
 from pbio_spark.channels.subscribe.options import Start, seconds_of
-from pbio_spark.errors import PbioError
-from pbio_spark.quantities import Duration
 
 if TYPE_CHECKING:
     from pbio_spark.channels.subscribe.awaited import Ready

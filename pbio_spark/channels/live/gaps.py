@@ -7,9 +7,9 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.live.node import LiveNode
 from pbio_spark.channels.subscribe.consumer import Consumer
-from pbio_spark.errors import PbioError
 from pbio_spark.wire.resync import numbered
 
 log = logging.getLogger("pbio_spark.channels")

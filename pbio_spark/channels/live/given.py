@@ -9,7 +9,7 @@ from typing import Any
 from morph import Rejection
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.admission import Admission
-from pbio_spark.columns import RowWriter, SingleConverter
+from pbio_spark.engine.columns import RowWriter, SingleConverter
 from pbio_spark.formats import Format
 
 

@@ -11,10 +11,10 @@ import msgspec
 import numpy as np
 from msgspec import Meta, Struct
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import EARLIEST, LATEST, FormatId, Size, Time
 from pbio_spark.channels.commits.groups import Group
 from pbio_spark.channels.datafiles.prepared import Prepared, find_item_offsets
-from pbio_spark.errors import PbioError
 from pbio_spark.wire import ITEM_HEAD
 
 LARGEST_EVENT = 64 << 20

@@ -21,6 +21,7 @@ import zmq
 from msgspec import MsgspecError, structs
 
 from ecode.errors import valid_text
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import lifetime, times
 from pbio_spark.channels.live.descriptors import PER_LINK, count_spare, disown_sockets
 from pbio_spark.channels.live.directory import MOST_CHANNELS, RENEWAL, ROLES, Directory, Entry, Role, processes
@@ -30,7 +31,6 @@ from pbio_spark.channels.live.tcp import LiveTcp, is_port_closed
 from pbio_spark.channels.live.wakeup import Wakeup
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.root import read_id
-from pbio_spark.errors import PbioError
 
 log = logging.getLogger("pbio_spark.channels")
 

@@ -8,12 +8,12 @@ import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.live.counts import BELL, Counts
 from pbio_spark.channels.live.directory import CODE
 from pbio_spark.channels.live.messages import OVERHEAD, Events, Grant, Hello, Message, Refusal, Starts, Want, encode
 from pbio_spark.channels.live.node import SURVEY, Awaited, LiveNode
 from pbio_spark.channels.live.sockets import Link
-from pbio_spark.errors import PbioError
 
 _SLACK = 0.5
 """The seconds that a grant is waited for beyond the subscribers' wish: it may be on its way."""

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 
 from msgspec import Struct
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.derive.losses import LOST
 from pbio_spark.channels.live.deliveries import BadEvent
 from pbio_spark.channels.live.flow_control import FlowControl
@@ -23,7 +24,6 @@ from pbio_spark.channels.live.messages import OVERHEAD, Events, Refusal
 from pbio_spark.channels.live.node import PATIENCE, LiveNode
 from pbio_spark.channels.presence.watch import PRESENCE
 from pbio_spark.channels.subscribe.consumer import Consumer
-from pbio_spark.errors import PbioError
 
 _DROPPED = "a queue was full, or the link was broken"
 _CLOSED = "the subscription was closed"

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Self
 
 import numpy as np
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.quantities import Duration, Size
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.batcher import Batcher
 from pbio_spark.channels.datafiles.prepared import Prepared, items_to_prepared
@@ -23,9 +25,7 @@ from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.subscribe.options import seconds_of
 from pbio_spark.channels.types import stored_format
 from pbio_spark.channels.versions import load_versions
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.quantities import Duration, Size
 
 if TYPE_CHECKING:
     from pbio_spark.channels.channel import Channel

@@ -17,10 +17,10 @@ import zmq.backend
 from zmq.auth.thread import ThreadAuthenticator
 from zmq.utils.monitor import recv_monitor_message
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.live.directory import CODE, Entry
 from pbio_spark.channels.live.messages import LARGEST_MESSAGE, PACED, Message, encode
 from pbio_spark.channels.live.tcp import Keys
-from pbio_spark.errors import PbioError
 
 SILENCE = 10.0
 """After how many seconds without a sign of life a connection counts as broken."""

@@ -19,6 +19,7 @@ import numpy as np
 from msgspec import Struct
 
 from ecode.types import Record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import lifetime, times
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.commits.commit import Data
@@ -53,8 +54,7 @@ from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.delivery import NotDeliveredError
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.channels.types import AnyType
-from pbio_spark.columns import Item, RowWriter, with_row
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.columns import Item, RowWriter, with_row
 from pbio_spark.formats import Format
 
 if TYPE_CHECKING:

@@ -6,6 +6,8 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.quantities import Duration, Size, to_bytes, to_seconds
 from pbio_spark.channels.live.feed import SocketFeed, no_past_to_error
 from pbio_spark.channels.live.gaps import Gap
 from pbio_spark.channels.live.inlet import Receipt
@@ -18,8 +20,6 @@ from pbio_spark.channels.subscribe.calls import refuse_async
 from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription, present_consumer
 from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions
-from pbio_spark.errors import PbioError
-from pbio_spark.quantities import Duration, Size, to_bytes, to_seconds
 
 if TYPE_CHECKING:
     from pbio_spark.channels.space import ChannelSpace

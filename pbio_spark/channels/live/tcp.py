@@ -8,8 +8,8 @@ import socket
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from pbio_spark.errors import PbioError
-from pbio_spark.keywords import suggesting_class
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import suggesting_class
 from pbio_spark.storage.errors import translated
 
 _MAKE = "`pbio space key NAME` makes NAME.key_secret, and the public NAME.key"

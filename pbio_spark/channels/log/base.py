@@ -14,12 +14,12 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import BASE
 from pbio_spark.channels.commits.checked import PUT_BACK, Digest, Number, Size, bad, encode, parse, typed
 from pbio_spark.channels.commits.commit_json import digest_of
 from pbio_spark.channels.layout import base_path, remnant_path
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.errors import PbioError
-from pbio_spark.versions import BASE
 
 REMNANT_BYTES = 4 << 20
 """The approximate size of a remnant: it is read as a whole."""

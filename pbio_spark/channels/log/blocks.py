@@ -14,13 +14,13 @@ import numpy as np
 import numpy.typing as npt
 from msgspec import Raw, Struct
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import Time, bad
 from pbio_spark.channels.commits.commit import DataFile
 from pbio_spark.channels.commits.commit_json import check_paths, sizes_of
 from pbio_spark.channels.commits.groups import NO_NUMBER, ROW, Group, Int64s, StoredGroups, row_to_group
 from pbio_spark.channels.log.base import Remnant
 from pbio_spark.channels.log.folds import Fold
-from pbio_spark.errors import PbioError
 
 
 class _Data(Struct):

@@ -13,9 +13,9 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, suppre
 from tempfile import SpooledTemporaryFile
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeAlias, TypeVar, cast
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import check_storage_options
 from pbio_spark.channels.layout import FOLDERS, is_own, is_temporary, new_temporary_path
-from pbio_spark.errors import PbioError
-from pbio_spark.keywords import check_storage_options
 from pbio_spark.storage.atomic import CREATING_STORES, create_file, may_create, replace_file, sync_folder
 from pbio_spark.storage.buckets import requests_of
 from pbio_spark.storage.errors import definite, translated

@@ -15,13 +15,13 @@ from threading import RLock
 
 import msgspec
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import FOLD
 from pbio_spark.channels.commits.checked import Size, bad, parse, typed
 from pbio_spark.channels.commits.commit_json import digest_of, json_to_prior
 from pbio_spark.channels.layout import LAST_GUARD, fold_path, name_of, name_to_fold
 from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.errors import PbioError
-from pbio_spark.versions import FOLD
 
 SIZES = (100, 10_000)
 """The numbers of commits in folds: the smaller folds are removed when the larger one exists."""

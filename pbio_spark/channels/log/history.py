@@ -11,6 +11,8 @@ from dataclasses import replace
 
 from cachetools import LRUCache
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import GROUPS, STATES
 from pbio_spark.channels.commits.checked import bad, encode
 from pbio_spark.channels.commits.commit import AnyChange, Commit, Compact, Data, DataFile
 from pbio_spark.channels.commits.commit_json import commit_to_json, digest_of, json_to_commit, states_to_json
@@ -22,10 +24,8 @@ from pbio_spark.channels.log.reader import LISTING_PAUSE, Chain, LogReader
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.log.state_json import json_to_state, state_to_json
 from pbio_spark.channels.position import Position
-from pbio_spark.errors import PbioError
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.errors import UNKNOWN
-from pbio_spark.versions import GROUPS, STATES
 
 log = logging.getLogger("pbio_spark.channels")
 

@@ -11,6 +11,7 @@ from typing import TypeVar
 
 import numpy as np
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.commit_json import digest_of
 from pbio_spark.channels.commits.groups import Int64s
@@ -30,7 +31,6 @@ from pbio_spark.channels.layout import (
 from pbio_spark.channels.log.base import LogBase, Remnant, read_base, read_remnant
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.folds import Fold, Folds, names_to_spans
-from pbio_spark.errors import PbioError
 from pbio_spark.storage.errors import UNKNOWN
 
 T = TypeVar("T")

@@ -11,6 +11,8 @@ from typing import TypeVar
 
 from cachetools import FIFOCache
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import GROUPS, STATES
 from pbio_spark.channels.commits.checked import MOST, PUT_BACK, bad, parse
 from pbio_spark.channels.commits.commit import Commit, Data, DataFile
 from pbio_spark.channels.commits.commit_json import digest_of, json_to_commit, json_to_states, sizes_of
@@ -21,9 +23,7 @@ from pbio_spark.channels.log.base import LogBase, Remnant
 from pbio_spark.channels.log.blocks import FoldBlock, fold_to_block
 from pbio_spark.channels.log.folds import Fold, prior_of
 from pbio_spark.channels.log.log import FolderLog
-from pbio_spark.errors import PbioError
 from pbio_spark.storage.pool import ahead
-from pbio_spark.versions import GROUPS, STATES
 
 T = TypeVar("T")
 

@@ -6,13 +6,13 @@ import json
 import time
 import uuid
 
-from pbio_spark import versions
+from pbio_spark.base import stored_formats
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import parse, typed
 from pbio_spark.channels.layout import FOLDERS, SPACE
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import State
-from pbio_spark.errors import PbioError
 from pbio_spark.storage.locations import from_where
 
 
@@ -58,14 +58,14 @@ def read_id(folder: Folder) -> str | None:
     if data is None:
         return None
     try:
-        return typed(parse(data, versions.SPACE).get("id"), str, "id")
+        return typed(parse(data, stored_formats.SPACE).get("id"), str, "id")
     except PbioError as error:
         raise error.at(file=folder.path(SPACE)) from None
 
 
 def is_marked_cut(folder: Folder) -> bool:
     """Whether `mark_cut` has been called."""
-    return versions.SPACE.version_of(parse(folder.read(SPACE) or b"")) > 1
+    return stored_formats.SPACE.version_of(parse(folder.read(SPACE) or b"")) > 1
 
 
 def mark_cut(folder: Folder) -> None:

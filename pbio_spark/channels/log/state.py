@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
 from ecode.suggest import did_you_mean
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import FormatId, Keep, Number, Time, bad
 from pbio_spark.channels.commits.commit import (
     Change,
@@ -29,7 +30,6 @@ from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.log.derived import Derived, SharedBlock
 from pbio_spark.channels.named import AnyChannel, name_and_id
 from pbio_spark.channels.position import NOWHERE, Position
-from pbio_spark.errors import PbioError
 
 
 @dataclass(frozen=True, slots=True)

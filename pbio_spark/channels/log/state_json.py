@@ -10,6 +10,8 @@ import msgspec
 from msgspec import Meta, Struct
 
 from ecode.limits import SOURCE_WORK
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import CHECKPOINT, LaterVersionError
 from pbio_spark.channels.commits.checked import Digest, Number, Object, Time, a_name, a_position, bad, parse, typed
 from pbio_spark.channels.commits.commit import Commit, Create, Replace
 from pbio_spark.channels.commits.commit_json import check_known, json_to_states, states_to_json
@@ -22,8 +24,6 @@ from pbio_spark.channels.commits.derivation import (
 )
 from pbio_spark.channels.log.derived import Report, SharedBlock
 from pbio_spark.channels.log.state import ChannelInfo, State
-from pbio_spark.errors import PbioError
-from pbio_spark.versions import CHECKPOINT, LaterVersionError
 
 
 class _Checkpoint(Struct, omit_defaults=True):

@@ -22,12 +22,12 @@ import json
 import logging
 from collections.abc import Iterable
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import ABSENCE, LaterVersionError
 from pbio_spark.channels.commits.checked import Number, parse, typed
 from pbio_spark.channels.layout import missing_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.presence.subscribers import Subscriber
-from pbio_spark.errors import PbioError
-from pbio_spark.versions import ABSENCE, LaterVersionError
 
 log = logging.getLogger("pbio_spark.channels")
 

@@ -14,6 +14,9 @@ from typing import Annotated
 
 from msgspec import Meta
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.quantities import Duration, span_to_microseconds
+from pbio_spark.base.stored_formats import SUBSCRIBER
 from pbio_spark.channels.commits.checked import (
     MOST,
     FormatId,
@@ -38,9 +41,6 @@ from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
-from pbio_spark.errors import PbioError
-from pbio_spark.quantities import Duration, span_to_microseconds
-from pbio_spark.versions import SUBSCRIBER
 
 EXPIRE_AFTER = timedelta(days=7)
 

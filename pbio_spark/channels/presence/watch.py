@@ -5,13 +5,13 @@ from __future__ import annotations
 import time
 from datetime import timedelta
 
+from pbio_spark.base.quantities import Duration
 from pbio_spark.channels.commits.commit import Drop, Watch
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
-from pbio_spark.quantities import Duration
 
 PRESENCE = timedelta(hours=1)
 """How long an idle subscriber without a name counts as present."""

@@ -15,25 +15,25 @@ from ecode.types import Field, Record, references
 from morph import Rejection, field_fits
 from morph.evolution.edits import Insert, Move, Update, edit_script
 from morph.explain import FIELDS_SHOWN
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.grouping import column_of
 from pbio_spark.channels.types import WHOLE, channel_format
 from pbio_spark.channels.versions import ChannelVersions, load_versions
-from pbio_spark.columns import Encoded
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.columns import Encoded
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.parts import read_batches
+from pbio_spark.engine.reading.plan import FilePart, ReadPlan, rejection_to_error
+from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.engine.reading.request import ReadRequest, Selection
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import FilePart, ReadPlan, rejection_to_error
-from pbio_spark.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.reading.request import ReadRequest, Selection
-from pbio_spark.versioning.choice import Ambiguity
-from pbio_spark.versioning.schema_names import find_alias
+from pbio_spark.formats.versioning.choice import Ambiguity
+from pbio_spark.formats.versioning.schema_names import find_alias
 
 _FOREIGN_PLANS = 64
 _LINK = "give their format a transform to its version: pbio_spark.evolve(version, format, changes={})"

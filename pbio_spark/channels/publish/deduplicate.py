@@ -9,13 +9,13 @@ from typing import NamedTuple
 
 import numpy as np
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit import Data, Transaction
 from pbio_spark.channels.commits.contents import Contents
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import State
-from pbio_spark.errors import PbioError
 from pbio_spark.wire.resync import numbered
 
 log = logging.getLogger("pbio_spark.channels")

@@ -5,6 +5,8 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Mapping
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.quantities import Duration, to_seconds
 from pbio_spark.channels.commits.checked import bad, check_word
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.log.files import Folder
@@ -14,8 +16,6 @@ from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.expiry import expired
 from pbio_spark.channels.presence.replaced import find_successor
 from pbio_spark.channels.presence.subscribers import Subscriber
-from pbio_spark.errors import PbioError
-from pbio_spark.quantities import Duration, to_seconds
 from pbio_spark.storage.backoff import Backoff
 
 SYNC_TIMEOUT = 60.0

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import times
 from pbio_spark.channels.commits.commit import Data, DataFile, Transaction
 from pbio_spark.channels.commits.contents import Contents
@@ -23,7 +24,6 @@ from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.deduplicate import known_of
 from pbio_spark.channels.publish.packed import Packed, pack, remove_files
 from pbio_spark.channels.publish.replays import contents_as_published
-from pbio_spark.errors import PbioError
 
 
 class _Part:

@@ -14,13 +14,13 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ecode.suggest import did_you_mean
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.commits.groups import NO_NUMBER, NO_TIME, ROW, Groups, Int64s, are_dates
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.publish.submission import SEQUENCES, Submission
 from pbio_spark.channels.times import to_microseconds
-from pbio_spark.errors import PbioError
 
 Find: TypeAlias = "Callable[[AnyChannel], ChannelInfo]"
 """The channel of a name. Raises PBIO_UNKNOWN_CHANNEL."""

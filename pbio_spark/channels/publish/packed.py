@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from ecode.native import Kernel
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import times
 from pbio_spark.channels.commits.commit import DataFile
 from pbio_spark.channels.commits.contents import Contents, contents_of
@@ -22,7 +23,6 @@ from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.derive.services import ServiceCalls
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.state import State
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.storage.pool import Threads
 

@@ -14,6 +14,8 @@ import pyarrow as pa
 
 from morph import MorphError
 from morph.versions import record_to_shape
+from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.prepared import Prepared, by_channel, split
 from pbio_spark.channels.log.state import ChannelInfo
@@ -26,7 +28,7 @@ from pbio_spark.channels.publish.submission import Columns, Submission, check_su
 from pbio_spark.channels.publish.tagged import TagVerdict, doubt_conversion, heed_tags, judge_named, list_missing
 from pbio_spark.channels.types import channel_format, stored_format
 from pbio_spark.channels.versions import ChannelVersions, find_labelled, load_versions
-from pbio_spark.columns import (
+from pbio_spark.engine.columns import (
     Encoders,
     NullValue,
     RowWriter,
@@ -34,8 +36,6 @@ from pbio_spark.columns import (
     rows_to_batch,
     with_row,
 )
-from pbio_spark.doubts import Doubt, Strict, report_doubt
-from pbio_spark.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.schema import record_to_arrow
@@ -49,8 +49,8 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.versioning.forks import doubt_new_format
-from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.formats.versioning.forks import doubt_new_format
+from pbio_spark.formats.versioning.history import KnownVersions
 
 log = logging.getLogger("pbio_spark.channels")
 

@@ -21,6 +21,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TypeAlias, TypeVar
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import LONGEST_TURN, Transaction, Turn
 from pbio_spark.channels.commits.contents import Contents
 from pbio_spark.channels.datafiles.prepared import Prepared
@@ -33,7 +34,6 @@ from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.deduplicate import next_transaction
 from pbio_spark.channels.publish.draft import Draft
 from pbio_spark.channels.publish.packed import Packed, contents_of_all
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FormatStore
 
 T = TypeVar("T")

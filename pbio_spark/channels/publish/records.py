@@ -22,7 +22,7 @@ from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.grouping import Find, column_of, group
 from pbio_spark.channels.publish.submission import Columns, Submission
 from pbio_spark.channels.types import channel_format
-from pbio_spark.columns import (
+from pbio_spark.engine.columns import (
     Encoded,
 )
 from pbio_spark.formats import Format

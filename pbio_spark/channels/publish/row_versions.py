@@ -20,19 +20,19 @@ import numpy as np
 import pyarrow as pa
 
 from morph.units import Path, record_to_fields
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.admission import ambiguity_to_error
 from pbio_spark.channels.versions import ChannelVersions
-from pbio_spark.columns import Encoded, RowWriter
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.columns import Encoded, RowWriter
+from pbio_spark.engine.values.objects import as_mapping, of_ctypes
+from pbio_spark.engine.values.units import class_to_units
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import Trust, find_common_tag, find_trust, without_plain_tags
 from pbio_spark.formats.arrow.written import columns_to_record
-from pbio_spark.values.objects import as_mapping, of_ctypes
-from pbio_spark.values.units import class_to_units
-from pbio_spark.versioning.choice import (
+from pbio_spark.formats.versioning.choice import (
     Ambiguity,
     Preferred,
     VersionChoice,
@@ -41,8 +41,8 @@ from pbio_spark.versioning.choice import (
     find_ambiguity,
     is_complete,
 )
-from pbio_spark.versioning.evidence import RowEvidence, list_columns
-from pbio_spark.versioning.tags import ColumnTags
+from pbio_spark.formats.versioning.evidence import RowEvidence, list_columns
+from pbio_spark.formats.versioning.tags import ColumnTags
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,6 +12,7 @@ from typing import Any, Self, TypeAlias
 
 import numpy as np
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.batcher import Batcher
 from pbio_spark.channels.commits.groups import Int64s
@@ -20,12 +21,11 @@ from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.publisher import Published, Unless
 from pbio_spark.channels.times import to_datetime, to_microseconds
-from pbio_spark.columns import RowWriter, with_row
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.columns import RowWriter, with_row
+from pbio_spark.engine.values.record_to_row import Shown
 from pbio_spark.formats import Format
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.errors import UNKNOWN
-from pbio_spark.values.record_to_row import Shown
 from pbio_spark.wire import ITEM_HEAD, decode
 
 _Item: TypeAlias = "bytes | bytearray | tuple[bytes | bytearray, int | None, Format]"

@@ -10,16 +10,16 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import suggesting_class
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.types import event_format, is_event_type
-from pbio_spark.columns import Rows
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.columns import Rows
+from pbio_spark.engine.values.frames import FormatOf, as_rows, count_bytes
 from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.arrow.tags import mark_as_untouched
 from pbio_spark.formats.spellings import is_label
-from pbio_spark.keywords import suggesting_class
-from pbio_spark.values.frames import FormatOf, as_rows, count_bytes
 
 SEQUENCES = range(2**62)
 """The numbers that a producer may give its events."""

@@ -16,13 +16,13 @@ from typing import NamedTuple
 import pyarrow as pa
 
 from morph.units import record_to_leaves
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.channels.versions import ChannelVersions
-from pbio_spark.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import Trust, were_corrected
-from pbio_spark.versioning.history import KnownVersions
-from pbio_spark.versioning.tags import LOST_CORRECTION, NAME_ONE_VERSION, ColumnTags, TagConflict
+from pbio_spark.formats.versioning.history import KnownVersions
+from pbio_spark.formats.versioning.tags import LOST_CORRECTION, NAME_ONE_VERSION, ColumnTags, TagConflict
 
 
 class TagVerdict(NamedTuple):

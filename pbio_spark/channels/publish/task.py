@@ -8,15 +8,15 @@ from dataclasses import replace
 
 import pyarrow as pa
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.publish.packed import Packed, pack_all
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.publish.submission import ITEM_BYTES, Submission, in_pieces
-from pbio_spark.columns import checksum_kernel
-from pbio_spark.errors import PbioError
-from pbio_spark.reading.ranges import ranges_kernel
+from pbio_spark.engine.columns import checksum_kernel
+from pbio_spark.engine.reading.ranges import ranges_kernel
 
 PIECE = 32 << 20
 """How many bytes a task gathers for one data file: enough to be worth a request and an fsync, few enough that columns,

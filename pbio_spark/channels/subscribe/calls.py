@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from types import CoroutineType
 from typing import Any, TypeVar
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 
 T = TypeVar("T")
 

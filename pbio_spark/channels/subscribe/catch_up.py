@@ -15,6 +15,7 @@ from itertools import pairwise
 import numpy as np
 import pyarrow as pa
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.commit import Create
 from pbio_spark.channels.commits.groups import Int64s
@@ -30,9 +31,8 @@ from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.reading import EventRange, Extent, FileRange, read_stretch
 from pbio_spark.channels.types import stored_format
-from pbio_spark.columns import Encoded
-from pbio_spark.errors import PbioError
-from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.engine.columns import Encoded
+from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.resync import numbered
 

@@ -14,12 +14,12 @@ from dataclasses import replace
 import numpy as np
 import pyarrow as pa
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.subscribe.reading import EventRange, FileRange, neighbours, read_stretch
-from pbio_spark.errors import PbioError
-from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.storage.pool import at_once
 from pbio_spark.wire import MAGIC
 

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, NamedTuple, TypeAlias
 
 from ecode.types import Record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
@@ -24,10 +25,9 @@ from pbio_spark.channels.subscribe.options import OnError, SubscriptionOptions, 
 from pbio_spark.channels.subscribe.plan import SubscriberPlanner
 from pbio_spark.channels.subscribe.refusals import CodeRefusals
 from pbio_spark.channels.types import event_format
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.reading.catalogue import resolve_label
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.catalogue import resolve_label
 
 Handler: TypeAlias = "Callable[[Event], object]"
 Handlers: TypeAlias = "Handler | Mapping[Any, Handler | None]"

@@ -15,6 +15,7 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.log.files import Folder
@@ -23,8 +24,7 @@ from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.root import no_space_to_error, read_id
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.subscribe.reading import FileRange, read_stretch
-from pbio_spark.errors import PbioError
-from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.storage.errors import translated
 
 log = logging.getLogger("pbio_spark.channels")

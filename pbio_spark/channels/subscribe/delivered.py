@@ -10,12 +10,12 @@ from typing import Any, Literal
 
 import pyarrow as pa
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.groups import Group, Int64s
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.times import to_datetime
-from pbio_spark.errors import PbioError
-from pbio_spark.values.numpy_rows import batch_to_numpy_rows
-from pbio_spark.values.python_rows import Show, batch_to_rows
+from pbio_spark.engine.values.numpy_rows import batch_to_numpy_rows
+from pbio_spark.engine.values.python_rows import Show, batch_to_rows
 from pbio_spark.wire.resync import numbered
 
 log = logging.getLogger("pbio_spark.channels")

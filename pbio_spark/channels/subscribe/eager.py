@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Unpack
 
+from pbio_spark.base.quantities import Duration
 from pbio_spark.channels.derive.modulator import Modulator, ModulatorOptions, to_modulator
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
@@ -19,7 +20,6 @@ from pbio_spark.channels.subscribe.subscription import Subscription
 from pbio_spark.channels.types import channel_format
 from pbio_spark.channels.versions import as_read
 from pbio_spark.formats.history import with_history
-from pbio_spark.quantities import Duration
 
 if TYPE_CHECKING:
     from pbio_spark.channels.space import ChannelSpace

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Literal
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Commit, Create, Data, Drop
 from pbio_spark.channels.derive.losses import LOSS
 from pbio_spark.channels.log.blocks import FoldBlock, Placed
@@ -24,7 +25,6 @@ from pbio_spark.channels.subscribe.data_files import gone_to_error, loss_to_erro
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import EventRange
 from pbio_spark.channels.subscribe.refusals import CodeRefusals
-from pbio_spark.errors import PbioError
 from pbio_spark.storage.pool import at_once
 
 log = logging.getLogger("pbio_spark.channels")

@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.quantities import Duration
 from pbio_spark.channels.commits.commit import Create
 from pbio_spark.channels.log.history import has_events
 from pbio_spark.channels.position import Position
@@ -27,9 +29,7 @@ from pbio_spark.channels.subscribe.reading import EventRange, FileRange, error_t
 from pbio_spark.channels.subscribe.skipping import Footers
 from pbio_spark.channels.times import to_datetime
 from pbio_spark.channels.types import stored_format
-from pbio_spark.errors import PbioError
-from pbio_spark.quantities import Duration
-from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
+from pbio_spark.engine.reading.plan import ReadPlan, plan_to_block_filter
 from pbio_spark.storage.backoff import Backoff
 
 if TYPE_CHECKING:

@@ -17,9 +17,9 @@ from typing import Any
 
 import msgspec
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import CHANNEL_OFFSET, reading_offset
 from pbio_spark.channels.position import Position
-from pbio_spark.errors import PbioError
-from pbio_spark.versions import CHANNEL_OFFSET, reading_offset
 
 
 @dataclass(frozen=True, slots=True)

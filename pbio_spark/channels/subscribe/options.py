@@ -8,14 +8,14 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypedDict
 
+from pbio_spark.base.doubts import Strict
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.quantities import Duration, Size, parse_duration
 from pbio_spark.channels.commits.checked import check_word
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.times import to_microseconds
 from pbio_spark.channels.types import is_event_type
-from pbio_spark.doubts import Strict
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.spellings import is_label
-from pbio_spark.quantities import Duration, Size, parse_duration
 
 if TYPE_CHECKING:
     from pbio_spark.channels.subscribe.delivered import Event

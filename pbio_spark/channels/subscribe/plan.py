@@ -12,22 +12,22 @@ import pyarrow as pa
 from ecode.errors import valid_text
 from ecode.types import Record
 from morph import Rejection
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
 from pbio_spark.channels.types import channel_format, stored_format
 from pbio_spark.channels.versions import describe_event, load_versions
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.plan import ReadPlan, rejection_to_error
+from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.engine.reading.planning.reader_programs import check_filter
+from pbio_spark.engine.reading.request import ErrorPolicy, ReadRequest, Selection, records_to_targets
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.plan import ReadPlan, rejection_to_error
-from pbio_spark.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.reading.planning.reader_programs import check_filter
-from pbio_spark.reading.request import ErrorPolicy, ReadRequest, Selection, records_to_targets
 
 log = logging.getLogger("pbio_spark.channels")
 

@@ -18,14 +18,14 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ecode.native.table import address_of
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.groups import NO_NUMBER, NO_TIME, Group, Int64s
 from pbio_spark.channels.position import Position
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.reading.batches import BatchMaker
+from pbio_spark.engine.reading.plan import METADATA_TYPE, FilePart, ReadPlan
+from pbio_spark.engine.reading.walking.chunks import Chunk, Chunker
 from pbio_spark.formats import Format
-from pbio_spark.reading.batches import BatchMaker
-from pbio_spark.reading.plan import METADATA_TYPE, FilePart, ReadPlan
-from pbio_spark.reading.walking.chunks import Chunk, Chunker
 from pbio_spark.storage.errors import translated
 
 _TIME = pa.timestamp("us", tz="UTC")

@@ -11,17 +11,17 @@ import numpy as np
 import numpy.typing as npt
 from cachetools import FIFOCache
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import LaterVersionError
 from pbio_spark.channels.datafiles.footer import DamagedFooterError, Footer, read_footer
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.subscribe.reading import EventRange, Extent
-from pbio_spark.errors import PbioError
 from pbio_spark.storage.pool import at_once
-from pbio_spark.versions import LaterVersionError
-from pbio_spark.wire.hints.ranges import runs_of
+from pbio_spark.wire.indexes.ranges import runs_of
 from pbio_spark.wire.resync import numbered
 
 if TYPE_CHECKING:
-    from pbio_spark.columns import BlockFilter
+    from pbio_spark.engine.columns import BlockFilter
 
 log = logging.getLogger("pbio_spark.channels")
 

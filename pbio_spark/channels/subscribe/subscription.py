@@ -8,6 +8,8 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING, Protocol, Self, TypeVar
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.quantities import Duration
 from pbio_spark.channels.lifetime import is_interrupting
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
@@ -17,9 +19,7 @@ from pbio_spark.channels.subscribe.consumer import Consumer, Handlers
 from pbio_spark.channels.subscribe.delivered import Delivery, Event
 from pbio_spark.channels.subscribe.log_feed import LogFeed
 from pbio_spark.channels.subscribe.options import Start, SubscriptionOptions
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.quantities import Duration
 
 if TYPE_CHECKING:
     from pbio_spark.channels.subscribe.awaited import AwaitedEvents, Ready

@@ -7,12 +7,9 @@ from typing import NoReturn
 
 from ecode.types import Record
 from morph import Rejection
-from pbio_spark.errors import PbioError
-from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.plan import rejection_to_error
-from pbio_spark.reading.planning.column_paths import (
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.plan import rejection_to_error
+from pbio_spark.engine.reading.planning.column_paths import (
     NAMES_SHOWN,
     first_mistake,
     is_below,
@@ -20,6 +17,9 @@ from pbio_spark.reading.planning.column_paths import (
     schema_to_paths,
     suggestion,
 )
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.formats.store import FormatStore
 
 
 def refuse_unfilled(

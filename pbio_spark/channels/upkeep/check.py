@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from os import SEEK_END
 from typing import TYPE_CHECKING, BinaryIO
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import LaterVersionError
 from pbio_spark.channels.commits.checked import COPY, PUT_BACK, VERIFY, bad
 from pbio_spark.channels.commits.commit import Compact, Create, Data
 from pbio_spark.channels.commits.groups import Group
@@ -20,8 +22,6 @@ from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.types import stored_format
 from pbio_spark.channels.upkeep.usage import FileUsage, is_alive
-from pbio_spark.errors import PbioError
-from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, decode
 
 if TYPE_CHECKING:

@@ -7,6 +7,7 @@ from functools import lru_cache
 
 import numpy as np
 
+from pbio_spark.base.quantities import Size, to_bytes
 from pbio_spark.channels.commits.checked import Keep, bad
 from pbio_spark.channels.commits.commit import Compact, DataFile
 from pbio_spark.channels.datafiles.footer_builder import merged_footer, points_in
@@ -16,7 +17,6 @@ from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.upkeep.folding import make_folds
 from pbio_spark.channels.upkeep.usage import Committed, FileUsage, is_alive
-from pbio_spark.quantities import Size, to_bytes
 from pbio_spark.wire import MAGIC
 
 

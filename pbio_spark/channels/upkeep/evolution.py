@@ -11,6 +11,8 @@ from dataclasses import replace
 from functools import cache, cached_property
 
 from morph import PAPER, Policy, Rejection
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import Keep
 from pbio_spark.channels.commits.commit import Evolve
 from pbio_spark.channels.derive.check import check_derivation
@@ -26,18 +28,16 @@ from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import EventRange, FileRange
 from pbio_spark.channels.types import WHOLE, AnyType, channel_format, stored_format, successor_format
 from pbio_spark.channels.versions import ChannelVersions, find_version, load_versions
-from pbio_spark.columns import RecordRoute
-from pbio_spark.doubts import Doubt
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.columns import RecordRoute
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.plan import ReadPlan, rejection_to_error
+from pbio_spark.engine.reading.planner import ReadPlanner
+from pbio_spark.engine.reading.planning.column_paths import is_below
+from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore, MemoryStore
-from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.plan import ReadPlan, rejection_to_error
-from pbio_spark.reading.planner import ReadPlanner
-from pbio_spark.reading.planning.column_paths import is_below
-from pbio_spark.reading.request import ReadRequest
-from pbio_spark.versioning.schema_names import find_alias
+from pbio_spark.formats.versioning.schema_names import find_alias
 
 _OF_VALUES = ("PBIO_REJECTED", "PBIO_TRAP", "PBIO_VALUE_BEYOND_TYPE", "PBIO_UNEXPECTED_NULL", "PBIO_INCOMPATIBLE_TYPE")
 """The errors of events that are due to the new type, rather than to the space."""

@@ -10,6 +10,8 @@ import logging
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.quantities import Duration, span_to_microseconds
 from pbio_spark.channels import times
 from pbio_spark.channels.commits.commit import Trim, Trims
 from pbio_spark.channels.layout import DATA, FOLDERS, LOG, is_checkpoint_path, is_named_by_commits
@@ -26,8 +28,6 @@ from pbio_spark.channels.upkeep.compaction import shed_expired
 from pbio_spark.channels.upkeep.cutting import commit_cut, cut_files, lock_out, make_base
 from pbio_spark.channels.upkeep.folding import folded_files, make_folds
 from pbio_spark.channels.upkeep.usage import FileUsage
-from pbio_spark.errors import PbioError
-from pbio_spark.quantities import Duration, span_to_microseconds
 from pbio_spark.storage.pool import at_once
 
 log = logging.getLogger("pbio_spark.channels")

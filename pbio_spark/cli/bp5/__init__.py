@@ -14,7 +14,7 @@ from pbio_spark.cli.console import assignments, printable, progress_bar, report,
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from pbio_spark.bp5.table.options import Bp5Options
+    from pbio_spark.connectors.bp5.table.options import Bp5Options
 
 app = typer.Typer(help="Look into BP5 folders, as ADIOS2 writes them.", no_args_is_help=True, rich_markup_mode=None)
 
@@ -35,8 +35,8 @@ Settings: TypeAlias = Annotated[
 
 
 def _options(settings: list[str] | None, **given: str | None) -> Bp5Options:
-    from pbio_spark.bp5.table.options import parse_bp5_options
-    from pbio_spark.options.options import Scope
+    from pbio_spark.connectors.bp5.table.options import parse_bp5_options
+    from pbio_spark.tables.options.options import Scope
 
     options = {name: value for name, value in given.items() if value is not None}
     options |= assignments(settings or [], "mode=PERMISSIVE")
@@ -44,7 +44,7 @@ def _options(settings: list[str] | None, **given: str | None) -> Bp5Options:
 
 
 def _batches(folders: list[str], options: Bp5Options) -> Iterator[pa.RecordBatch]:
-    from pbio_spark.bp5.table.table import Bp5Table
+    from pbio_spark.connectors.bp5.table.table import Bp5Table
     from pbio_spark.tables.api import query_table
 
     scan = query_table(Bp5Table(folders, options, folds_case=False)).scan()
@@ -62,7 +62,7 @@ def ls(
     Example:
       pbio bp5 ls -a run.bp
     """
-    from pbio_spark.values.python_rows import sound_rows
+    from pbio_spark.engine.values.python_rows import sound_rows
 
     for name in ("variables", "attributes") if attributes else ("variables",):
         batches = list(_batches(folders, _options(option, rows=name)))
@@ -86,7 +86,7 @@ def schema(folders: Folders, species: Species = None, mesh: Mesh = None, option:
     Example:
       pbio bp5 schema run.bp
     """
-    from pbio_spark.bp5.table.table import Bp5Table
+    from pbio_spark.connectors.bp5.table.table import Bp5Table
     from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
 
     print(printable(arrow_to_ddl(Bp5Table(folders, _options(option, species=species, mesh=mesh)).schema())))
@@ -110,8 +110,8 @@ def cat(
       pbio bp5 cat --rows elements -v x,y run.bp
       pbio bp5 cat -o "where={ return input.time > 2.5; }" -o mode=PERMISSIVE run.bp
     """
-    from pbio_spark.values.json_lines import row_to_line
-    from pbio_spark.values.python_rows import sound_rows
+    from pbio_spark.engine.values.json_lines import row_to_line
+    from pbio_spark.engine.values.python_rows import sound_rows
 
     options = _options(option, rows=rows, variables=variables, species=species, mesh=mesh)
     for row in islice(chain.from_iterable(map(sound_rows, _batches(folders, options))), number):
@@ -137,9 +137,9 @@ def verify(folders: Folders) -> None:
     Example:
       pbio bp5 verify run.bp
     """
-    from pbio_spark.bp5.errors import VERIFY
-    from pbio_spark.bp5.table.check import problems
-    from pbio_spark.bp5.table.scan import scan_datasets
+    from pbio_spark.connectors.bp5.errors import VERIFY
+    from pbio_spark.connectors.bp5.table.check import problems
+    from pbio_spark.connectors.bp5.table.scan import scan_datasets
 
     scan = scan_datasets(folders, _options(None, mode="PERMISSIVE", ignoreCorruptFiles="true"))
     failed = bool(scan.skipped)  # the scan has said why

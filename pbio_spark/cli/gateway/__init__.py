@@ -20,8 +20,8 @@ from pbio_spark.cli.gateway.encryption import Encryption
 from pbio_spark.cli.space.derive import Name, Root, open_space
 
 if TYPE_CHECKING:
-    from pbio_spark.gateways.config import Config
-    from pbio_spark.gateways.server import Server
+    from pbio_spark.connectors.gateways.config import Config
+    from pbio_spark.connectors.gateways.server import Server
 
 app = typer.Typer(help="Let other programs send and receive events, over the network.", no_args_is_help=True)
 
@@ -119,7 +119,7 @@ def serve(
     """
     import asyncio
 
-    from pbio_spark.gateways.config import Config, read_config
+    from pbio_spark.connectors.gateways.config import Config, read_config
 
     if evpath is None and grid is None:
         raise typer.BadParameter("say where to listen: --evpath HOST:PORT, --grid HOST:PORT, or both")
@@ -133,11 +133,11 @@ def serve(
 
 
 async def _serve(root: str, addresses: dict[str, str | None], config: Config, seconds: float | None) -> None:
-    from pbio_spark.gateways.evpath import ThinGateway
-    from pbio_spark.gateways.grid import GridGateway
-    from pbio_spark.gateways.monitoring import serving_metrics
-    from pbio_spark.gateways.server import Listener, ProtocolHandler, Server
-    from pbio_spark.gateways.text import to_address
+    from pbio_spark.connectors.gateways.evpath import ThinGateway
+    from pbio_spark.connectors.gateways.grid import GridGateway
+    from pbio_spark.connectors.gateways.monitoring import serving_metrics
+    from pbio_spark.connectors.gateways.server import Listener, ProtocolHandler, Server
+    from pbio_spark.connectors.gateways.text import to_address
 
     space = open_space(root)
     halves: list[ProtocolHandler] = [ThinGateway(space, config.evpath), GridGateway(space, config.grid)]
@@ -152,7 +152,7 @@ async def _serve(root: str, addresses: dict[str, str | None], config: Config, se
 
 
 def _announce(server: Server, metrics: str | None) -> None:
-    from pbio_spark.gateways.text import address_to_text
+    from pbio_spark.connectors.gateways.text import address_to_text
 
     for name, place in server.addresses.items():
         print(f"{name}: {address_to_text(*place)}", flush=True)
@@ -204,8 +204,8 @@ def send(
       pbio gateway send space readings --evpath 127.0.0.1:26300 --stone 3
       pbio gateway send space readings --evpath 127.0.0.1:26300 --stone 3 --name many --filter '{ return input.n > 1; }'
     """
-    from pbio_spark.gateways.evpath import ThinSender
-    from pbio_spark.gateways.text import to_address
+    from pbio_spark.connectors.gateways.evpath import ThinSender
+    from pbio_spark.connectors.gateways.text import to_address
 
     address, tls = to_address(evpath), sent.context()  # report wrong usage before problems of the space
     with _log_to_stderr(log_level), _set_by_signals() as stop:
@@ -235,7 +235,7 @@ def _log_to_stderr(level: LogLevel) -> Iterator[None]:
 @contextmanager
 def _set_by_signals() -> Iterator[threading.Event]:
     """An event that the first signal to stop sets; the next one has its usual effect."""
-    from pbio_spark.gateways.server import stop_signals
+    from pbio_spark.connectors.gateways.server import stop_signals
 
     stop = threading.Event()
     before = {number: signal.getsignal(number) for number in stop_signals()}

@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 
 
 @dataclass(frozen=True)

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, TypeText, assignments, duration, printable, said_type, table, takes
 from pbio_spark.cli.gateway.encryption import Encryption
-from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
     from ecode.types import Record
-    from pbio_spark.gateways.grid import EventName, GridEvent
+    from pbio_spark.connectors.gateways.grid import EventName, GridEvent
 
 _TIME = "TimeStamp"
 _GIVE_TIME = 'give it, as "TimeStamp": "2000-11-09T21:51:45Z"; --now, or "TimeStamp": "now", is the time of sending'
@@ -42,7 +42,7 @@ def names(address: Address, encryption: Encryption) -> None:
     Example:
       pbio gateway names 127.0.0.1:26400
     """
-    from pbio_spark.gateways.grid import GridConsumer
+    from pbio_spark.connectors.gateways.grid import GridConsumer
 
     with GridConsumer.open(address, tls=encryption.context()) as consumer:
         found = consumer.names()
@@ -64,7 +64,7 @@ def query(
     Example:
       pbio gateway query 127.0.0.1:26400 readings
     """
-    from pbio_spark.gateways.grid import GridConsumer
+    from pbio_spark.connectors.gateways.grid import GridConsumer
 
     wanted, parameters, tls = _event_name(name, namespace), _parameters(set_), encryption.context()
     with GridConsumer.open(address, _types(wanted, type_), tls=tls) as consumer:
@@ -92,7 +92,7 @@ def subscribe(
     Example:
       pbio gateway subscribe 127.0.0.1:26400 readings --set After=earliest --set Count=1
     """
-    from pbio_spark.gateways.grid import GridConsumer
+    from pbio_spark.connectors.gateways.grid import GridConsumer
 
     wanted, parameters, tls = _event_name(name, namespace), _parameters(set_), encryption.context()
 
@@ -160,7 +160,7 @@ def publish(
       pbio gateway publish 127.0.0.1:26400 readings timed.jsonl
       pbio gateway publish 127.0.0.1:26400 readings timed.jsonl --producer probe --sequence 0
     """
-    from pbio_spark.gateways.grid import GridProducer
+    from pbio_spark.connectors.gateways.grid import GridProducer
 
     first, tls = published.first(), published.context()
     record = _type_of(files, type_)
@@ -182,7 +182,7 @@ def publish(
 
 def _report(said: str | None, sent: int) -> None:
     """Warn of events that were known already. Raises PBIO_REFUSED if some were refused."""
-    from pbio_spark.gateways.grid import text_to_handed
+    from pbio_spark.connectors.gateways.grid import text_to_handed
 
     handed = text_to_handed(said)
     if handed.known:
@@ -199,7 +199,7 @@ def _report(said: str | None, sent: int) -> None:
 
 
 def _event_name(name: str, namespace: str | None) -> EventName:
-    from pbio_spark.gateways.grid import EventName
+    from pbio_spark.connectors.gateways.grid import EventName
 
     return EventName(name) if namespace is None else EventName(name, namespace)
 
@@ -220,8 +220,8 @@ def _parameters(said: Sequence[str] | None) -> dict[str, Any]:
 def _type_of(files: Sequence[str], type_: str | None) -> Record:
     """The type of the rows of files of JSON lines."""
     from pbio_spark.cli.from_json import lines_of
+    from pbio_spark.engine.values.inference import infer_columns
     from pbio_spark.formats.arrow.written import columns_to_record
-    from pbio_spark.values.inference import infer_columns
 
     return columns_to_record(infer_columns(lines_of(files)), "event", "mask") if type_ is None else said_type(type_)
 
@@ -232,9 +232,9 @@ def _rows(files: Sequence[str], record: Record, now: bool) -> Iterator[dict[str,
     Raises PBIO_CANNOT_BE_NULL for a row without a time, unless such rows are of `now`.
     """
     from pbio_spark.cli.from_json import at_lines, in_batches, lines_of
+    from pbio_spark.engine.values.python_rows import sound_rows
+    from pbio_spark.engine.values.rows import rows_to_batch
     from pbio_spark.formats import Format
-    from pbio_spark.values.python_rows import sound_rows
-    from pbio_spark.values.rows import rows_to_batch
 
     form = Format.of(record)
     for lines in in_batches(lines_of(files), form):
@@ -250,7 +250,7 @@ def _rows(files: Sequence[str], record: Record, now: bool) -> Iterator[dict[str,
 
 
 def _event_to_json(event: GridEvent) -> str:
-    from pbio_spark.values.json_lines import row_to_line
+    from pbio_spark.engine.values.json_lines import row_to_line
 
     said = {"sequence": event.sequence, "position": event.position}
     shown = {

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 import typer
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import (
     Files,
     TypeText,
@@ -27,7 +28,6 @@ from pbio_spark.cli.matching import TRANSFORM_HELP, one_format, parse_transform
 from pbio_spark.cli.space import derive, live, relay
 from pbio_spark.cli.space.concentrate import concentrate
 from pbio_spark.cli.space.derive import SHOWN, Name, Root, open_space
-from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
     from ecode.types import Record
@@ -101,8 +101,8 @@ def evolve(
     from pbio_spark.formats import Format
     from pbio_spark.formats.evolve import evolve as evolve_format
     from pbio_spark.formats.history import prior_ids
+    from pbio_spark.formats.versioning.history import KnownVersions
     from pbio_spark.tables.write.steps import find_taken
-    from pbio_spark.versioning.history import KnownVersions
 
     if (type_ is not None and like is not None) or (type_ is None and like is None and (transform or keep is None)):
         raise typer.BadParameter("give the new type with either --type or --like, or give only --keep")
@@ -263,7 +263,7 @@ def describe(
       pbio space describe space readings
     """
     from pbio_spark.channels import list_health, to_datetime
-    from pbio_spark.values.json_lines import row_to_line
+    from pbio_spark.engine.values.json_lines import row_to_line
 
     space = open_space(root)
     channel = space.channel(name)
@@ -332,7 +332,7 @@ def tail(
       pbio space tail space readings -n 2 --filter '{ return input.n > 1; }'
     """
     from pbio_spark.channels import pin_version
-    from pbio_spark.values.python_rows import time_to_text
+    from pbio_spark.engine.values.python_rows import time_to_text
 
     channel, _ = pin_version(open_space(root).channel(name))
     if channel.is_live:
@@ -415,7 +415,7 @@ def verify(root: Root) -> None:
 
 
 def _event_to_line(event: Event) -> str:
-    from pbio_spark.values.json_lines import row_to_line
+    from pbio_spark.engine.values.json_lines import row_to_line
 
     said = {"producer": event.producer, "sequence": event.sequence, "event_time": event.event_time}
     line = {

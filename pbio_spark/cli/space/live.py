@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import duration, printable, takes
 from pbio_spark.cli.space.concentrate import until_signal
 from pbio_spark.cli.space.derive import Root
-from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
     from pbio_spark.channels import Channel, LiveTcp, Submission

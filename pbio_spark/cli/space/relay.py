@@ -54,8 +54,8 @@ def relay(
     Example:
       pbio space relay space readings --to kafka://localhost:9092/readings
     """
-    from pbio_spark.kafka.address import parse_address
-    from pbio_spark.kafka.outward import OutwardOptions, RelayOut
+    from pbio_spark.connectors.kafka.address import parse_address
+    from pbio_spark.connectors.kafka.outward import OutwardOptions, RelayOut
 
     settings, topic = said.settings(), parse_address(to)
     options = OutwardOptions(subscriber, start_of(start), said.formats, settings)
@@ -80,8 +80,8 @@ def archive(
     Example:
       pbio space archive archive readings --from kafka://localhost:9092/readings
     """
-    from pbio_spark.kafka.address import parse_address
-    from pbio_spark.kafka.inward import InwardOptions, RelayIn
+    from pbio_spark.connectors.kafka.address import parse_address
+    from pbio_spark.connectors.kafka.inward import InwardOptions, RelayIn
 
     settings, topic = said.settings(), parse_address(source)
     options = InwardOptions(said.formats, settings, wait, "skip" if skip_bad else "fail")

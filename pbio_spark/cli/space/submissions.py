@@ -12,22 +12,22 @@ import pyarrow as pa
 
 from morph import Rejection
 from morph.units import Path
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import WHOLE, Channel, Submission, stored_format
 from pbio_spark.cli.console import each_file, expand, opened, scanner_of
 from pbio_spark.cli.formats import FoundFormats
 from pbio_spark.cli.from_json import BATCH_BYTES, is_lines, lines_of, lines_to_records
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.parts import read_batches
+from pbio_spark.engine.reading.plan import FilePart, ReadPlan
+from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.engine.reading.request import BatchLimits, ReadRequest, Selection
+from pbio_spark.engine.values.python_rows import batch_to_rows, time_to_text
+from pbio_spark.engine.values.rows import rows_to_batch
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.merge import merge
-from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import FilePart, ReadPlan
-from pbio_spark.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.reading.request import BatchLimits, ReadRequest, Selection
-from pbio_spark.values.python_rows import batch_to_rows, time_to_text
-from pbio_spark.values.rows import rows_to_batch
 from pbio_spark.wire import Item, ItemKind
 
 

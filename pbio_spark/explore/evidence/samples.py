@@ -9,11 +9,11 @@ from typing import Any, cast
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.explore.evidence.profiles import Profiles, profile_fields
 from pbio_spark.explore.inventory import Inventory, Origin
 from pbio_spark.formats import Format
-from pbio_spark.pushdown.pruning import Pushdown
 from pbio_spark.tables.api import TableQuery, open_table, query_table
 from pbio_spark.tables.base import Table
 

@@ -15,7 +15,8 @@ import pyarrow.compute as pc
 from ecode.types import Notes
 from morph.evolution.lineages import Relative
 from morph.units import Path, field_at
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.pushdown.pruning import Pushdown, pruned
 from pbio_spark.explore.axes import split_name
 from pbio_spark.explore.evidence.samples import (
     RECORDS,
@@ -31,7 +32,6 @@ from pbio_spark.explore.survey import FormatSurvey
 from pbio_spark.explore.tracks import FieldTrack
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import metadata_to_notes
-from pbio_spark.pushdown.pruning import Pushdown, pruned
 from pbio_spark.tables.api import open_table, query_table
 from pbio_spark.tables.query.schema import infer_schema, tag_columns
 

@@ -13,6 +13,8 @@ from base64 import b64encode
 from hashlib import sha256
 from importlib.resources import files
 
+from pbio_spark.base.markup import Markup, counted, joined, tag
+from pbio_spark.base.text import size_text
 from pbio_spark.explore import palette
 from pbio_spark.explore.html.findings import findings
 from pbio_spark.explore.html.layouts import layouts
@@ -20,8 +22,6 @@ from pbio_spark.explore.html.matrix import readers
 from pbio_spark.explore.html.values import values
 from pbio_spark.explore.html.versions import changes, versions
 from pbio_spark.explore.survey import FormatSurvey
-from pbio_spark.markup import Markup, counted, joined, tag
-from pbio_spark.text import size_text
 
 SECTIONS = {
     "findings": ("Findings", findings),

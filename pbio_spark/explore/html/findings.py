@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import numpy as np
 
+from pbio_spark.base.markup import Markup, counted, joined, tag
 from pbio_spark.explore.evidence.findings import Finding, FindingKind
 from pbio_spark.explore.evidence.profiles import Numbers
 from pbio_spark.explore.steps import VersionStep
 from pbio_spark.explore.survey import FormatSurvey
-from pbio_spark.markup import Markup, counted, joined, tag
 
 _SHOWN, _BINS, _FREQUENT = 12, 40, 10
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
+from pbio_spark.base.markup import Markup, counted, tag
 from pbio_spark.explore.html.versions import machine_text
 from pbio_spark.explore.survey import ByteSpan, FormatSurvey, spans_of
 from pbio_spark.formats import Format
-from pbio_spark.markup import Markup, counted, tag
 
 ROW = 8
 

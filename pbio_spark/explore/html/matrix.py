@@ -6,10 +6,10 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from morph.evolution.lineages import Relative
+from pbio_spark.base.markup import Markup, counted, joined, tag
 from pbio_spark.explore.axes import shortened
 from pbio_spark.explore.readings import Reading, ReadOutcome
 from pbio_spark.explore.survey import FormatSurvey
-from pbio_spark.markup import Markup, counted, joined, tag
 
 MEANINGS = {
     ReadOutcome.COMPLETE: "Every field of the reader gets its value.",

@@ -7,12 +7,12 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 
 from morph.evolution.lineages import Relative
+from pbio_spark.base.markup import Markup, counted, folded, joined, tag
 from pbio_spark.explore.evidence.series import Dots, sample_field
 from pbio_spark.explore.palette import pick_colour
 from pbio_spark.explore.steps import VersionStep
 from pbio_spark.explore.survey import MOST_RUN, FormatSurvey
 from pbio_spark.explore.tracks import FieldTrack, list_changed
-from pbio_spark.markup import Markup, counted, folded, joined, tag
 
 MOST_DRAWN = 60
 """The most fields that are sampled and drawn."""

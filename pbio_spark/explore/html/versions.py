@@ -5,11 +5,11 @@ from __future__ import annotations
 from textwrap import dedent
 
 from morph.evolution.changes import OF_MEANING, ChangeKind, FieldChange
+from pbio_spark.base.markup import Markup, counted, folded, joined, tag
+from pbio_spark.base.text import size_text
 from pbio_spark.explore.steps import VersionStep
 from pbio_spark.explore.survey import FormatSurvey
 from pbio_spark.formats import Format
-from pbio_spark.markup import Markup, counted, folded, joined, tag
-from pbio_spark.text import size_text
 
 _ROWS, _STEPS = 8, 6
 """How many are not folded."""

@@ -15,7 +15,7 @@ from typing import Any, Never
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.metadata import NOTE_KEYS, SPARK_KEY, metadata_to_notes
 
 SPARK_NAMES: dict[pa.DataType, tuple[str, str]] = {

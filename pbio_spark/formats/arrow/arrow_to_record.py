@@ -38,7 +38,7 @@ from ecode.types import (
     Struct,
     Type,
 )
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.metadata import metadata_to_notes
 from pbio_spark.formats.arrow.schema import BINARY, ITEM, MAP, MAX_NESTING, TABLE
 from pbio_spark.formats.body.opt_info import Nulls, default_fits

@@ -41,7 +41,7 @@ from ecode.types import (
     Type,
 )
 from morph.linear import Operations
-from pbio_spark.errors import PbioError, step_to_text
+from pbio_spark.base.errors import PbioError, step_to_text
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.names import Names, Path, ambiguous_name, dims_of
 from pbio_spark.formats.arrow.schema import DEFAULT, ITEM, VOID, Presentation, is_decimal_in_place, shown

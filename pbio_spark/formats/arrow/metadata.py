@@ -21,7 +21,7 @@ import pyarrow as pa
 from ecode.errors import valid_text
 from ecode.types import NO_NOTES, Notes, Record
 from morph.units import Path, UnitConflict, Units, same_unit
-from pbio_spark.errors import PbioError, path_to_text
+from pbio_spark.base.errors import PbioError, path_to_text
 
 NOTE_KEYS: Final = {
     **{note: note for note in ("units", "accuracy", "comment")},

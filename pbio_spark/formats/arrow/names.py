@@ -12,7 +12,7 @@ from itertools import count
 from typing import NamedTuple, TypeAlias
 
 from ecode.types import Array, Field, Pointer, Record, Ref, Struct, Type, flat, references
-from pbio_spark.errors import PbioError, path_to_text
+from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.formats.arrow.schema import check_expansion, shown
 
 Path: TypeAlias = tuple[str, ...]

@@ -24,7 +24,7 @@ from typing import Final, Literal, TypeAlias
 import pyarrow as pa
 
 from ecode.types import CHAR, INT32, INT64, STRING, UINT64, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Type
-from pbio_spark.errors import LimitError, PbioError
+from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats.arrow.metadata import notes_to_metadata
 from pbio_spark.formats.body.type_string import shorten
 

@@ -10,10 +10,10 @@ import struct
 from dataclasses import dataclass
 from typing import Final, Never
 
-from pbio_spark.errors import LimitError, PbioError
+from pbio_spark.base.errors import LimitError, PbioError
+from pbio_spark.base.stored_formats import UPGRADE
 from pbio_spark.formats.body.struct_layout import FieldLayout, OptInfo, StructLayout
 from pbio_spark.formats.machine import ByteOrder
-from pbio_spark.versions import UPGRADE
 
 MAX_BODY: Final = 16 * 1024 * 1024
 """The longest accepted body, in bytes; real ones have at most about 100 KB."""

@@ -11,7 +11,7 @@ from typing import Never
 
 from ecode.suggest import did_you_mean
 from ecode.types import Array, Basic, Kind, Pointer, Record, Ref, Struct, Type, references
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.layouts import Layouts
 from pbio_spark.formats.body.opt_info import opt_info_to_fields
 from pbio_spark.formats.body.slots import innermost_first, slot_content, slot_size

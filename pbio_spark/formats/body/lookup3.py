@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import struct
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 
 _MASK = 0xFFFFFFFF
 

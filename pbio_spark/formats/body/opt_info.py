@@ -35,10 +35,10 @@ from ecode.types import (
     Record,
     Type,
 )
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import FIELD_NOTES, UPGRADE_BLOCK
 from pbio_spark.formats.body.lookup3 import id_length
 from pbio_spark.formats.body.struct_layout import OptInfo
-from pbio_spark.versions import FIELD_NOTES, UPGRADE_BLOCK
 
 NOTES = int.from_bytes(b"NOTE", "big")
 EVOL = int.from_bytes(b"EVOL", "big")

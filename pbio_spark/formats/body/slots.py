@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from math import prod
 
 from ecode.types import Array, Basic, Kind, Ref, Type
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.type_string import shorten
 from pbio_spark.formats.machine import Machine
 

@@ -11,7 +11,7 @@ from math import prod
 
 from ecode.suggest import did_you_mean
 from ecode.types import Array, Basic, Kind, Pointer, Ref, Type
-from pbio_spark.errors import LimitError, PbioError
+from pbio_spark.base.errors import LimitError, PbioError
 
 MAX_DEPTH = 64
 """The most pointers, parentheses and dimensions one type string may have: the code walks types by recursion."""

@@ -7,9 +7,9 @@ import os
 import re
 
 from ecode.suggest import did_you_mean
-from pbio_spark.c_parser.declarations import CSource, Declarations, Declared
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c.header import CHeader
+from pbio_spark.formats.c_parser.declarations import CSource, Declarations, Declared
 from pbio_spark.formats.machine import compiler_flags
 
 _SHOWN = 12

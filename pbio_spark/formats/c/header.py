@@ -8,8 +8,8 @@ from dataclasses import dataclass, replace
 from typing import Any, Literal, TypedDict
 
 from ecode.suggest import suggest_names
-from pbio_spark.doubts import Doubt
-from pbio_spark.errors import PbioError
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c.unpacking import FlexibleArray, Unpacking
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.machine import MACHINES, Machine, machine_named

@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from pbio_spark.c_parser.targets import linux_flags
-from pbio_spark.doubts import Doubt
-from pbio_spark.errors import PbioError
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c.header import CHeader, CStruct
 from pbio_spark.formats.c.structs import header_to_struct
+from pbio_spark.formats.c_parser.targets import linux_flags
 
 _CODE = "PBIO_AMBIGUOUS_MACHINE"
 

@@ -16,16 +16,16 @@ from typing import NoReturn
 from ecode.semantics.layout import align
 from ecode.suggest import did_you_mean
 from ecode.types import CHAR, INT32, Array, Basic, Field, Kind, Notes, Ref, Type
-from pbio_spark.c_parser.declarations import CField, CRecord, CType, Declared
-from pbio_spark.c_parser.process import parse_header, parse_headers
-from pbio_spark.doubts import Doubt, report_doubt
-from pbio_spark.errors import PbioError
+from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.opt_info import notes_to_opt_info
 from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
 from pbio_spark.formats.body.type_string import BASE_TYPES, type_to_type_string
 from pbio_spark.formats.c.front_end import find_struct, header_to_source
 from pbio_spark.formats.c.header import CHeader, CStruct
 from pbio_spark.formats.c.unpacking import BitField, ByteCopy, FlexibleArray, Nested, Step, Unpacking
+from pbio_spark.formats.c_parser.declarations import CField, CRecord, CType, Declared
+from pbio_spark.formats.c_parser.process import parse_header, parse_headers
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.layout import LARGEST_STRUCT, unused_name
 from pbio_spark.formats.machine import MACHINES

@@ -11,8 +11,8 @@ from typing import Any
 
 import pyarrow as pa
 
-from pbio_spark.pushdown.binding import find_column
-from pbio_spark.pushdown.predicates import FALSE, Condition, Predicate, all_of, any_of, compared, negated
+from pbio_spark.engine.pushdown.binding import find_column
+from pbio_spark.engine.pushdown.predicates import FALSE, Condition, Predicate, all_of, any_of, compared, negated
 
 _OPS = {"IN": "in", "IS_NULL": "is null", "IS_NOT_NULL": "is not null", "STARTS_WITH": "starts with"}
 

@@ -8,9 +8,9 @@ from typing import Any
 from pyspark.sql.datasource import CaseInsensitiveDict
 
 from morph.units import units_differ
-from pbio_spark.doubts import Doubt, report_doubt
-from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import parse_options
+from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.tables.options.options import Scope
+from pbio_spark.tables.options.parse import parse_options
 
 
 def check_units(question: Mapping[str, Any]) -> None:

@@ -14,8 +14,7 @@ from typing import Any, TypeAlias
 from pyspark.sql.datasource import CaseInsensitiveDict
 from pyspark.sql.types import StructType
 
-from pbio_spark.errors import PbioError
-from pbio_spark.options.parse import IN_CATALOG, paths_of
+from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.adapter.foreign_units import check_units
 from pbio_spark.spark.bp5 import Bp5DataSource
 from pbio_spark.spark.compat import TESTED, VERSION
@@ -24,6 +23,7 @@ from pbio_spark.spark.table import TableSource
 from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.listing import find_entry, folder_entries
 from pbio_spark.storage.locations import locate, real_path
+from pbio_spark.tables.options.parse import IN_CATALOG, paths_of
 
 log = logging.getLogger("pbio_spark.source")
 

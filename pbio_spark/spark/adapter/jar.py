@@ -18,7 +18,7 @@ from pyspark import SparkContext
 from pyspark.find_spark_home import _find_spark_home
 
 from ecode.native.cache import folder, write_whole
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.adapter.sources import read_sources, source_hash
 from pbio_spark.spark.compat import TESTED, VERSION
 

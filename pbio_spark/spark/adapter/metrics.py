@@ -10,7 +10,7 @@ from typing import Literal, TypeVar
 
 from pyspark import TaskContext
 
-from pbio_spark.reading.counters import COUNTERS
+from pbio_spark.engine.reading.counters import COUNTERS
 
 T = TypeVar("T")
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 import pyarrow as pa
 
-from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.spark.adapter.filters import filters_to_predicate
 from pbio_spark.tables.base import Offset, Task
 

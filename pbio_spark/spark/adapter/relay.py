@@ -20,8 +20,7 @@ from pyspark.sql.datasource import DataSource
 from pyspark.sql.types import StructType
 
 from ecode.tracebacks import CodedError
-from pbio_spark.options.parse import HADOOP, paths_of
-from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.spark.adapter import guards
 from pbio_spark.spark.adapter.errands import ERRANDS, RESULT, run_errand
 from pbio_spark.spark.adapter.file_columns import read_with_file_columns
@@ -33,6 +32,7 @@ from pbio_spark.spark.reader import BatchReader
 from pbio_spark.spark.table import TableSource
 from pbio_spark.storage.locations import load_among
 from pbio_spark.tables.base import Scan
+from pbio_spark.tables.options.parse import HADOOP, paths_of
 
 
 def relayed(pickled_source: bytes, query_json: bytes, note: bytes) -> TableSource:

@@ -10,8 +10,8 @@ import fsspec
 from fsspec.config import conf
 from fsspec.utils import infer_storage_options
 
-from pbio_spark.errors import PbioError
-from pbio_spark.extras import require
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.extras import require
 from pbio_spark.storage.hadoop import SETTINGS
 from pbio_spark.storage.hdfs.base import url_to_path
 from pbio_spark.storage.secrets import hidden

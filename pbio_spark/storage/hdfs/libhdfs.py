@@ -9,7 +9,7 @@ from typing import Any
 
 from fsspec.implementations.arrow import HadoopFileSystem
 
-from pbio_spark.extras import install_hint
+from pbio_spark.base.extras import install_hint
 from pbio_spark.storage.hadoop import IS_PROXY, USER, acting_user, process_user
 from pbio_spark.storage.hdfs.base import url_to_path
 from pbio_spark.storage.hdfs.settings import HdfsSettings

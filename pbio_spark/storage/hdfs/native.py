@@ -14,7 +14,7 @@ from typing import Any
 
 from hdfs_native import FileStatus, WriteOptions
 
-from pbio_spark.errors import PbioError, StillOpenError
+from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.download import Download
 from pbio_spark.storage.hdfs.base import RenamingFileSystem, url_to_path

@@ -27,7 +27,7 @@ from weakref import WeakSet
 
 from hdfs_native import Client
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.hadoop import IS_PROXY, USER, USER_VARIABLE, acting_user
 from pbio_spark.storage.hdfs.environment import temporary_variable
 from pbio_spark.storage.hdfs.errors import UnreachableError, exception_to_error

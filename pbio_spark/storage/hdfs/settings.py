@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Self
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.hadoop import DEFAULT_FS, client_settings
 
 _UMASK = "fs.permissions.umask-mode"

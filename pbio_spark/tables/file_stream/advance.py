@@ -9,11 +9,11 @@ from dataclasses import dataclass
 import numpy as np
 
 from ecode.native.table import address_of
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.walking.chunkers import StructChunker
+from pbio_spark.engine.reading.walking.chunks import JUNK, UNKNOWN_FORMAT, Chunker
+from pbio_spark.engine.reading.walking.raw_frames import FrameChunker
 from pbio_spark.formats import Format
-from pbio_spark.reading.walking.chunkers import StructChunker
-from pbio_spark.reading.walking.chunks import JUNK, UNKNOWN_FORMAT, Chunker
-from pbio_spark.reading.walking.raw_frames import FrameChunker
 from pbio_spark.tables.file_stream.digest import Digest, Mark
 from pbio_spark.tables.files.chunking import count_formats
 from pbio_spark.tables.files.listing import ListedFile

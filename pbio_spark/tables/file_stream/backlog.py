@@ -9,7 +9,7 @@ from itertools import chain
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.pool import Threads
 from pbio_spark.tables.base import Errand
 from pbio_spark.tables.file_stream.advance import Advance

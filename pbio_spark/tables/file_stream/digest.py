@@ -21,11 +21,11 @@ import numpy as np
 import xxhash
 
 from ecode.native.table import address_of
+from pbio_spark.engine.reading.walking.chunks import Chunk
 from pbio_spark.formats import Format
-from pbio_spark.reading.walking.chunks import Chunk
 from pbio_spark.tables.files.chunking import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
-from pbio_spark.wire.hints.sidecar import StoredDigest
+from pbio_spark.wire.indexes.sidecar import StoredDigest
 
 BLOCK = 4 << 20
 DIGITS = 24

@@ -5,13 +5,13 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.locations import for_reading, full_path, locate
 from pbio_spark.tables.file_stream.progress import Progress
 from pbio_spark.tables.file_stream.stat import FileStat, key_of, stat_files
 from pbio_spark.tables.files.raw import list_with_layouts
+from pbio_spark.tables.options.options import Options
 
 RETURNS = (
     "put it back, and the query, started again, resumes where it left off; with ignoreMissingFiles=true a stream "

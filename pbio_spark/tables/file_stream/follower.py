@@ -17,13 +17,12 @@ from typing import Any
 
 from cachetools import FIFOCache
 
-from pbio_spark.errors import PbioError, StillOpenError
+from pbio_spark.base.errors import PbioError, StillOpenError
+from pbio_spark.engine.reading.planner import InputSummary
+from pbio_spark.engine.reading.planning.own_transforms import list_linked_names
+from pbio_spark.engine.reading.walking.raw import junk_to_error
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import are_one_history
-from pbio_spark.options.options import Options, Unstated
-from pbio_spark.reading.planner import InputSummary
-from pbio_spark.reading.planning.own_transforms import list_linked_names
-from pbio_spark.reading.walking.raw import junk_to_error
 from pbio_spark.tables.base import PARTITION_BYTES, Errand
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance, formats_before
 from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
@@ -40,6 +39,7 @@ from pbio_spark.tables.files.chunking import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.raw import check_finished
 from pbio_spark.tables.files.splits import FILE_ERRORS, is_corrupt_file
+from pbio_spark.tables.options.options import Options, Unstated
 from pbio_spark.tables.query.schema import announce, is_wanted, new_format, several_formats
 from pbio_spark.wire import TruncatedError
 

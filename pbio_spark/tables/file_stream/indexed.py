@@ -11,14 +11,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from itertools import pairwise
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.pool import at_once
 from pbio_spark.tables.file_stream.digest import START, Base, Mark
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged
 from pbio_spark.tables.files.summaries import summarized_indexes
-from pbio_spark.wire.hints.sidecar import FileIndex, load_sidecar
+from pbio_spark.wire.indexes.sidecar import FileIndex, load_sidecar
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,7 +25,7 @@ from itertools import product
 
 from cachetools import FIFOCache
 
-from pbio_spark.errors import PbioError, StillOpenError
+from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.digest import START, Mark, read_marks
 from pbio_spark.tables.file_stream.indexed import IndexedFile

@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 import pyarrow as pa
 
 from morph.planning.columns import fold
-from pbio_spark.doubts import Doubt
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.engine.reading.names import warn_of_dropped
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import list_carried, list_tags
-from pbio_spark.reading.names import warn_of_dropped
 from pbio_spark.tables.file_stream.progress import Progress
 from pbio_spark.tables.query.restart import StreamMeanings, find_changes, with_parents
 

@@ -16,7 +16,7 @@ from typing import Any, BinaryIO
 
 import msgspec
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.tables.file_stream.digest import DIGITS, HEAD_DIGITS, Mark, read_marks
 from pbio_spark.tables.file_stream.folders import Folders
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress, parsing

@@ -23,12 +23,12 @@ from typing import Any
 import msgspec
 
 from morph.units import NO_UNITS, Units
+from pbio_spark.base.stored_formats import FILE_OFFSET, reading_offset
 from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.digest import XXH3, Mark
 from pbio_spark.tables.file_stream.packed_offsets import NO_ID, Row, pack, pack_bodies, unpack, unpack_bodies
 from pbio_spark.tables.file_stream.stat import key_of, short_id
 from pbio_spark.tables.query.restart import json_to_paths, paths_to_json
-from pbio_spark.versions import FILE_OFFSET, reading_offset
 
 SHOWN = 100
 _IS_GONE, _IS_XXH3 = 1, 2

@@ -24,7 +24,7 @@ from typing import BinaryIO
 
 from cachetools import LRUCache, cached
 
-from pbio_spark.errors import LimitError, PbioError, StillOpenError
+from pbio_spark.base.errors import LimitError, PbioError, StillOpenError
 from pbio_spark.storage.codecs import codec_of_name
 from pbio_spark.storage.compressed import Decompressed, FrameIndex, decompressed
 from pbio_spark.storage.errors import translated
@@ -33,7 +33,7 @@ from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.summaries import summarized_indexes
-from pbio_spark.wire.hints.sidecar import read_sidecar
+from pbio_spark.wire.indexes.sidecar import read_sidecar
 
 SETTLED = 2.0
 """How long after its last change, in seconds, a file may have changed again without a new time: FAT's resolution."""

@@ -13,19 +13,18 @@ from typing import Any, BinaryIO
 import pyarrow as pa
 
 from morph.units import Path, same_unit
-from pbio_spark.doubts import report_doubt
-from pbio_spark.errors import PbioError, StillOpenError
+from pbio_spark.base.doubts import report_doubt
+from pbio_spark.base.errors import PbioError, StillOpenError
+from pbio_spark.engine.pushdown.pruning import Pushdown, leaves
+from pbio_spark.engine.reading.catalogue import Catalogue, order_versions
+from pbio_spark.engine.reading.doubts.names import FileHistories, counts_from_root, find_name_doubts
+from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.body.lookup3 import format_id
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import prior_ids
-from pbio_spark.options.options import Options
-from pbio_spark.pushdown.pruning import Pushdown, leaves
-from pbio_spark.reading.catalogue import Catalogue, order_versions
-from pbio_spark.reading.doubts.names import FileHistories, counts_from_root, find_name_doubts
-from pbio_spark.reading.plan import ReadPlan
-from pbio_spark.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.locations import among
 from pbio_spark.storage.version import FileVersion
@@ -54,6 +53,7 @@ from pbio_spark.tables.files.partitions import FolderSpellings, partition_schema
 from pbio_spark.tables.files.planning import Split, pack
 from pbio_spark.tables.files.raw import list_with_layouts
 from pbio_spark.tables.files.splits import read_splits
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import (
     options_to_catalogue,

@@ -11,20 +11,20 @@ from typing import Any, TypeAlias
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options, declared_formats
-from pbio_spark.pushdown.pruning import Pushdown
-from pbio_spark.reading.plan import ReadPlan
-from pbio_spark.reading.pooled import decode_tables, walk_part
-from pbio_spark.reading.walking.ulog import EVERY_TOPIC
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.pushdown.pruning import Pushdown
+from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.pooled import decode_tables, walk_part
+from pbio_spark.engine.reading.walking.ulog import EVERY_TOPIC
 from pbio_spark.tables.files.indexing import index_files
 from pbio_spark.tables.files.partitions import infer_partition_columns
 from pbio_spark.tables.files.planning import FileScan, files_to_read, plan_partitions, scan_to_schema
 from pbio_spark.tables.files.prefetch import Prefetcher
 from pbio_spark.tables.files.splits import read_split
 from pbio_spark.tables.files.table import plan_read
+from pbio_spark.tables.options.options import Options, declared_formats
 from pbio_spark.tables.query.schema import formats_with_records
-from pbio_spark.wire.hints.sidecar import FileIndex
+from pbio_spark.wire.indexes.sidecar import FileIndex
 
 FILE_COLUMN = "file_path"
 """It gets underscores before it until no field has its name."""

@@ -5,13 +5,13 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import BinaryIO
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.compressed import frames_of
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.planning import Split
 from pbio_spark.wire import Scanner
-from pbio_spark.wire.hints.index import last_block
-from pbio_spark.wire.hints.sidecar import sample_of, sampled
+from pbio_spark.wire.indexes.index import last_block
+from pbio_spark.wire.indexes.sidecar import sample_of, sampled
 
 HINT = "start the query again; have writers create new files and rename them when complete"
 

@@ -7,11 +7,11 @@ from typing import BinaryIO
 
 import numpy as np
 
+from pbio_spark.engine.reading.request import BatchLimits
+from pbio_spark.engine.reading.walking.chunkers import StructChunker, choose_chunker
+from pbio_spark.engine.reading.walking.chunks import Chunker
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.reading.request import BatchLimits
-from pbio_spark.reading.walking.chunkers import StructChunker, choose_chunker
-from pbio_spark.reading.walking.chunks import Chunker
 from pbio_spark.tables.files.listing import ListedFile
 
 CHUNKS = BatchLimits(1 << 16, 8 << 20)

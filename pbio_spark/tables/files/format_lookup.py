@@ -6,14 +6,14 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import BinaryIO
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.walking.chunks import Chunker, Resumption
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatFinder
-from pbio_spark.reading.plan import ReadPlan
-from pbio_spark.reading.walking.chunks import Chunker, Resumption
 from pbio_spark.storage.locations import locate
 from pbio_spark.tables.files.listing import ListedFile
-from pbio_spark.wire.hints.sidecar import SplitPoint, read_sidecar
+from pbio_spark.wire.indexes.sidecar import SplitPoint, read_sidecar
 
 
 class EarlierFormats:

@@ -24,14 +24,14 @@ from typing import BinaryIO
 import numpy as np
 
 from ecode.native.cache import folder, write_whole
-from pbio_spark.errors import PbioError, StillOpenError
+from pbio_spark.base.errors import PbioError, StillOpenError
+from pbio_spark.base.stored_formats import LaterVersionError
+from pbio_spark.engine.reading.ranges import RangeFinder
+from pbio_spark.engine.reading.walking.chunkers import choose_chunker
+from pbio_spark.engine.reading.walking.chunks import Chunker, Resumption
+from pbio_spark.engine.reading.walking.ulog import ULogChunker
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.options.options import Options, fails_on_truncation, tolerates_tail
-from pbio_spark.reading.ranges import RangeFinder
-from pbio_spark.reading.walking.chunkers import choose_chunker
-from pbio_spark.reading.walking.chunks import Chunker, Resumption
-from pbio_spark.reading.walking.ulog import ULogChunker
 from pbio_spark.storage.compressed import Decompressed, decompressed, frames_of
 from pbio_spark.storage.files import opened_as_stored
 from pbio_spark.storage.locations import locate
@@ -44,10 +44,10 @@ from pbio_spark.tables.files.listing import ListedFile, list_files, vanished_to_
 from pbio_spark.tables.files.raw import raw_file_index
 from pbio_spark.tables.files.summaries import summarized_indexes
 from pbio_spark.tables.files.ulog import index_ulog
+from pbio_spark.tables.options.options import Options, fails_on_truncation, tolerates_tail
 from pbio_spark.tables.query.request import store_of
-from pbio_spark.versions import LaterVersionError
 from pbio_spark.wire import IndexCheck, ItemKind, Scanner, TruncatedError
-from pbio_spark.wire.hints.sidecar import (
+from pbio_spark.wire.indexes.sidecar import (
     STEP,
     FileIndex,
     SplitPoint,

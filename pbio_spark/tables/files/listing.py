@@ -17,8 +17,8 @@ from itertools import chain
 from typing import TYPE_CHECKING, Protocol
 
 from ecode.suggest import did_you_mean
-from pbio_spark.errors import PbioError
-from pbio_spark.plugins import load_plugin
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.plugins import load_plugin
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import FrameIndex
 from pbio_spark.storage.globs import compile_glob, expand, is_glob, is_hidden, is_literal, unescape
@@ -38,13 +38,13 @@ from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.unfinished import Marks, entries_to_marks, find_writes, list_stagings, list_until_steady
 from pbio_spark.wire.container import refuse_bp_folder
-from pbio_spark.wire.hints.sidecar import find_sidecar, sidecar_path
-from pbio_spark.wire.hints.summary import FOLDER as SUMMARY_FOLDER
+from pbio_spark.wire.indexes.sidecar import find_sidecar, sidecar_path
+from pbio_spark.wire.indexes.summary import FOLDER as SUMMARY_FOLDER
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
-    from pbio_spark.reading.walking.raw import RawLayout
+    from pbio_spark.engine.reading.walking.raw import RawLayout
 
 NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
 PAGE = 1000

@@ -18,10 +18,10 @@ from typing import TypeAlias
 import numpy as np
 import pyarrow as pa
 
-from pbio_spark.columns import exactly, text_to_number
-from pbio_spark.errors import PbioError
-from pbio_spark.pushdown.predicates import FALSE, TRUE, Path, Predicate, conditions
-from pbio_spark.pushdown.pruning import assuming
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.columns import exactly, text_to_number
+from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, Path, Predicate, conditions
+from pbio_spark.engine.pushdown.pruning import assuming
 from pbio_spark.tables.files.listing import ListedFile
 
 _INTEGER = re.compile(r"[+-]?\d{1,38}", re.ASCII)

@@ -13,12 +13,11 @@ from itertools import compress
 
 import pyarrow as pa
 
-from pbio_spark.doubts import resolve_strict
+from pbio_spark.base.doubts import resolve_strict
+from pbio_spark.engine.pushdown.predicates import TRUE, rewritten
+from pbio_spark.engine.pushdown.pruning import Pushdown
+from pbio_spark.engine.reading.plan import METADATA_TYPE, ReadPlan
 from pbio_spark.formats import Format
-from pbio_spark.options.options import Options
-from pbio_spark.pushdown.predicates import TRUE, rewritten
-from pbio_spark.pushdown.pruning import Pushdown
-from pbio_spark.reading.plan import METADATA_TYPE, ReadPlan
 from pbio_spark.storage.pickling import pickled_as_call
 from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS, PARTITION_BYTES
 from pbio_spark.tables.files.indexing import cuts, index_files, indexes_to_formats
@@ -26,10 +25,11 @@ from pbio_spark.tables.files.listing import ListedFile, refuse_folder_of_spaces
 from pbio_spark.tables.files.partitions import infer_partition_columns, may_have_rows, with_tested_folders
 from pbio_spark.tables.files.raw import check_lengths, list_with_layouts
 from pbio_spark.tables.files.skipping import Pruner, Skip, counted_rows, joined, log_skips, with_skips
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import options_to_pushdown
 from pbio_spark.tables.query.schema import infer_schema, tag_columns, wanted_formats, with_special_columns
 from pbio_spark.tables.task_sizes import LEAST_BYTES, count_in_threads, count_tasks, distribute, pack_in_order
-from pbio_spark.wire.hints.sidecar import ChecksumBlock, FileIndex, SplitPoint
+from pbio_spark.wire.indexes.sidecar import ChecksumBlock, FileIndex, SplitPoint
 
 OPEN_COST = 4 << 20
 """The cost of opening a file, in bytes that could be read instead, as in Spark."""

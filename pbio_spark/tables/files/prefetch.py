@@ -19,7 +19,7 @@ from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.planning import Split
 from pbio_spark.tables.files.skipping import is_as_listed, kept_parts
-from pbio_spark.wire.hints.sidecar import stored_sample
+from pbio_spark.wire.indexes.sidecar import stored_sample
 
 
 def check_counts(splits: Sequence[Split]) -> list[bool]:

@@ -10,18 +10,18 @@ from typing import BinaryIO
 
 import numpy as np
 
-from pbio_spark.doubts import report_doubt
-from pbio_spark.errors import PbioError
+from pbio_spark.base.doubts import report_doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.request import BatchLimits
+from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK
+from pbio_spark.engine.reading.walking.raw import SHAPE_HINT, SIZE_HINT, RawLayout, check_raw
+from pbio_spark.engine.reading.walking.raw_frames import FrameChunker
 from pbio_spark.formats import Format
-from pbio_spark.options.options import Options, fails_on_truncation
-from pbio_spark.reading.request import BatchLimits
-from pbio_spark.reading.walking.chunks import DAMAGE, JUNK
-from pbio_spark.reading.walking.raw import SHAPE_HINT, SIZE_HINT, RawLayout, check_raw
-from pbio_spark.reading.walking.raw_frames import FrameChunker
 from pbio_spark.storage.compressed import Decompressed, FrameIndex
 from pbio_spark.storage.files import opened
 from pbio_spark.tables.files.listing import ListedFile, list_files
-from pbio_spark.wire.hints.sidecar import STEP, FileIndex, SplitPoint
+from pbio_spark.tables.options.options import Options, fails_on_truncation
+from pbio_spark.wire.indexes.sidecar import STEP, FileIndex, SplitPoint
 
 MOST_POINTS = 4096
 SEARCHED, REACH = 32 << 20, 256 << 10

@@ -9,7 +9,7 @@ from typing import Self
 import msgspec
 
 from morph import Rejection
-from pbio_spark.reading.plan import ReadPlan
+from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.storage.locations import full_path, locate, real_paths
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.planning import FileScan

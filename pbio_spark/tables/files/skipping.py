@@ -18,16 +18,16 @@ import numpy as np
 import numpy.typing as npt
 
 from morph import Rejection
+from pbio_spark.engine.reading.plan import ReadPlan, plan_to_block_filter
+from pbio_spark.engine.reading.walking.raw import RawLayout
 from pbio_spark.formats import Format
-from pbio_spark.reading.plan import ReadPlan, plan_to_block_filter
-from pbio_spark.reading.walking.raw import RawLayout
 from pbio_spark.storage.listing import find_file
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.pickling import pickled_as_call
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.listing import ListedFile
-from pbio_spark.wire.hints.ranges import Ranges, concatenated, runs_of
-from pbio_spark.wire.hints.sidecar import FileIndex, SplitPoint, sample_of
+from pbio_spark.wire.indexes.ranges import Ranges, concatenated, runs_of
+from pbio_spark.wire.indexes.sidecar import FileIndex, SplitPoint, sample_of
 from pbio_spark.wire.resync import numbered
 
 if TYPE_CHECKING:

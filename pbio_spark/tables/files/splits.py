@@ -12,13 +12,12 @@ from typing import BinaryIO, TypeVar
 
 import pyarrow as pa
 
-from pbio_spark.errors import LimitError, PbioError, StillOpenError
+from pbio_spark.base.errors import LimitError, PbioError, StillOpenError
+from pbio_spark.engine.reading.counters import COUNTERS
+from pbio_spark.engine.reading.parts import read_batches
+from pbio_spark.engine.reading.plan import FilePart, ReadPlan
+from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.formats.store import FormatFinder
-from pbio_spark.options.options import Options, tolerates_tail
-from pbio_spark.reading.counters import COUNTERS
-from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import FilePart, ReadPlan
-from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.compressed import Decompressed, frames_of
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.changed import check_planned, check_size, check_sums, check_unchanged
@@ -28,6 +27,7 @@ from pbio_spark.tables.files.partitions import partition_values
 from pbio_spark.tables.files.planning import Split
 from pbio_spark.tables.files.prefetch import Prefetcher, check_counts
 from pbio_spark.tables.files.skipping import is_as_planned, kept_parts
+from pbio_spark.tables.options.options import Options, tolerates_tail
 
 log = logging.getLogger("pbio_spark.source")
 

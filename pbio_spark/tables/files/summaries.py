@@ -8,14 +8,14 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.errors import if_permitted
 from pbio_spark.storage.listing import map_requests
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.pool import at_once
 from pbio_spark.tables.files.listing import ListedFile
-from pbio_spark.wire.hints.sidecar import FileIndex
-from pbio_spark.wire.hints.summary import ENTRY, Summarized, list_segments, read_segment
+from pbio_spark.wire.indexes.sidecar import FileIndex
+from pbio_spark.wire.indexes.summary import ENTRY, Summarized, list_segments, read_segment
 
 SMALL = 1 << 20
 """The bytes of a summary that is read for any number of files. A larger one must cost less than opening them."""

@@ -9,13 +9,12 @@ from functools import partial
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options, declared_formats, refuse_inference
-from pbio_spark.pushdown.pruning import Pushdown
-from pbio_spark.reading.doubts.names import FileHistories
-from pbio_spark.reading.plan import METADATA_TYPE, ReadPlan
-from pbio_spark.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.reading.request import ReadRequest
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.pushdown.pruning import Pushdown
+from pbio_spark.engine.reading.doubts.names import FileHistories
+from pbio_spark.engine.reading.plan import METADATA_TYPE, ReadPlan
+from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.tables.base import Follower, Scan
 from pbio_spark.tables.files.indexing import index_heads, indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile
@@ -24,6 +23,7 @@ from pbio_spark.tables.files.planning import FileScan, files_to_read, plan_parti
 from pbio_spark.tables.files.raw import list_with_layouts
 from pbio_spark.tables.files.read_listing import scan_to_listing
 from pbio_spark.tables.files.splits import read_splits
+from pbio_spark.tables.options.options import Options, declared_formats, refuse_inference
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
 from pbio_spark.tables.query.schema import formats_with_records, is_wanted, with_special_columns

@@ -10,12 +10,12 @@ from typing import BinaryIO
 
 import numpy as np
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.walking.ulog import ULogChunker
 from pbio_spark.formats.ulog import INFO
-from pbio_spark.reading.walking.ulog import ULogChunker
 from pbio_spark.storage.compressed import frames_of
 from pbio_spark.tables.files.listing import ListedFile
-from pbio_spark.wire.hints.sidecar import FileIndex
+from pbio_spark.wire.indexes.sidecar import FileIndex
 
 
 def index_ulog(

@@ -22,15 +22,15 @@ from typing import TYPE_CHECKING, Annotated, BinaryIO, TypeAlias, TypeVar
 
 import msgspec
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import WRITE
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.errors import if_permitted, translated
 from pbio_spark.storage.files import opened_in
 from pbio_spark.storage.listing import PathEntry, find_file, folder_entries, map_requests
 from pbio_spark.storage.locations import full_path, is_local
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.versions import WRITE
-from pbio_spark.wire.hints.sidecar import sidecar_path
+from pbio_spark.wire.indexes.sidecar import sidecar_path
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem

@@ -14,10 +14,10 @@ import pyarrow as pa
 from duckdb._sources import ArrowScanSource
 from duckdb._sources.nodes import Binary, Col, In, Lit, Node, Postfix, Unary, Untranslatable, exact_value
 
-from pbio_spark.errors import PbioError
-from pbio_spark.pushdown.binding import bound
-from pbio_spark.pushdown.predicates import Condition, Predicate, all_of, any_of, compared, negated
-from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.pushdown.binding import bound
+from pbio_spark.engine.pushdown.predicates import Condition, Predicate, all_of, any_of, compared, negated
+from pbio_spark.engine.pushdown.pruning import Pushdown
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 

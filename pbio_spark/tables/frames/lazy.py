@@ -11,25 +11,25 @@ from typing import TYPE_CHECKING, Any, Unpack, overload
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
-from pbio_spark.extras import require
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.extras import require
+from pbio_spark.base.markup import Markup, tag, to_output, to_table
+from pbio_spark.base.text import printable, table
+from pbio_spark.engine.pushdown.predicates import TRUE
+from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.formats.arrow.metadata import metadata_to_notes
 from pbio_spark.formats.arrow.tags import had_steps, list_carried, list_tags
-from pbio_spark.markup import Markup, tag, to_output, to_table
-from pbio_spark.pushdown.predicates import TRUE
-from pbio_spark.pushdown.pruning import Pushdown
+from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.tables.api import Path, TableQuery, open_table, parse_read, query_table
 from pbio_spark.tables.base import ScanTask
 from pbio_spark.tables.files.read_listing import ReadListing
-from pbio_spark.text import printable, table
-from pbio_spark.versioning.history import KnownVersions
 
 if TYPE_CHECKING:
     import duckdb
     import pandas as pd
     import polars as pl
 
-    from pbio_spark.options.keywords import ReadOptions
+    from pbio_spark.tables.options.keywords import ReadOptions
 
 _QUIET = 2.0
 """The seconds of a read before it shows its progress."""

@@ -13,9 +13,9 @@ from typing import Any
 import polars as pl
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
-from pbio_spark.pushdown.binding import bound
-from pbio_spark.pushdown.predicates import TRUE, Condition, Predicate, all_of, any_of
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.pushdown.binding import bound
+from pbio_spark.engine.pushdown.predicates import TRUE, Condition, Predicate, all_of, any_of
 
 _OPERATORS = {"Eq": "in", "NotEq": "not in", "Lt": "<", "LtEq": "<=", "Gt": ">", "GtEq": ">="}
 _MIRRORED = str.maketrans("<>", "><")

@@ -8,10 +8,10 @@ from functools import cached_property
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.options.options import Options
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import options_to_catalogue
 from pbio_spark.tables.write.target import WriteMode, files_there, read_target
 from pbio_spark.tables.write.write_format import find_exact_format, find_label

@@ -9,12 +9,11 @@ from typing import TYPE_CHECKING, Any, Unpack, overload
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.values.frames import as_batches, count_bytes, find_gaps
+from pbio_spark.engine.values.rows import rows_to_batch
 from pbio_spark.formats.arrow.tags import list_tags, mark_as_untouched
 from pbio_spark.formats.arrow.written import plain_schema
-from pbio_spark.options.from_python import options_of, options_to_strings
-from pbio_spark.options.options import Options, Scope
-from pbio_spark.options.parse import locations_of
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.listing import PathEntry, find_entry
 from pbio_spark.storage.locations import locate
@@ -24,14 +23,15 @@ from pbio_spark.tables.files.planning import FileScan
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.frames.lazy import LazyTable
 from pbio_spark.tables.frames.target_types import TargetTypes
+from pbio_spark.tables.options.from_python import options_of, options_to_strings
+from pbio_spark.tables.options.options import Options, Scope
+from pbio_spark.tables.options.parse import locations_of
 from pbio_spark.tables.write.job import RowOrigin, TaskOutput, WriteJob
 from pbio_spark.tables.write.overwrite import SUFFIXES
 from pbio_spark.tables.write.record_writer import write_file
-from pbio_spark.values.frames import as_batches, count_bytes, find_gaps
-from pbio_spark.values.rows import rows_to_batch
 
 if TYPE_CHECKING:
-    from pbio_spark.options.keywords import WriteOptions
+    from pbio_spark.tables.options.keywords import WriteOptions
 
 MODES = ("errorifexists", "error", "append", "overwrite", "ignore")
 _BATCH = 4 << 20

@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 
 from ecode.types import Record
 from morph.versions import record_to_shape
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.planner import ReadPlanner
+from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.planner import ReadPlanner
-from pbio_spark.reading.request import ReadRequest
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,20 +11,20 @@ from uuid import uuid4
 import pyarrow as pa
 
 from morph import Policy
-from pbio_spark.doubts import resolve_strict
-from pbio_spark.errors import PbioError
+from pbio_spark.base.doubts import resolve_strict
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.pushdown.binding import bound
+from pbio_spark.engine.pushdown.predicates import Predicate, all_of
+from pbio_spark.engine.pushdown.pruning import Pushdown
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.plan import CORRUPT_TYPE, METADATA_TYPE
+from pbio_spark.engine.reading.request import BatchLimits, ErrorPolicy, ReadRequest, Selection
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
 from pbio_spark.formats.arrow.schema import Presentation
 from pbio_spark.formats.open_store import open_store
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.options.options import Options, Unstated, declared_formats, tolerates_tail
-from pbio_spark.pushdown.binding import bound
-from pbio_spark.pushdown.predicates import Predicate, all_of
-from pbio_spark.pushdown.pruning import Pushdown
-from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.plan import CORRUPT_TYPE, METADATA_TYPE
-from pbio_spark.reading.request import BatchLimits, ErrorPolicy, ReadRequest, Selection
+from pbio_spark.tables.options.options import Options, Unstated, declared_formats, tolerates_tail
 
 
 def options_to_request(

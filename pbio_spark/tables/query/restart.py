@@ -15,9 +15,9 @@ import msgspec
 
 from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, Units, record_to_leaves, units_differ
-from pbio_spark.doubts import Doubt
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
-from pbio_spark.versioning.history import KnownVersions
+from pbio_spark.formats.versioning.history import KnownVersions
 
 
 class Redefinition(NamedTuple):

@@ -16,7 +16,14 @@ from ecode.types import Record, Struct
 from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.versions import record_to_shape
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.names import is_mentioned, renamed
+from pbio_spark.engine.reading.plan import CORRUPT_TYPE
+from pbio_spark.engine.reading.planner import ReadPlanner
+from pbio_spark.engine.reading.planning.own_transforms import list_linked_names
+from pbio_spark.engine.reading.request import ReadRequest
+from pbio_spark.engine.reading.version_names import is_end
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import with_tags
@@ -24,17 +31,10 @@ from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.options.options import Options, declared_formats
-from pbio_spark.reading.catalogue import Catalogue
-from pbio_spark.reading.names import is_mentioned, renamed
-from pbio_spark.reading.plan import CORRUPT_TYPE
-from pbio_spark.reading.planner import ReadPlanner
-from pbio_spark.reading.planning.own_transforms import list_linked_names
-from pbio_spark.reading.request import ReadRequest
-from pbio_spark.reading.version_names import is_end
+from pbio_spark.formats.versioning.history import KnownVersions
+from pbio_spark.tables.options.options import Options, declared_formats
 from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
-from pbio_spark.versioning.history import KnownVersions
-from pbio_spark.wire.hints.sidecar import FileIndex
+from pbio_spark.wire.indexes.sidecar import FileIndex
 
 log = logging.getLogger("pbio_spark.source")
 

@@ -16,11 +16,11 @@ from morph.planning.columns import field_to_kind, fold
 from morph.planning.format_plan import FormatPlan
 from morph.planning.new_fields import find_new_fields
 from morph.units import Path, record_to_fields
+from pbio_spark.engine.reading.planner import ReadPlanner
+from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
-from pbio_spark.options.options import Options
-from pbio_spark.reading.planner import ReadPlanner
-from pbio_spark.reading.request import ReadRequest
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import options_to_catalogue
 from pbio_spark.tables.stored_schema.schema import INTEGERS, StoredColumn, StoredSchema
 

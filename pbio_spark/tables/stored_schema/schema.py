@@ -27,12 +27,12 @@ from morph.planning.columns import field_to_kind, fold
 from morph.planning.pins import SharedPin
 from morph.planning.reader import Pin
 from morph.units import Path, record_to_fields, record_to_leaves
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import STORED_SCHEMA
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arrow, shown
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
 from pbio_spark.formats.arrow.tags import mark_as_stored
-from pbio_spark.versions import STORED_SCHEMA
 
 INTEGERS = {"byte": INT8, "short": INT16, "integer": INT32, "long": INT64}
 _NUMBERS = INTEGERS | {"double": FLOAT64}

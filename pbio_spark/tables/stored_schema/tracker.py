@@ -11,14 +11,14 @@ import pyarrow as pa
 
 from morph.effects import find_exact_source
 from morph.units import Path, Units, record_to_leaves
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import GIVEN_SCHEMA, EntryOptions, fitting_hints
+from pbio_spark.engine.reading.names import new_columns
+from pbio_spark.engine.reading.planning.own_transforms import list_linked_names
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.history import are_one_history
-from pbio_spark.hints import GIVEN_SCHEMA, EntryOptions, fitting_hints
-from pbio_spark.options.options import Options
-from pbio_spark.reading.names import new_columns
-from pbio_spark.reading.planning.own_transforms import list_linked_names
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import presentation_of
 from pbio_spark.tables.query.restart import StreamMeanings
 from pbio_spark.tables.query.schema import several_formats

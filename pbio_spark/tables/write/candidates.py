@@ -16,19 +16,25 @@ from ecode.types import Record
 from morph.twins import count_nullable, without_nulls
 from morph.units import NO_UNITS, Path, record_to_fields
 from morph.versions import Version
-from pbio_spark.columns import format_to_encode_plan
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.columns import format_to_encode_plan
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import VOID, record_to_arrow
 from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.arrow.written import columns_to_record, plain_schema
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import extends, find_wider, merge
+from pbio_spark.formats.versioning.choice import (
+    Ambiguity,
+    VersionList,
+    choose_version,
+    find_ambiguity,
+    find_tag_conflict,
+)
+from pbio_spark.formats.versioning.evidence import list_columns, read_as, record_to_evidence
+from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.tables.write.casts import cast_column, cast_schema
 from pbio_spark.tables.write.placement import Placement, has_type
-from pbio_spark.versioning.choice import Ambiguity, VersionList, choose_version, find_ambiguity, find_tag_conflict
-from pbio_spark.versioning.evidence import list_columns, read_as, record_to_evidence
-from pbio_spark.versioning.history import KnownVersions
 
 
 class Candidates:

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError, path_to_text
+from pbio_spark.base.errors import PbioError, path_to_text
 
 
 def cast_schema(columns: Iterable[pa.Field], wanted: Iterable[pa.Field]) -> pa.Schema:

@@ -19,7 +19,7 @@ from functools import partial
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.atomic import create_file, may_create
 from pbio_spark.storage.buckets import requests_of
 from pbio_spark.storage.errors import UNKNOWN, definite, if_permitted, translated, uncertain
@@ -39,7 +39,7 @@ from pbio_spark.tables.files.unfinished import (
     to_stored,
 )
 from pbio_spark.tables.write.staging import StagedFile, place_files
-from pbio_spark.wire.hints.summary import Summarized, add_to_summary
+from pbio_spark.wire.indexes.summary import Summarized, add_to_summary
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem

@@ -6,11 +6,11 @@ from copy import copy
 
 import pyarrow as pa
 
-from pbio_spark.columns import Encoded, RecordBuffer, format_to_encoder
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.columns import Encoded, RecordBuffer, format_to_encoder
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.merge import extends
-from pbio_spark.options.options import Options, machine_of, nulls_of
+from pbio_spark.tables.options.options import Options, machine_of, nulls_of
 from pbio_spark.tables.write.casts import cast_rows
 from pbio_spark.tables.write.placement import Placement
 

@@ -10,17 +10,17 @@ import numpy as np
 
 from ecode.native import Kernel
 from ecode.native.lazy import LazyKernel
-from pbio_spark.columns import Encoded
+from pbio_spark.engine.columns import Encoded
+from pbio_spark.engine.reading.ranges import RangeMaker, limited
 from pbio_spark.formats import Format
-from pbio_spark.options.options import Options
-from pbio_spark.reading.ranges import RangeMaker, limited
 from pbio_spark.storage.codecs import codec_of_name
 from pbio_spark.storage.compressed import LARGEST_EXPANDED
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import abandon, make_folder, open_to_write
 from pbio_spark.tables.file_stream.digest import Digest
+from pbio_spark.tables.options.options import Options
 from pbio_spark.wire import ITEM_HEAD
-from pbio_spark.wire.hints.sidecar import STEP, FileIndex, Sampler, SplitPoint
+from pbio_spark.wire.indexes.sidecar import STEP, FileIndex, Sampler, SplitPoint
 from pbio_spark.wire.writer import ItemWriter
 
 if TYPE_CHECKING:

@@ -12,10 +12,10 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ecode.suggest import did_you_mean
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.values.python_rows import check_years
 from pbio_spark.tables.files.listing import NULL_PARTITION, ListedFile, unescape_name
 from pbio_spark.tables.files.partitions import partition_schema, partition_value
-from pbio_spark.values.python_rows import check_years
 
 _ESCAPED = {*map(chr, range(32)), *"\"#%'*/:=?\\\x7f{[]^"}
 """The characters that Spark escapes in the names of folders, and NUL, which no name can have."""

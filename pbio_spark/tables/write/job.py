@@ -19,16 +19,15 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pyarrow as pa
 
-from pbio_spark.columns import Encoded
-from pbio_spark.errors import PbioError, path_to_text
+from pbio_spark.base.errors import PbioError, path_to_text
+from pbio_spark.engine.columns import Encoded
+from pbio_spark.engine.pushdown.predicates import TRUE, Predicate, required
+from pbio_spark.engine.reading.ranges import defer_ranges_kernel
+from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import NOTHING
 from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.history import are_one_history
-from pbio_spark.options.options import Options
-from pbio_spark.pushdown.predicates import TRUE, Predicate, required
-from pbio_spark.reading.ranges import defer_ranges_kernel
-from pbio_spark.reading.request import BatchLimits
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.errors import into_what_is_there, translated
 from pbio_spark.storage.files import remove_folder
@@ -39,6 +38,7 @@ from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.files.splits import gather
 from pbio_spark.tables.files.unfinished import read_write
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.write.commit import commit_files
 from pbio_spark.tables.write.copies import read_origin
 from pbio_spark.tables.write.encoder import PlacedEncoder
@@ -56,7 +56,7 @@ from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.staging import StagedFile
 from pbio_spark.tables.write.target import WriteMode, files_there, read_target, refuse_other_types, several_there
 from pbio_spark.tables.write.write_format import find_label
-from pbio_spark.wire.hints.sidecar import sidecar_path
+from pbio_spark.wire.indexes.sidecar import sidecar_path
 from pbio_spark.wire.writer import codec_to_write
 
 if TYPE_CHECKING:

@@ -15,9 +15,8 @@ from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options
-from pbio_spark.pushdown.predicates import Predicate, conditions
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.pushdown.predicates import Predicate, conditions
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.compressed import decompressed
 from pbio_spark.storage.errors import translated
@@ -38,9 +37,10 @@ from pbio_spark.tables.files.unfinished import (
     list_stagings,
     list_until_steady,
 )
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.write.folders import FolderColumns
 from pbio_spark.wire import MAGIC
-from pbio_spark.wire.hints.sidecar import sidecar_path
+from pbio_spark.wire.indexes.sidecar import sidecar_path
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem

@@ -7,13 +7,13 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from hashlib import sha256
 from posixpath import basename, dirname
 
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.listing import find_file
 from pbio_spark.storage.locations import among, locate, real_path, real_paths
 from pbio_spark.tables.files.indexing import index_heads
 from pbio_spark.tables.files.listing import ListedFile, ListingOptions, list_files
 from pbio_spark.tables.files.read_listing import ReadListing, content_stamp
+from pbio_spark.tables.options.options import Options
 
 log = logging.getLogger("pbio_spark.source")
 

@@ -27,7 +27,7 @@ from morph.shortform.numbers import is_moment_and_number
 from morph.twins import is_nullable, with_null_bit, with_null_elements
 from morph.units import Path, field_at, record_to_fields, struct_at
 from morph.versions import record_to_shape
-from pbio_spark.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.formats.arrow.written import columns_to_record
@@ -35,8 +35,8 @@ from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.evolve import evolve, with_base
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.versioning.history import KnownVersions
-from pbio_spark.versioning.origins import CopyOrigin
+from pbio_spark.formats.versioning.history import KnownVersions
+from pbio_spark.formats.versioning.origins import CopyOrigin
 
 log = logging.getLogger("pbio_spark.source.write")
 

@@ -15,32 +15,32 @@ import numpy as np
 import pyarrow as pa
 
 from morph import units
-from pbio_spark.columns import Encoded, RowWriter, check_rows, with_row
-from pbio_spark.doubts import report_doubt
-from pbio_spark.errors import PbioError
+from pbio_spark.base.doubts import report_doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.columns import Encoded, RowWriter, check_rows, with_row
+from pbio_spark.engine.values.frames import as_batches
+from pbio_spark.engine.values.losses import warn_of_zones
+from pbio_spark.engine.values.objects import as_mapping, of_ctypes
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.format import check_format
 from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.spellings import RecordType, type_to_format
-from pbio_spark.options.from_python import options_of, options_to_strings
-from pbio_spark.options.options import Options, Scope, machine_of, name_of, nulls_of, option_name
-from pbio_spark.options.parse import locations_of
+from pbio_spark.formats.versioning.forks import doubt_new_format
 from pbio_spark.storage.errors import into_what_is_there
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
 from pbio_spark.tables.files.read_listing import ReadListing
+from pbio_spark.tables.options.from_python import options_of, options_to_strings
+from pbio_spark.tables.options.options import Options, Scope, machine_of, name_of, nulls_of, option_name
+from pbio_spark.tables.options.parse import locations_of
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.target import WriteMode, WriteTarget, files_there, read_target
-from pbio_spark.values.frames import as_batches
-from pbio_spark.values.losses import warn_of_zones
-from pbio_spark.values.objects import as_mapping, of_ctypes
-from pbio_spark.versioning.forks import doubt_new_format
 from pbio_spark.wire import FileWriter
-from pbio_spark.wire.hints.sidecar import drop_sidecar
+from pbio_spark.wire.indexes.sidecar import drop_sidecar
 from pbio_spark.wire.writer import ItemWriter, open_items, to_item_writer
 
 log = logging.getLogger("pbio_spark")

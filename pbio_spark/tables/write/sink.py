@@ -23,7 +23,8 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from morph import MorphError
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import RECEIPT
 from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.storage.atomic import CREATING_STORES, create_file, may_create
 from pbio_spark.storage.errors import translated
@@ -36,15 +37,14 @@ from pbio_spark.tables.write.job import RowOrigin, WriteJob, refuse_spaces
 from pbio_spark.tables.write.staging import StagedFile, place_files
 from pbio_spark.tables.write.target import files_there
 from pbio_spark.tables.write.write_format import find_label
-from pbio_spark.versions import RECEIPT
-from pbio_spark.wire.hints.sidecar import file_index_from_json, file_index_to_json
-from pbio_spark.wire.hints.summary import add_to_summary
+from pbio_spark.wire.indexes.sidecar import file_index_from_json, file_index_to_json
+from pbio_spark.wire.indexes.summary import add_to_summary
 
 if TYPE_CHECKING:
     import pyarrow as pa
     from fsspec import AbstractFileSystem
 
-    from pbio_spark.options.options import Options
+    from pbio_spark.tables.options.options import Options
 
 STREAMS = "_streams"
 _NAME = re.compile(r"(?P<query>.+)-(?P<batch>\d+)(?:(?P<receipt>\.json)|-[0-9a-f]{32})")

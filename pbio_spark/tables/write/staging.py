@@ -10,8 +10,8 @@ from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.files import make_folder, move_file
 from pbio_spark.storage.listing import find_file, map_requests
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.wire.hints.sidecar import FileIndex, sidecar_path, write_sidecar
-from pbio_spark.wire.hints.summary import Summarized
+from pbio_spark.wire.indexes.sidecar import FileIndex, sidecar_path, write_sidecar
+from pbio_spark.wire.indexes.summary import Summarized
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem

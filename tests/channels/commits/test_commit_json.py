@@ -12,6 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Position
 from pbio_spark.channels.commits.checked import EARLIEST, LATEST
 from pbio_spark.channels.commits.commit import (
@@ -35,7 +36,6 @@ from pbio_spark.channels.commits.commit_json import commit_to_json, json_to_comm
 from pbio_spark.channels.commits.contents import DIGESTS, Contents
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock
 from pbio_spark.channels.commits.groups import Group, Groups
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT, again, everything
 
 HEX = st.binary(min_size=12, max_size=12).map(bytes.hex)

@@ -13,12 +13,12 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Columns, Submission
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.commits.groups import Groups, bound, set_aside
 from pbio_spark.channels.log import history
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.errors import PbioError
 from tests.channels.faults.test_failures import failing
 from tests.channels.spaces import COUNT, again, everything
 from tests.spark.channels.query import Query

@@ -11,6 +11,7 @@ from typing import Any
 import pyarrow as pa
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import (
     Channel,
     ChannelSpace,
@@ -20,7 +21,6 @@ from pbio_spark.channels import (
     Source,
     Submission,
 )
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT, NEW, OLD, READING, everything, reading
 
 pytestmark = pytest.mark.usefixtures("sockets")

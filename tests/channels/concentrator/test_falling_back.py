@@ -17,11 +17,11 @@ from typing import Any
 import pytest
 
 import pbio_spark.channels.concentrator.client as client_module
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Concentrator, Published
 from pbio_spark.channels.concentrator.publisher import Use
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
-from pbio_spark.errors import PbioError
 from tests.channels.concentrator import mortal as mortal_module
 from tests.channels.spaces import COUNT, again, values
 from tests.children import end, start, wait_for_lines

@@ -18,6 +18,7 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Columns, Concentrator, ConcentratorLimits, Prepared, Submission
 from pbio_spark.channels.commits.groups import ROW
 from pbio_spark.channels.concentrator import connection as client_connection
@@ -37,7 +38,6 @@ from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from tests.channels.spaces import COUNT, again, values
 from tests.selection import LONG

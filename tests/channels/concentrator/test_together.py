@@ -13,6 +13,7 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import FLOAT64, STRING, Field, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Columns, Concentrator, ConcentratorLimits, Prepared, Submission
 from pbio_spark.channels.commits.groups import ROW, groups_to_json
 from pbio_spark.channels.concentrator.frames import frame
@@ -20,7 +21,6 @@ from pbio_spark.channels.concentrator.serialize import Part, message_to_parts, p
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.types import stored_format
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.errors import PbioError
 from tests.channels.concentrator.test_hostile import answer, connected, lie, message
 from tests.channels.spaces import COUNT, again, values
 

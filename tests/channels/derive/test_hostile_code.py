@@ -11,13 +11,13 @@ from typing import Any
 import pytest
 
 from ecode.types import INT64, STRING, Field, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Source, Submission, problems, times
 from pbio_spark.channels.commits import commit_json
 from pbio_spark.channels.derive import ordered
 from pbio_spark.channels.log import folds, history
 from pbio_spark.channels.publish import draft
 from pbio_spark.channels.upkeep import folding
-from pbio_spark.errors import PbioError
 from tests.channels.derive.replay import check
 from tests.channels.spaces import again, values
 

@@ -11,7 +11,7 @@ from ecode.types import FLOAT64, INT32, INT64, STRING, Array, Field, Ref, Struct
 from pbio_spark.channels import Channel, ChannelSpace, Source, Submission, times
 from pbio_spark.channels.derive import step
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.columns import decode_apart
+from pbio_spark.engine.columns import decode_apart
 from tests.channels.derive.replay import check
 from tests.channels.spaces import again, values
 

@@ -10,8 +10,8 @@ import pytest
 
 import ecode
 from ecode.types import FLOAT64, INT64, STRING, Field, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Modulator, Source, Submission, times
-from pbio_spark.errors import PbioError
 from tests.channels.derive.replay import check
 from tests.channels.spaces import values
 from tests.selection import LONG

@@ -11,9 +11,9 @@ import pytest
 import ecode
 from ecode.native import compile as native
 from ecode.types import FLOAT64, INT64, STRING, Field, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Columns, Source, Submission
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format

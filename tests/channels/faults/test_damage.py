@@ -13,11 +13,11 @@ from pathlib import Path
 
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Submission
 from pbio_spark.channels.log import history
 from pbio_spark.channels.presence.expiry import expired
 from pbio_spark.channels.upkeep.check import leftovers, problems
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT, READING, everything, reading
 from tests.selection import LONG
 

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Submission
 from pbio_spark.channels.log import history
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.errors import PbioError
 from pbio_spark.storage import atomic
 from tests.channels.spaces import COUNT, READING, again, everything
 

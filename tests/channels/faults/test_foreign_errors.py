@@ -13,10 +13,10 @@ from typing import Any
 
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.errors import PbioError
 from tests.channels.faults.test_failures import failing
 from tests.channels.spaces import COUNT, READING, again, everything
 

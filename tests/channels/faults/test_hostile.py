@@ -16,10 +16,10 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import FLOAT64, INT32, Array, Field, Ref, Struct, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Columns, Position, Submission
 from pbio_spark.channels.layout import commit_path
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT, again, everything, values
 
 

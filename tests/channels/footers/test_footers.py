@@ -16,6 +16,8 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import FLOAT64, INT64, STRING, Field, record
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import UPGRADE
 from pbio_spark.channels import (
     ChannelSpace,
     Columns,
@@ -36,9 +38,7 @@ from pbio_spark.channels.datafiles.footer import (
 )
 from pbio_spark.channels.datafiles.footer_builder import file_to_footer
 from pbio_spark.channels.log.files import Folder
-from pbio_spark.errors import PbioError
-from pbio_spark.versions import UPGRADE
-from pbio_spark.wire.hints.ranges import Ranges
+from pbio_spark.wire.indexes.ranges import Ranges
 from tests.channels.spaces import again
 
 READING = record("reading", [Field("n", INT64), Field("x", FLOAT64), Field("s", STRING)])

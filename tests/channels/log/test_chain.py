@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Event
 from pbio_spark.channels.commits.commit_json import digest_of
 from pbio_spark.channels.layout import commit_path
@@ -17,7 +18,6 @@ from pbio_spark.channels.log import history
 from pbio_spark.channels.log import reader as log_reader
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT, again, everything, values
 
 EVENTS = 14

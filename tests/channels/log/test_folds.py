@@ -16,6 +16,7 @@ from typing import Any
 
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.channels.layout import commit_path
 from pbio_spark.channels.log import folds, history
@@ -24,7 +25,6 @@ from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.upkeep import folding
 from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.channels.upkeep.folding import make_folds
-from pbio_spark.errors import PbioError
 from tests.channels.faults.test_failures import failing
 from tests.channels.spaces import COUNT, again, everything, values
 

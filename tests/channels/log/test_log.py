@@ -12,13 +12,13 @@ import fsspec
 import pytest
 from fsspec.implementations.memory import MemoryFileSystem
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.channels.log import history
 from pbio_spark.channels.log import log as log_module
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.state_json import state_to_json
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT, again, values
 
 

@@ -16,6 +16,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from ecode.types import INT32, Field, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Columns, Submission
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.log import history
@@ -23,7 +24,6 @@ from pbio_spark.channels.publish.packed import pack
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT, again, everything
 
 ALL = Columns("channel", "producer", "sequence", "at")

@@ -12,11 +12,11 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import INT32, INT64, STRING, Field, Notes, Record, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Columns, Submission
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.publish import prepare
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from tests.channels.spaces import again, everything
 

@@ -11,8 +11,8 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import FLOAT64, INT32, INT64, STRING, Field, Notes, Ref, Struct, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Submission
-from pbio_spark.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.evolve import evolve

@@ -15,6 +15,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Columns, Packed, Preparer, Submission, TaskWriter
 from pbio_spark.channels.commits.contents import Contents
 from pbio_spark.channels.commits.groups import groups_to_json
@@ -22,7 +23,6 @@ from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.datafiles.writer import read_back
 from pbio_spark.channels.publish import task
 from pbio_spark.channels.publish.packed import contents_of_all
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.layout import record_to_format
 

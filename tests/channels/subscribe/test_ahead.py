@@ -11,6 +11,7 @@ from typing import Any
 import pyarrow as pa
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Event, Position, Submission
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.log import folds
@@ -18,7 +19,6 @@ from pbio_spark.channels.log.blocks import FoldBlock, fold_to_block
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.subscribe import log_feed
 from pbio_spark.channels.upkeep import folding
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT, again
 from tests.selection import LONG
 

@@ -8,8 +8,8 @@ from typing import Any
 import pyarrow as pa
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Position
-from pbio_spark.errors import PbioError
 
 DAY = {"o": {"id": "int", "day": "date"}}
 AT = pa.struct([("when", pa.list_(pa.timestamp("us", "UTC")))])

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT, READING, again, reading, values
 
 

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from ecode.types import FLOAT64, INT32, STRING, Field, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, EagerSubscription, Event, Source
 from pbio_spark.channels.derive.modulator import Modulator
 from pbio_spark.channels.presence import subscribers
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import again, values
 
 STOCK = record("stock", [Field("name", STRING), Field("price", FLOAT64), Field("volume", INT32)])

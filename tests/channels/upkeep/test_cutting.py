@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Submission, leftovers, problems
 from pbio_spark.channels.commits.commit import Commit, Turn
 from pbio_spark.channels.commits.commit_json import commit_to_json
@@ -21,7 +22,6 @@ from pbio_spark.channels.log import base, folds, history
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.upkeep import folding
-from pbio_spark.errors import PbioError
 from tests.channels.clock import Clock
 from tests.channels.spaces import COUNT, again, everything, values
 from tests.selection import LONG

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Modulator, Position
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.expiry import expired
-from pbio_spark.errors import PbioError
 from tests.channels.clock import DAY, Clock
 from tests.channels.spaces import COUNT, again
 

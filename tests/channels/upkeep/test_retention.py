@@ -13,6 +13,7 @@ from typing import Any
 import pyarrow as pa
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Columns, Modulator, Submission
 from pbio_spark.channels.commits.commit import Compact, Data
 from pbio_spark.channels.log import history
@@ -20,7 +21,6 @@ from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.errors import PbioError
 from tests.channels.clock import Clock
 from tests.channels.faults.test_failures import failing
 from tests.channels.spaces import COUNT, NEW, OLD, READING, again, everything, reading, values

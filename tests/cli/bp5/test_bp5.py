@@ -10,9 +10,9 @@ import numpy as np
 import pytest
 from typer.testing import CliRunner
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.bp5 import app
-from pbio_spark.errors import PbioError
-from tests.bp5.made import make
+from tests.connectors.bp5.made import make
 
 
 @pytest.fixture

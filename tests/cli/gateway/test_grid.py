@@ -14,14 +14,14 @@ from typing import Any
 import pytest
 
 from pbio_spark.channels import ChannelSpace
+from pbio_spark.connectors.gateways.evpath import ThinSettings
+from pbio_spark.connectors.gateways.grid import Handed, text_to_handed
+from pbio_spark.connectors.gateways.text import to_address
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.gateways.evpath import ThinSettings
-from pbio_spark.gateways.grid import Handed, text_to_handed
-from pbio_spark.gateways.text import to_address
 from tests.command import Ran
-from tests.gateways.evpath.streams import running, thin_stream
-from tests.gateways.grid.samples import LOAD, NAME
-from tests.gateways.grid.spaces import loads_in, new_space, serving, submit
+from tests.connectors.gateways.evpath.streams import running, thin_stream
+from tests.connectors.gateways.grid.samples import LOAD, NAME
+from tests.connectors.gateways.grid.spaces import loads_in, new_space, serving, submit
 
 ROW = {"Load1": 1.5, "Load5": 2.5, "Load15": 3.5, "HostName": "h", "TimeStamp": "2000-11-09T21:51:45Z"}
 

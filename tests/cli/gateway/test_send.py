@@ -18,13 +18,13 @@ import pytest
 
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.cli.gateway import _set_by_signals
-from pbio_spark.gateways.config import Tls
-from pbio_spark.gateways.evpath import Stone, ThinGateway, ThinSettings
-from pbio_spark.gateways.grid import GridGateway, GridSettings
-from pbio_spark.gateways.server import Listener, Server
+from pbio_spark.connectors.gateways.config import Tls
+from pbio_spark.connectors.gateways.evpath import Stone, ThinGateway, ThinSettings
+from pbio_spark.connectors.gateways.grid import GridGateway, GridSettings
+from pbio_spark.connectors.gateways.server import Listener, Server
 from tests.channels.spaces import READING, reading
 from tests.command import Ran
-from tests.gateways.certificates import certificate
+from tests.connectors.gateways.certificates import certificate
 
 
 def space_at(folder: Path) -> str:
@@ -36,7 +36,7 @@ def space_at(folder: Path) -> str:
 def test_a_peer_that_closes_the_connection_is_an_error_of_its_own(
     pbio: Callable[..., Ran], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pbio_spark.gateways.evpath.outward._WATCH", 600.0)
+    monkeypatch.setattr("pbio_spark.connectors.gateways.evpath.outward._WATCH", 600.0)
     space = space_at(tmp_path)
     with socket.create_server(("127.0.0.1", 0)) as listener:
         threading.Thread(target=lambda: listener.accept()[0].close()).start()

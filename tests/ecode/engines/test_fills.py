@@ -15,7 +15,7 @@ from ecode.columns.binding import ColumnBinding
 from ecode.columns.inputs import input_buffers
 from ecode.interpreter.row import Row
 from ecode.types import FLOAT32, FLOAT64, INT8, INT16, INT32, INT64, UINT16, UINT32, Array, Field, record
-from tests.columns.checked import CheckedKernel
+from tests.engine.columns.checked import CheckedKernel
 from tests.selection import LONG
 
 SIZES = {"n": INT32, "m": INT64}

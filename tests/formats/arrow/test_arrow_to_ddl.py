@@ -12,7 +12,7 @@ from ecode.types import (
     Notes,
     record,
 )
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl, arrow_to_spark_json
 from pbio_spark.formats.arrow.schema import (
     TABLE,

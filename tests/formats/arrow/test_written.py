@@ -12,15 +12,15 @@ from chispa import assert_df_equality
 
 from ecode.types import INT32, STRING, Field, Record, Ref, Struct, record
 from pbio_spark import Array, Format, read
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Submission
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import NOTES
 from pbio_spark.formats.format import OptInfo
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.wire import FileWriter, decode
-from tests.columns.encode.test_generate import encode_rows
+from tests.engine.columns.encode.test_generate import encode_rows
 from tests.ffs_library import read_file
 from tests.spark.by_hand import save
 

@@ -14,7 +14,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import FieldLayout, Format, OptInfo, StructLayout
 from pbio_spark.formats.body.layouts import MAX_BODY, body_to_layouts, layouts_to_body
 from pbio_spark.testing.strategies import formats

@@ -30,7 +30,7 @@ from ecode.types import (
     Type,
     record,
 )
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format, OptInfo
 from pbio_spark.formats.body.opt_info import EVOL, NOTES, FormatTransform, opt_info_to_transforms
 from pbio_spark.formats.layout import record_to_format

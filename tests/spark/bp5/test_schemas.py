@@ -9,13 +9,13 @@ import pytest
 from chispa import assert_df_equality
 from pyspark.errors import PySparkException
 
-from pbio_spark.bp5.table.options import parse_bp5_options
-from pbio_spark.bp5.table.plan import scan_to_read_plan
-from pbio_spark.bp5.table.scan import scan_datasets
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Scope
-from tests.bp5.test_golden import GOLDEN
-from tests.bp5.values import read
+from pbio_spark.base.errors import PbioError
+from pbio_spark.connectors.bp5.table.options import parse_bp5_options
+from pbio_spark.connectors.bp5.table.plan import scan_to_read_plan
+from pbio_spark.connectors.bp5.table.scan import scan_datasets
+from pbio_spark.tables.options.options import Scope
+from tests.connectors.bp5.test_golden import GOLDEN
+from tests.connectors.bp5.values import read
 
 TEXT, REAL, WHOLE, LIST = pa.string(), pa.float64(), pa.int64(), pa.list_
 COMPLEX = pa.struct([("re", REAL), ("im", REAL)])

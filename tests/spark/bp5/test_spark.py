@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import pytest
 
-from tests.bp5.made import Maker, make
-from tests.bp5.test_corpus import expected_rows
-from tests.bp5.test_golden import GOLDEN, REFUSED
-from tests.bp5.values import spelled
+from tests.connectors.bp5.made import Maker, make
+from tests.connectors.bp5.test_corpus import expected_rows
+from tests.connectors.bp5.test_golden import GOLDEN, REFUSED
+from tests.connectors.bp5.values import spelled
 from tests.corpus import bp5_folder, bp5_sets
 
 if TYPE_CHECKING:

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from pbio_spark.bp5.data import flat
-from pbio_spark.bp5.folder import DatasetFolder
-from tests.bp5.test_golden import GOLDEN
-from tests.bp5.values import plan, read
+from pbio_spark.connectors.bp5.data import flat
+from pbio_spark.connectors.bp5.folder import DatasetFolder
+from tests.connectors.bp5.test_golden import GOLDEN
+from tests.connectors.bp5.values import plan, read
 
 SETS = dict(
     [
@@ -35,7 +35,7 @@ def tasks(path: Path, **options: str) -> list[list[dict[str, Any]]]:
 def test_shares_of_a_step_have_its_rows_once(
     name: str, rows: str, share: int, most: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pbio_spark.bp5.table.plan.OPEN_COST", 0)
+    monkeypatch.setattr("pbio_spark.connectors.bp5.table.plan.OPEN_COST", 0)
     monkeypatch.setattr(flat, "LEAST", 1)
     path = GOLDEN / f"{name}.bp"
     options = {"rows": rows, "maxBatchBytes": most, **({"variables": SETS[name]} if rows == "elements" else {})}
@@ -54,7 +54,7 @@ def test_a_task_for_blocks_reads_few_files(monkeypatch: pytest.MonkeyPatch) -> N
         return own(self, name, offset, target)
 
     monkeypatch.setattr(DatasetFolder, "read_into", read_into)
-    monkeypatch.setattr("pbio_spark.bp5.table.plan.OPEN_COST", 0)
+    monkeypatch.setattr("pbio_spark.connectors.bp5.table.plan.OPEN_COST", 0)
     touched.append(set())
     reader, _ = plan(GOLDEN / "writers.bp", rows="blocks", maxPartitionBytes=1000, toStep=1)
     shares = 0
@@ -71,7 +71,7 @@ def test_a_task_for_blocks_reads_few_files(monkeypatch: pytest.MonkeyPatch) -> N
 def test_a_damaged_step_is_one_row_however_many_share_it(
     rows: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pbio_spark.bp5.table.plan.OPEN_COST", 0)
+    monkeypatch.setattr("pbio_spark.connectors.bp5.table.plan.OPEN_COST", 0)
     path = tmp_path / "run.bp"
     shutil.copytree(GOLDEN / "blocks.bp", path)
     meta = bytearray((path / "md.0").read_bytes())

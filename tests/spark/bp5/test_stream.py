@@ -10,13 +10,13 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
-from pbio_spark.bp5.table.follower import FolderFollower
-from pbio_spark.bp5.table.options import parse_bp5_options
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Scope
+from pbio_spark.base.errors import PbioError
+from pbio_spark.connectors.bp5.table.follower import FolderFollower
+from pbio_spark.connectors.bp5.table.options import parse_bp5_options
 from pbio_spark.spark.stream import StreamReader
-from tests.bp5.made import Maker, make
-from tests.bp5.values import read
+from pbio_spark.tables.options.options import Scope
+from tests.connectors.bp5.made import Maker, make
+from tests.connectors.bp5.values import read
 from tests.spark.local import next_offset
 
 SCHEMA = pa.schema([("step", pa.int64()), ("t", pa.int64()), ("x", pa.list_(pa.float64()))])

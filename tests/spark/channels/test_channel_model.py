@@ -13,9 +13,9 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Modulator, problems
 from pbio_spark.channels.log.log import FolderLog
-from pbio_spark.errors import PbioError
 from pbio_spark.spark.compat import VERSION
 from tests.channels.clock import DAY, Clock
 from tests.channels.sensors import V1, VERSIONS, row

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from ecode.types import FLOAT64, Field, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Modulator
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.record_json import record_to_json
 from tests.channels.derive.replay import check
 from tests.conftest import ROOT

@@ -12,11 +12,11 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 
 import pbio_spark as pbio
 from tests.channels import sensors
+from tests.connectors.gateways.grid.spaces import archive, serving
 from tests.evolution import model
 from tests.evolution.folders import to_schema
 from tests.evolution.histories import History, list_numbers, spell_step
 from tests.evolution.reads import flatten, is_same
-from tests.gateways.grid.spaces import archive, serving
 from tests.selection import LONG
 from tests.spark.channels import test_channel_model as durable
 

@@ -8,13 +8,13 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.indexing import index_file
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.wire import FileWriter, ItemKind, Scanner
-from pbio_spark.wire.hints.sidecar import write_sidecar
+from pbio_spark.wire.indexes.sidecar import write_sidecar
 from tests.spark.samples import MIDDLE, formatted, reading
 
 NOW = 1_700_000_000

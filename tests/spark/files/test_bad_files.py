@@ -15,7 +15,7 @@ from pyspark.sql.types import (
     StructType,
 )
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.wire import encode
 from tests.spark.files.test_reader import WIDE
 from tests.spark.local import load

@@ -10,7 +10,7 @@ import pyarrow as pa
 import pytest
 from pyspark import TaskContext
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.spark import overwrite_guard as being_read
 from pbio_spark.spark.overwrite_guard import EXECUTION, FOLDERS
 from tests.spark.by_hand import Context, save

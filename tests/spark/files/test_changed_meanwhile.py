@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files import prefetch
@@ -21,7 +21,7 @@ from pbio_spark.tables.files.indexing import index_file
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.planning import Split
 from pbio_spark.wire import FileWriter
-from pbio_spark.wire.hints.sidecar import STEP, write_sidecar
+from pbio_spark.wire.indexes.sidecar import STEP, write_sidecar
 from tests.spark.local import batches, plan
 from tests.spark.samples import MIDDLE, write_readings
 

@@ -20,12 +20,12 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pb
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage import compressed
 from pbio_spark.storage.files import opened
 from pbio_spark.tables.base import TriggerLimits
 from pbio_spark.tables.file_stream.stream import FileStream
+from pbio_spark.tables.options.options import Options
 from tests.selection import missing
 from tests.spark.by_hand import save
 from tests.spark.local import batches, load, plan

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from ecode.types import INT32, Field, record
+from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.planning.compile import compile_converter
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import MemoryStore
-from pbio_spark.reading.plan import ReadPlan
-from pbio_spark.reading.planning.compile import compile_converter
 from pbio_spark.tables.files import indexing as file_indexes
 from pbio_spark.tables.files.format_lookup import EarlierFormats
 from pbio_spark.tables.files.indexing import index_file, index_files
@@ -19,7 +19,7 @@ from pbio_spark.tables.files.planning import Split, plan_partitions
 from pbio_spark.tables.files.skipping import Skip
 from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.wire import Item, ItemKind
-from pbio_spark.wire.hints.sidecar import write_sidecar
+from pbio_spark.wire.indexes.sidecar import write_sidecar
 from tests.plans import changed, plan_of
 from tests.spark.files.test_hints import FORMATS, FS, SCHEMA, SPLIT, Sample
 

@@ -21,7 +21,7 @@ import pytest
 from pyspark.sql.types import LongType, StructField, StructType
 
 import pbio_spark as pbio
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from tests.odd.permissions import bound_by_permissions
 from tests.selection import LONG
 from tests.spark.files.random_folder import NOW, RandomFolder

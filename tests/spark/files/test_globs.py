@@ -10,9 +10,9 @@ from py4j.protocol import Py4JJavaError
 from pyspark.errors import AnalysisException
 from pyspark.sql import SparkSession
 
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options
+from pbio_spark.base.errors import PbioError
 from pbio_spark.tables.files.listing import list_files
+from pbio_spark.tables.options.options import Options
 
 pytestmark = pytest.mark.spark
 

@@ -21,20 +21,20 @@ import pytest
 from fsspec.implementations.local import LocalFileSystem
 
 from ecode.types import INT32, STRING, Field, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.verify import Walk
-from pbio_spark.errors import PbioError
+from pbio_spark.engine.reading.parts import read_batches
+from pbio_spark.engine.reading.plan import METADATA_TYPE, FilePart, ReadPlan
+from pbio_spark.engine.reading.planning.compile import compile_converter
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.options.options import Options
-from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import METADATA_TYPE, FilePart, ReadPlan
-from pbio_spark.reading.planning.compile import compile_converter
 from pbio_spark.tables.files import indexing as file_indexes
 from pbio_spark.tables.files.indexing import index_file, index_files
 from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.files.planning import plan_partitions
 from pbio_spark.tables.files.splits import read_splits
+from pbio_spark.tables.options.options import Options
 from pbio_spark.wire import FileWriter, ItemKind, Scanner, attribute, items_to_json
-from pbio_spark.wire.hints.sidecar import _digest, file_index_to_json, read_sidecar, sidecar_path, write_sidecar
+from pbio_spark.wire.indexes.sidecar import _digest, file_index_to_json, read_sidecar, sidecar_path, write_sidecar
 from tests.plans import changed, plan_of
 from tests.selection import LONG
 

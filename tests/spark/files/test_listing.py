@@ -10,12 +10,12 @@ import fsspec
 import pyarrow as pa
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options
 from pbio_spark.tables.files.listing import list_files
 from pbio_spark.tables.files.partitions import partition_schema, partition_value
 from pbio_spark.tables.files.planning import files_to_read, scan_files
+from pbio_spark.tables.options.options import Options
 
 
 @pytest.fixture

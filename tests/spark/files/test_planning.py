@@ -13,17 +13,17 @@ import pytest
 from pyspark.sql.types import LongType, StructField, StructType
 
 from ecode.types import INT32, STRING, Field, record
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.options.options import Options
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files import indexing as file_indexes
 from pbio_spark.tables.files.indexing import index_file, index_files
 from pbio_spark.tables.files.listing import list_files
 from pbio_spark.tables.files.planning import plan_partitions
+from pbio_spark.tables.options.options import Options
 from pbio_spark.wire import FileWriter
-from pbio_spark.wire.hints.sidecar import (
+from pbio_spark.wire.indexes.sidecar import (
     STEP,
     FileIndex,
     SplitPoint,

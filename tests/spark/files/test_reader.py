@@ -22,7 +22,7 @@ from pyspark.sql.types import (
 )
 
 from ecode.types import CHAR, INT32, STRING, UINT64, Array, Field, Ref, Struct, record
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.wire import FileWriter, encode
 from tests.spark.local import load, plan, source

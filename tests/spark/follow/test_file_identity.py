@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.file_stream.digest import BLOCK, Digest, Mark, read_marks
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress, progress_from_json, progress_to_json

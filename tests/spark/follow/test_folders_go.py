@@ -13,7 +13,7 @@ import pytest
 from pyspark.sql.datasource import InputPartition
 from pyspark.sql.types import LongType, StructField, StructType
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.datasource import PbioDataSource
 from pbio_spark.spark.stream import StreamReader
 from tests.odd.permissions import bound_by_permissions

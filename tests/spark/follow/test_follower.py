@@ -11,13 +11,13 @@ from typing import Any
 
 import pytest
 
-from pbio_spark.bp5.table.progress import json_to_progress
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import json_to_offset
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options
+from pbio_spark.connectors.bp5.table.progress import json_to_progress
 from pbio_spark.tables.file_stream.follower import FileFollower
 from pbio_spark.tables.file_stream.progress import Progress, progress_from_json, progress_to_json
 from pbio_spark.tables.file_stream.stat import short_id
+from pbio_spark.tables.options.options import Options
 from pbio_spark.wire import FileWriter, ItemKind, Scanner, decode
 from tests.spark.samples import MIDDLE, OLD, OTHER, formatted, reading, write_readings
 

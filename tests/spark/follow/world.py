@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from pyspark.sql.types import LongType, StructField, StructType
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.compat import VERSION, ReadAllAvailable, ReadMaxFiles
 from pbio_spark.spark.datasource import PbioDataSource
 from pbio_spark.spark.stream import StreamReader

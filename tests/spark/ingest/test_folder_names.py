@@ -6,9 +6,9 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.options.from_python import options_of
-from pbio_spark.options.options import Scope
 from pbio_spark.tables.files.table import FileTable
+from pbio_spark.tables.options.from_python import options_of
+from pbio_spark.tables.options.options import Scope
 
 
 @pytest.mark.parametrize("is_stored", [True, False])

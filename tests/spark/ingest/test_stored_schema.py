@@ -11,10 +11,10 @@ import pytest
 from pyspark.sql.types import StructType
 
 import pbio_spark as pbio
+from pbio_spark.base.stored_formats import UPGRADE
 from pbio_spark.spark.arrow import spark_to_arrow
 from pbio_spark.tables.file_stream.progress import progress_from_json
 from pbio_spark.tables.stored_schema import location
-from pbio_spark.versions import UPGRADE
 from tests.spark.by_hand import save, stage, write_stream
 from tests.spark.ingest.job import Job, typed
 

@@ -12,12 +12,12 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pb
-from pbio_spark.bp5.table.options import Bp5Options
-from pbio_spark.options.options import Options, option_name
+from pbio_spark.connectors.bp5.table.options import Bp5Options
 from pbio_spark.spark.bp5 import Bp5DataSource
-from tests.bp5.made import Maker, make
-from tests.bp5.series import write_series
-from tests.buckets.webhdfs import serving
+from pbio_spark.tables.options.options import Options, option_name
+from tests.connectors.bp5.made import Maker, make
+from tests.connectors.bp5.series import write_series
+from tests.storage.webhdfs import serving
 
 SEEN = {Options: set(), Bp5Options: set()}
 

@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from docs.reference.generate import PAGES
-from pbio_spark.bp5.table.options import Bp5Options
-from pbio_spark.errors import PbioError
-from pbio_spark.options.from_python import options_of, options_to_strings
-from pbio_spark.options.options import Options, Scope, option_name, options_to_key
-from pbio_spark.options.parse import MAY_BE_EMPTY, OF_OTHER_SOURCES, parse_options, parse_table, paths_of
+from pbio_spark.base.errors import PbioError
+from pbio_spark.connectors.bp5.table.options import Bp5Options
+from pbio_spark.tables.options.from_python import options_of, options_to_strings
+from pbio_spark.tables.options.options import Options, Scope, option_name, options_to_key
+from pbio_spark.tables.options.parse import MAY_BE_EMPTY, OF_OTHER_SOURCES, parse_options, parse_table, paths_of
 
 
 @pytest.mark.parametrize(

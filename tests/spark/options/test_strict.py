@@ -6,10 +6,10 @@ import pytest
 
 import pbio_spark as pbio
 from pbio_spark.functions import from_pbio
-from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import HADOOP, parse_options
 from pbio_spark.spark.compat import VERSION
 from pbio_spark.storage.hadoop import wanted
+from pbio_spark.tables.options.options import Scope
+from pbio_spark.tables.options.parse import HADOOP, parse_options
 from tests.adapter import adapter
 from tests.evolution.test_read_doubts import LENGTHS, M
 from tests.evolution.test_rules import fill

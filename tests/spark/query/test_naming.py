@@ -11,14 +11,14 @@ import pytest
 from pyspark.sql.types import DoubleType, StructField, StructType
 
 import pbio_spark as pbio
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record, record_to_json
 from pbio_spark.formats.store import FolderStore
-from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import parse_options
+from pbio_spark.tables.options.options import Scope
+from pbio_spark.tables.options.parse import parse_options
 from pbio_spark.wire import FileWriter
 from tests.plans import bind
 from tests.spark.local import load

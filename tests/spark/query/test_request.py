@@ -5,11 +5,11 @@ from __future__ import annotations
 import pyarrow as pa
 import pytest
 
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
-from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import parse_options
+from pbio_spark.tables.options.options import Scope
+from pbio_spark.tables.options.parse import parse_options
 from tests.plans import bind
 
 TEXT = '{"M": {"a": "int32"}}'

@@ -13,14 +13,14 @@ import pytest
 from pyspark.sql.types import DataType, DoubleType, IntegerType, LongType, StringType, StructField, StructType
 
 from ecode.types import FLOAT64, INT64, Field, Notes, record
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.formats import Format
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record, record_to_json
-from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import parse_options
-from pbio_spark.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.tables.options.options import Scope
+from pbio_spark.tables.options.parse import parse_options
 from pbio_spark.tables.query.request import options_to_request
 from pbio_spark.wire import FileWriter
 from tests.spark.local import load, plan

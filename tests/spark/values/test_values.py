@@ -11,12 +11,12 @@ import pytest
 from pyspark.sql.types import StructType
 
 from ecode.types import CHAR, ENUMERATION, FLOAT64, INT32, INT64, STRING, Array, Field, Notes, Ref, Struct, record
-from pbio_spark.columns.defaults import default_of
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.columns.defaults import default_of
+from pbio_spark.engine.reading.null_check import unexpected_nulls
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import FieldRule, Mapped
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.reading.null_check import unexpected_nulls
 from pbio_spark.wire import FileWriter
 from tests.spark.local import load
 

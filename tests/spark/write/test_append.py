@@ -10,15 +10,15 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import INT64, Field, record
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FolderStore
-from pbio_spark.options.options import Options
 from pbio_spark.spark.writer import OVERWRITES
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.locations import locate
 from pbio_spark.tables.files.indexing import SAMPLED
 from pbio_spark.tables.files.listing import list_files
+from pbio_spark.tables.options.options import Options
 from pbio_spark.wire import Scanner
 from tests.spark.by_hand import save
 from tests.spark.local import load

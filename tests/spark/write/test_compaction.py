@@ -5,7 +5,7 @@ import pytest
 
 import pbio_spark as pbio
 from tests.adapter import adapter
-from tests.frames.test_rewrite import add, folders, read
+from tests.tables.frames.test_rewrite import add, folders, read
 
 pytestmark = pytest.mark.spark
 

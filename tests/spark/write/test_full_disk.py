@@ -12,7 +12,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from tests.spark.by_hand import save
 from tests.spark.local import load
 

@@ -15,10 +15,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from pyspark.sql import SparkSession
 
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options
+from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.writer import OVERWRITES, PbioWriter
 from pbio_spark.tables.files.listing import list_files
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.write.folders import FolderColumns
 from pbio_spark.tables.write.overwrite import replaced_files
 from tests.odd.permissions import bound_by_permissions

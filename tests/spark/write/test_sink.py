@@ -11,8 +11,8 @@ from pyspark.errors import AnalysisException
 
 import pbio_spark as pb
 from pbio_spark.tables.write import job, sink, staging
-from tests.buckets.conftest import azure, store
 from tests.spark.by_hand import QUERY, save, stage, stream_writer, task
+from tests.storage.conftest import azure, store
 
 __all__ = ["azure", "store"]
 

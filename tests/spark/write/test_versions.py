@@ -6,7 +6,7 @@ from pyspark.sql.functions import struct
 import pbio_spark as pbio
 from tests.evolution.test_placing import EUROS, TO_EUROS, make_orders
 from tests.evolution.test_writes import column
-from tests.frames.test_rewrite import add, read
+from tests.tables.frames.test_rewrite import add, read
 
 
 def test_a_stream_takes_the_history_along(spark, tmp_path):

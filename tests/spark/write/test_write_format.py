@@ -9,17 +9,17 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import CHAR, FLOAT32, FLOAT64, INT32, UINT8, UINT32, Array, Field, Pointer, Ref, Struct, record
-from pbio_spark.columns.encode.encoder import format_to_encoder
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.columns.encode.encoder import format_to_encoder
+from pbio_spark.engine.reading.parts import read_batches
+from pbio_spark.engine.reading.plan import FilePart
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FolderStore
-from pbio_spark.options.options import Scope
-from pbio_spark.options.parse import parse_options
-from pbio_spark.reading.parts import read_batches
-from pbio_spark.reading.plan import FilePart
+from pbio_spark.tables.options.options import Scope
+from pbio_spark.tables.options.parse import parse_options
 from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.target import WriteMode, WriteTarget
 from pbio_spark.wire import FileWriter, encode

@@ -14,14 +14,14 @@ from pyspark.errors import PySparkException
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql.types import LongType, StructType
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options
 from pbio_spark.spark.writer import PbioWriter, TaskMessage
 from pbio_spark.storage.version import FileVersion
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.write.folders import FolderColumns
 from pbio_spark.wire import ItemKind, Scanner, decode
-from pbio_spark.wire.hints.sidecar import file_index_from_json, sidecar_path
+from pbio_spark.wire.indexes.sidecar import file_index_from_json, sidecar_path
 from tests.channels.spaces import COUNT, again, values
 from tests.spark.local import plan
 from tests.wire.samples import blocks_of

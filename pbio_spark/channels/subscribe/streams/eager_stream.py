@@ -8,6 +8,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.derive.modulator import Modulator
 from pbio_spark.channels.log.history import has_events
 from pbio_spark.channels.log.state import ChannelInfo
@@ -18,7 +19,6 @@ from pbio_spark.channels.presence.subscribers import ANONYMOUS, EXPIRE_AFTER
 from pbio_spark.channels.presence.watch import release
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.refusals import CodeRefusals
-from pbio_spark.errors import PbioError
 
 if TYPE_CHECKING:
     from pbio_spark.channels.space import ChannelSpace

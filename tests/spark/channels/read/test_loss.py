@@ -12,10 +12,10 @@ from typing import TypeAlias
 import pyarrow as pa
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Columns
 from pbio_spark.channels.layout import DATA
 from pbio_spark.channels.log import history
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT
 from tests.spark.channels.query import Query
 from tests.spark.local import batches, plan

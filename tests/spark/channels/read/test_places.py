@@ -13,9 +13,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.errors import PbioError
-from pbio_spark.tables.channels.tasks import pack
+from pbio_spark.channels.table.tasks import pack
 from tests.channels.spaces import COUNT
 from tests.spark.channels.query import columns
 from tests.spark.channels.read.test_read import ALL, NOW, filled, numbers, refusal
@@ -46,7 +46,7 @@ def test_groups_are_packed_in_the_order_of_the_log(space: ChannelSpace) -> None:
 
 def test_with_a_filter_a_task_reads_more(space: ChannelSpace, monkeypatch: pytest.MonkeyPatch) -> None:
     space.compact()
-    monkeypatch.setattr("pbio_spark.tables.channels.tasks.PARTITION_BYTES", 150)
+    monkeypatch.setattr("pbio_spark.channels.table.tasks.PARTITION_BYTES", 150)
     assert len(plan(space.root, channel="counts").partitions()) > 1
     keeps_all = "{ return 1; }"
     assert len(plan(space.root, channel="counts", filter=keeps_all).partitions()) == 1

@@ -14,9 +14,9 @@ from hypothesis import strategies as st
 from pyspark.sql.types import StructType
 
 from ecode.types import INT32, Field, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Submission
 from pbio_spark.channels.publish.submission import Columns
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from tests.channels.spaces import COUNT, NEW, OLD, READING, everything, reading
 from tests.spark.channels.query import Query, columns

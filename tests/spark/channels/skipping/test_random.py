@@ -14,11 +14,11 @@ import pytest
 
 from ecode.columns import batch
 from ecode.types import FLOAT32, FLOAT64, INT8, STRING, Field, Record, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, problems
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.record_json import record_to_json
 from tests.channels.spaces import NEW, again
-from tests.columns.checked import CheckedKernel
+from tests.engine.columns.checked import CheckedKernel
 from tests.selection import LONG
 from tests.spark.channels.query import Query
 from tests.spark.channels.skipping.made import COMMON, OF_CHANNEL, new_space, publish_records, publish_rows

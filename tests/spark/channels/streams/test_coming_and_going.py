@@ -6,8 +6,8 @@ import pyarrow as pa
 import pytest
 
 from ecode.types import FLOAT64, INT32, Field, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import COUNT
 from tests.spark.channels.query import Query, columns
 from tests.spark.channels.streams.published import EARLIEST, publish

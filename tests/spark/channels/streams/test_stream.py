@@ -14,10 +14,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from ecode.types import INT32, Field, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Submission
 from pbio_spark.channels.log import reader
 from pbio_spark.channels.subscribe import follower
-from pbio_spark.errors import PbioError
 from pbio_spark.formats.layout import record_to_format
 from tests.channels.spaces import COUNT
 from tests.spark.channels.query import Query

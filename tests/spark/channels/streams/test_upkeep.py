@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.channels.log import reader
-from pbio_spark.errors import PbioError
 from tests.channels.clock import Clock
 from tests.channels.spaces import COUNT
 from tests.spark.channels.query import Query

@@ -9,8 +9,8 @@ import pytest
 
 import ecode
 from ecode.types import FLOAT64, INT64, Field, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace
-from pbio_spark.errors import PbioError
 from tests.channels.derive.replay import check
 from tests.channels.spaces import everything, values
 from tests.spark.by_hand import run_task, stream_writer, write, write_stream, writer

@@ -7,9 +7,9 @@ from typing import Any
 import pyarrow as pa
 import pytest
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Publisher
 from pbio_spark.channels.publish import task as channel_task
-from pbio_spark.errors import PbioError
 from pbio_spark.spark import channel_writer as channel_writer
 from pbio_spark.spark.channel_writer import TaskEvents
 from tests.channels.spaces import everything

@@ -13,10 +13,10 @@ import pytest
 
 from ecode.native import compile as compiler
 from ecode.types import INT32, Field, Notes, record
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace
 from pbio_spark.channels.publish import task as channel_task
 from pbio_spark.channels.upkeep.check import leftovers, problems
-from pbio_spark.errors import PbioError
 from tests.channels.spaces import everything, values
 from tests.spark.by_hand import run_task, stream_writer, write, write_stream, writer
 from tests.spark.channels.conftest import STOCK

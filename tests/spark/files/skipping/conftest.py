@@ -6,7 +6,7 @@ import pytest
 
 from ecode.columns import batch
 from pbio_spark.tables.files import indexing as file_indexes
-from tests.columns.checked import CheckedKernel
+from tests.engine.columns.checked import CheckedKernel
 
 
 @pytest.fixture(autouse=True)

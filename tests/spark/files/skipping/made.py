@@ -32,11 +32,11 @@ from ecode.types import (
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.layout import record_to_format
-from pbio_spark.options.options import Options
 from pbio_spark.tables.files.indexing import index_file
 from pbio_spark.tables.files.listing import list_files
+from pbio_spark.tables.options.options import Options
 from pbio_spark.wire import FileWriter
-from pbio_spark.wire.hints.sidecar import FileIndex, write_sidecar
+from pbio_spark.wire.indexes.sidecar import FileIndex, write_sidecar
 
 FS = LocalFileSystem()
 

@@ -14,15 +14,15 @@ import numpy as np
 import pytest
 
 import pbio_spark as pbio
+from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.verify import range_problems
-from pbio_spark.errors import PbioError
-from pbio_spark.options.options import Options
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files import planning, prefetch, splits
 from pbio_spark.tables.files.indexing import index_file
 from pbio_spark.tables.files.listing import list_files
+from pbio_spark.tables.options.options import Options
 from pbio_spark.wire import FileWriter, Scanner
-from pbio_spark.wire.hints.sidecar import _digest, read_sidecar, sidecar_path, write_sidecar
+from pbio_spark.wire.indexes.sidecar import _digest, read_sidecar, sidecar_path, write_sidecar
 from tests.spark.files.skipping.made import FORMATS, FS, index
 
 

@@ -28,15 +28,15 @@ from ecode.types import (
     Field,
     record,
 )
-from pbio_spark.columns import format_to_encoder
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.columns import format_to_encoder
+from pbio_spark.engine.reading.ranges import ranges_kernel
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import record_to_json
-from pbio_spark.options.options import Options
-from pbio_spark.reading.ranges import ranges_kernel
 from pbio_spark.tables.files.indexing import index_file
 from pbio_spark.tables.files.listing import list_files
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.write import file as output
 from pbio_spark.wire import FileWriter, Scanner, decode
 from tests.selection import LONG

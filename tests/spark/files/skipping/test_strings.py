@@ -10,8 +10,8 @@ import pbio_spark as pbio
 from pbio_spark.cli.verify import range_problems
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.version import FileVersion
-from pbio_spark.wire.hints.ranges import TEXT
-from pbio_spark.wire.hints.sidecar import read_sidecar
+from pbio_spark.wire.indexes.ranges import TEXT
+from pbio_spark.wire.indexes.sidecar import read_sidecar
 from tests.spark.files.skipping.made import FS, index
 
 LONG = "k" * TEXT

@@ -9,12 +9,12 @@ import pytest
 from pyspark.sql.types import IntegerType, StructType
 
 import pbio_spark as pbio
-from pbio_spark.errors import PbioError
+from pbio_spark.base.errors import PbioError
 from pbio_spark.spark import reader as reader_module
 from pbio_spark.spark.reader import BatchReader
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.wire import FileWriter
-from pbio_spark.wire.hints.sidecar import read_sidecar, write_sidecar
+from pbio_spark.wire.indexes.sidecar import read_sidecar, write_sidecar
 from tests.spark.files.skipping.made import FORMATS, FS, index
 from tests.spark.local import plan
 

@@ -1,0 +1,14 @@
+"""What every other package needs. Nothing here knows records.
+
+errors          `PbioError`, with a stable code and the facts that locate the problem
+doubts          warnings about what a value means, which `strict` makes errors
+remedies        the hint of an error, in the options of the command or stream that shows it
+stored_formats  the version of each format that this package stores
+plugins         what the core takes from channels and connectors
+moved           the import paths of earlier releases
+extras          optional libraries, and what to install if one is missing
+keywords        misspelled keyword arguments
+quantities      sizes and durations, as users write them
+text, markup    untrusted text made harmless, for terminals and for HTML
+name_clashes    other projects' packages called `ecode` or `morph`
+"""

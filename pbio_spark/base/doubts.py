@@ -1,0 +1,127 @@
+"""A doubt is a place where the product cannot tell what the values of a column mean. `report_doubt` reports each one.
+
+By default a doubt is one warning for each query. `strict=all` makes every doubt an error. `strict=true` makes errors
+only of those that release 1.4.0 knew, so that a later release stops no job that ran before.
+
+>>> doubt = Doubt("PBIO_AMBIGUOUS_VERSION", "'load' fits two meanings", "give writeFormat=node@1", "load")
+>>> try:
+...     report_doubt(doubt, strict=True)
+... except PbioError as error:
+...     print(error)
+[PBIO_AMBIGUOUS_VERSION] 'load' fits two meanings
+  at: field $.load
+  hint: give writeFormat=node@1
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Literal, TypeAlias
+
+from ecode.errors import printable
+from pbio_spark.base.errors import PbioError, path_to_text
+
+STRICT_VARIABLE = "PBIO_STRICT"
+STRICT_WORDS: dict[str, Strict] = {"false": False, "true": True, "all": "all"}
+
+Strict: TypeAlias = bool | Literal["all"]
+
+_log = logging.getLogger("pbio_spark.source")
+_collected: ContextVar[dict[Strict, PbioError] | None] = ContextVar("collected", default=None)
+
+
+@dataclass(frozen=True, slots=True)
+class Doubt:
+    """
+    Attributes:
+        code: one of `errors.CODES`.
+        reason: a sentence that names the column and the versions.
+        hint: what settles the doubt, spelled so that a user can copy it.
+        column: the path of the column, with dots; empty if the doubt concerns all columns.
+        versions: those that the column may mean, each as `name@N`.
+        is_advice: whether the values are certain, and only a habit is risky. It stays a warning in a strict job.
+        is_new: whether release 1.4.0 raised nothing for the same call. It stays a warning under `strict=true`.
+        outcome: a sentence on what happens all the same. Only the warning has it.
+        level: that of the log's record.
+    """
+
+    code: str
+    reason: str
+    hint: str
+    column: str = ""
+    versions: tuple[str, ...] = ()
+    is_advice: bool = False
+    is_new: bool = False
+    outcome: str = ""
+    level: int = logging.WARNING
+
+    def is_error(self, strict: Strict | None) -> bool:
+        """Whether the doubt stops a job that has this value for `strict`."""
+        level = resolve_strict(strict)
+        if self.is_advice:
+            return False
+        return level == "all" if self.is_new else bool(level)
+
+    def to_error(self, place: str | None = None) -> PbioError:
+        field = path_to_text(self.column.split(".")) if self.column else None
+        versions = " or ".join(self.versions) or None
+        return PbioError(self.code, self.reason, file=place, format=versions, field=field, hint=self.hint)
+
+
+def resolve_strict(strict: Strict | None) -> Strict:
+    """Which doubts are errors. An option or argument decides if it is given, and otherwise the environment does.
+
+    Raises PBIO_BAD_OPTION if the variable has an unknown value.
+    """
+    if strict is not None:
+        return strict
+    text = os.environ.get(STRICT_VARIABLE, "").strip().lower()
+    spellings: dict[str, Strict] = {"": False, "0": False, "1": True, **STRICT_WORDS}
+    if text not in spellings:
+        raise PbioError("PBIO_BAD_OPTION", f"{STRICT_VARIABLE} cannot be {text[:80]!r}", hint="set it to all, 1 or 0")
+    return spellings[text]
+
+
+def report_doubt(
+    doubt: Doubt,
+    strict: Strict | None,
+    *,
+    place: str | None = None,
+    reported: set[Doubt] | None = None,
+    log: logging.Logger = _log,
+) -> None:
+    """Warn of a doubt, or in a strict job raise it. Call this before a row is stored or delivered.
+
+    Args:
+        strict: the option or argument of that name; None if it is not given.
+        place: the folder or channel concerned.
+        reported: the doubts of which this query has warned; the new one is added.
+    """
+    if doubt.is_error(strict):
+        raise doubt.to_error(place)
+    if (errors := _collected.get()) is not None:
+        for level in filter(doubt.is_error, STRICT_WORDS.values()):
+            errors.setdefault(level, doubt.to_error(place))
+    if reported is not None:
+        if doubt in reported:
+            return
+        reported.add(doubt)
+    where = f"{place}: " if place else ""
+    outcome = f". {doubt.outcome}" if doubt.outcome else ""
+    log.log(doubt.level, "[%s] %s", doubt.code, printable(f"{where}{doubt.reason}{outcome}; {doubt.hint}"))
+
+
+@contextmanager
+def collect_doubts() -> Iterator[dict[Strict, PbioError]]:
+    """For each value of `strict`, the error that a job would have raised in place of the warnings of a block."""
+    errors: dict[Strict, PbioError] = {}
+    token = _collected.set(errors)
+    try:
+        yield errors
+    finally:
+        _collected.reset(token)

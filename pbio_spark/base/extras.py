@@ -1,0 +1,49 @@
+"""Optional libraries: `require` imports one, and `install_hint` says how to install it."""
+
+from __future__ import annotations
+
+import importlib
+import shlex
+from types import ModuleType
+
+from pbio_spark.base.errors import PbioError
+
+EXTRAS = {
+    "spark": ("pyspark>=4.0.5", "pandas>=2.2,<3"),
+    "connect": ("pyspark[connect]>=4.0.5",),
+    "s3": ("s3fs>=2024.12",),
+    "azure": ("adlfs>=2026.2",),
+    "gcs": ("gcsfs>=2024.12",),
+    "hdfs": ("hdfs-native>=0.14.7",),
+    "viz": ("matplotlib>=3.9", "pandas>=2.2"),
+    "polars": ("polars>=1.32.3", "cloudpickle>=3.1.2"),
+    "duckdb": ("duckdb>=1.2",),
+    "bp5": ("blosc2>=2.5", "zfpy>=1.0.1"),
+    "c": ("libclang>=18.1.1",),
+    "kafka": ("confluent-kafka>=2.11",),
+    "testing": ("hypothesis>=6.140.2",),
+}
+"""The extras of pyproject.toml, to which a test holds this table. A zip for `--py-files` has no metadata to ask."""
+
+
+def install_hint(extra: str) -> str:
+    """The command that installs the libraries of an extra. It does not name this package, which no index has.
+
+    >>> install_hint("c")
+    "pip install 'libclang>=18.1.1'"
+    """
+    return shlex.join(("pip", "install", *EXTRAS[extra]))
+
+
+def require(module: str, extra: str) -> ModuleType:
+    """The module, which an optional extra installs. Raises PBIO_MISSING_EXTRA.
+
+    >>> require("no_such_library", "viz")
+    Traceback (most recent call last):
+    pbio_spark.base.errors.PbioError: [PBIO_MISSING_EXTRA] no_such_library is not installed
+      hint: pip install 'matplotlib>=3.9' 'pandas>=2.2'
+    """
+    try:
+        return importlib.import_module(module)
+    except ImportError:
+        raise PbioError("PBIO_MISSING_EXTRA", f"{module} is not installed", hint=install_hint(extra)) from None

@@ -1,0 +1,132 @@
+"""Options -> a follower of the log of the named channels."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+from functools import cached_property, partial
+from typing import Literal
+
+from ecode.suggest import did_you_mean
+from pbio_spark.base.errors import PbioError
+from pbio_spark.channels import (
+    ChannelInfo,
+    ChannelSpace,
+    EagerStream,
+    LogFollower,
+    LogOffset,
+    Modulator,
+    Position,
+    channel_format,
+    reinstate,
+)
+from pbio_spark.channels.table.backlog import StreamLag
+from pbio_spark.formats import Format
+from pbio_spark.tables.options.options import Options
+
+SHOWN = 10
+"""The most names of channels that an error lists."""
+
+
+class ChannelLog(LogFollower):
+    """The log of a space, for the channels that options name.
+
+    Attributes:
+        space: the space of the log.
+        eager: with the option `modulator`, the channel that is read in place of the named one.
+
+    Raises PBIO_UNKNOWN_CHANNEL for unknown names, and what `ChannelSpace.open` and `ChannelSpace.attach` raise.
+    """
+
+    def __init__(self, root: str, options: Options, types: Mapping[int, str], reader: str | None = None) -> None:
+        """
+        Args:
+            types: by the ID of a channel, the version of its type from which the query has its columns.
+            reader: the name under which sources know this reader; None for a new one.
+        """
+        # Under `strict=true`, the space's doubts about a query's modulator stay warnings, as in release 1.4.0.
+        self.space = ChannelSpace.open(root, strict="all" if options.strict == "all" else None)
+        self.eager: EagerStream | None = None
+        self._options = options
+        state = self.space.history.snapshot()
+        infos = [info.as_of(types.get(info.id)) for info in choose_channels(state.channels, options, root)]
+        if options.subscriber is not None:
+            reinstate(self.space.folder, self.space.history, {info.id for info in infos}, options.subscriber)
+        if options.modulator is not None:
+            (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
+            self.eager = EagerStream(self.space, parent, options_to_modulator(options), name, fail_on_loss=fail)
+            infos = [self.eager.info]
+        where = self.space.folder, self.space.history, infos
+        pattern, known = options.channel_pattern, state.version if self.eager is None else self.eager.info.id
+        super().__init__(*where, pattern=pattern, fail_on_loss=options.fail_on_data_loss, known=known)
+        self._follow_again = partial(LogFollower, *where, pattern=pattern, fail_on_loss=False, known=known)
+
+    @cached_property
+    def backlog(self) -> StreamLag:
+        return StreamLag(self._follow_again())
+
+    def first(self, default: Literal["earliest", "latest"], *, is_stream: bool = False) -> LogOffset:
+        """Where reading begins, by the options."""
+        if self._options.starting_timestamp is not None:
+            return (self.start_following if is_stream else self.start)(self._options.starting_timestamp)
+        starting = self._options.starting_offsets
+        if isinstance(starting, tuple):
+            return self.start(Position(*starting))
+        return self.start("latest" if (starting or default) == "latest" else "earliest")
+
+
+def options_to_modulator(options: Options) -> Modulator:
+    """The code for the sources, by the options."""
+    assert isinstance(options.modulator, Modulator)
+    return replace(options.modulator, parameters=options.parameters)
+
+
+def read_formats(root: str, options: Options) -> tuple[ChannelSpace, dict[int, Format]]:
+    """The space, and by their IDs the types of the named channels, or of what the code makes from one.
+
+    Raises PBIO_UNKNOWN_CHANNEL, what `ChannelSpace.open` raises, and for code what `ChannelSpace.attach` raises.
+    """
+    space = ChannelSpace.open(root)
+    infos = choose_channels(space.history.snapshot().channels, options, root)
+    if options.modulator is not None:
+        return space, {infos[0].id: space.derived_format(infos[0], options_to_modulator(options))}
+    return space, {info.id: channel_format(info, space.formats) for info in infos}
+
+
+def choose_channels(channels: Mapping[int, ChannelInfo], options: Options, root: str) -> list[ChannelInfo]:
+    """The channels that options name. Raises PBIO_UNKNOWN_CHANNEL."""
+    by_name = {info.name: info for info in channels.values()}
+    if options.channel_pattern is not None:
+        names = [name for name in by_name if re.fullmatch(options.channel_pattern, name)]
+    else:
+        names = list(dict.fromkeys(options.channels or (options.channel or "",)))
+    for name in names:
+        if name not in by_name:
+            raise PbioError(
+                "PBIO_UNKNOWN_CHANNEL",
+                f"unknown channel {name!r}",
+                file=root,
+                hint="to read several channels, use the option channels"
+                if name == options.channel and "," in name
+                else did_you_mean(name, by_name) or channels_hint(by_name),
+            )
+    return [by_name[name] for name in names]
+
+
+def suggest_channels(root: str) -> str:
+    """The channels of a space, for somebody who has read it as a plain folder."""
+    try:
+        return channels_hint([info.name for info in ChannelSpace.open(root).channels()])
+    except PbioError as error:
+        return f"but it cannot be read: {error}"
+
+
+def channels_hint(names: Collection[str]) -> str:
+    """
+    >>> channels_hint(["stocks"])
+    'the channels are stocks'
+    """
+    shown = ", ".join(sorted(names)[:SHOWN])
+    more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
+    return f"the channels are {shown}{more}" if names else "the space does not have channels yet"

@@ -1,0 +1,39 @@
+"""Explains to the user why a program trapped on a record."""
+
+from __future__ import annotations
+
+import ecode
+from ecode import TrapKind
+from morph.refusals import NOT_NULLABLE, find_refusal
+from pbio_spark.base.errors import PbioError
+from pbio_spark.formats import Format
+
+
+def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format) -> PbioError | None:
+    """Return the error for a trap in the named program, or None for a damaged record, which `explain` describes."""
+    format_name = f"{format_.name} ({format_.id.hex()})"
+    reason = trap.reason
+    if trap.kind is TrapKind.DIVISION_BY_ZERO:
+        # A generated transform refuses a value by dividing by zero, and its source has the reason.
+        reason = find_refusal(source, trap.line, trap.column)
+    if reason:
+        hint = "name a type that has the value with readerFormat, or a wider column"
+        if reason.endswith(NOT_NULLABLE):
+            hint = 'let the field be null in the type that the transform leads to, as in "*float64", or its '
+            hint += 'elements, as in "(*float64)[3]"; or let its expression give a value, '
+            hint += 'as in "present(x) ? x : 0"'
+        return PbioError(
+            "PBIO_VALUE_BEYOND_TYPE",
+            f"the {name} cannot read the record: {reason}",
+            format=format_name,
+            hint=hint,
+        )
+    if trap.kind is TrapKind.BAD_RECORD:
+        return None
+    count_hint = "set the count of an array before its elements, or " if "has length 0" in trap.message else ""
+    return PbioError(
+        "PBIO_TRAP",
+        f"the {name} ended: {trap.message}\n{trap.excerpt}",
+        format=format_name,
+        hint=f"{count_hint}let the program check for it; in mode DROPMALFORMED such a record is left out",
+    )

@@ -1,0 +1,102 @@
+"""`Decoders`: the converter of each format in a file, and one decoder for all formats that are decoded alike."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ecode.outcome import Statics
+from morph import Rejection
+from pbio_spark.engine.columns import AnyDecoder, Plan, SharedPlans, with_state
+from pbio_spark.engine.pushdown.predicates import TRUE
+from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.prefilter import PrefilterDecoder
+from pbio_spark.engine.reading.walking.bounds import predicate_to_bounds
+from pbio_spark.engine.reading.walking.sweep import Lane
+from pbio_spark.formats import Format
+
+if TYPE_CHECKING:
+    from pbio_spark.engine.columns import AnyConverter
+    from pbio_spark.engine.reading.unsigned_check import UnsignedColumn
+
+
+class Decoders:
+    """The decoders of one file's records, by the number of their format; made when the first record needs them."""
+
+    def __init__(self, plan: ReadPlan, name: str) -> None:
+        """
+        Args:
+            name: of the file.
+        """
+        self._plan, self._name = plan, name
+        self._converters: dict[int, AnyConverter | Rejection] = {}
+        self._decoders: dict[tuple[int, ...], AnyDecoder] = {}
+        self._shared: SharedPlans | None = None
+        self.unsigned: set[UnsignedColumn] = set()
+        """The columns that the formats met so far may overfill."""
+        self.is_ordered = plan.selection.request is not None and plan.selection.request.context.ordered
+        converters = (converter for converter in plan.converters.values() if not isinstance(converter, Rejection))
+        given = (converter.programs.statics for converter in converters if converter.programs)
+        self._state: Statics = next((statics for statics in given if statics is not None), {})
+
+    def find(self, number: int, form: Format) -> AnyDecoder | Rejection:
+        """The decoder of a format, which other formats may share. Raises what `compile_converter` raises."""
+        converter = self._converters.get(number)
+        if converter is None:
+            converter = self._converters[number] = self._converter(form)
+            self.unsigned.update(self._plan.unsigned.get(form.id, ()))
+        if isinstance(converter, Rejection):
+            return converter
+        stages = self._plan.prefilters.get(form.id, ()) if converter is self._plan.converters.get(form.id) else ()
+        key = (*converter.sharing_key, *(id(stage.compiled) for stage in stages))
+        decoder = self._decoders.get(key)
+        if decoder is None:
+            decoder = converter.decoder(self._plan.limits.most_bytes)
+            decoder = self._decoders[key] = PrefilterDecoder(stages, decoder) if stages else decoder
+        return decoder
+
+    def find_lane(self, number: int) -> Lane | None:
+        """For a format that has been decoded and can be swept, unless prefilters would spare more."""
+        plan, converter = self._plan, self._converters.get(number)
+        if converter is None or isinstance(converter, Rejection):
+            return None
+        key, decoder = converter.format.id, self.find(number, converter.format)
+        assert not isinstance(decoder, Rejection)
+        predicate = plan.pushdown.predicate if plan.pushdown is not None and key in plan.stored else TRUE
+        bounds = () if converter.plan is None else tuple(predicate_to_bounds(predicate, converter.plan))
+        is_prefiltered = not bounds and any(stage.is_ahead for stage in plan.prefilters.get(key, ()))
+        return None if is_prefiltered or decoder.find_stepper() is None else Lane(decoder, bounds)
+
+    def rejection(self, number: int) -> Rejection | None:
+        """Why records of a format reach no wanted type; None if they do, or none has been met."""
+        converter = self._converters.get(number)
+        return converter if isinstance(converter, Rejection) else None
+
+    def plan(self, number: int) -> Plan | None:
+        """The plan that decodes records of a format; None if programs read them, or none has been met."""
+        converter = self._converters.get(number)
+        return None if converter is None or isinstance(converter, Rejection) else converter.plan
+
+    def route(self, number: int) -> str | None:
+        """How records of a format are read; None if none has been."""
+        converter = self._converters.get(number)
+        return None if converter is None or isinstance(converter, Rejection) else converter.route
+
+    def target(self, number: int) -> str | None:
+        """The wanted type that records of a format reach; None if none has been read, or none is wanted by name."""
+        converter = self._converters.get(number)
+        return None if converter is None or isinstance(converter, Rejection) else converter.target
+
+    def _converter(self, form: Format) -> AnyConverter | Rejection:
+        plan = self._plan
+        converter = plan.converters.get(form.id)
+        # Only IDs of version 2 are hashes: other IDs may mean different formats in two files.
+        if converter is None or (not isinstance(converter, Rejection) and converter.format != form):
+            from pbio_spark.engine.reading.planner import plan_in_task  # which most tasks never need
+
+            self._plan, converter, self._shared = plan_in_task(plan, form, self._name, self._shared)
+        if isinstance(converter, Rejection) or converter.programs is None:
+            return converter
+        if self.is_ordered and converter.programs.statics is None:
+            # One state for records of all formats.
+            converter = with_state(converter, self._state)
+        return converter

@@ -1,0 +1,10 @@
+"""The doubts of a read: where a column may not mean what the reader takes it for. `base.doubts` reports them.
+
+query     `ReadQuery`: the columns that a query needs, the versions that they are bound to, and the names of those
+names     a number or `oldest` that may mean another version
+meanings  a column that has had two meanings, of which the reader has named neither
+steps     two programs for one step, and an entry of `transforms` that loses to a stored step
+code      the reader's own programs, and entries of `transforms` that a slip leaves idle
+entries   spells a step as an entry of `transforms`, for hints
+report    finds all of these for a plan, and reports each once
+"""

@@ -1,0 +1,152 @@
+"""Finds the columns that have had two meanings, of which the reader has named neither.
+
+Each column is bound to one version. A *rival* is a relative of that version in which the column has another meaning,
+and to which the same read may be bound on another day. With `length` in km in `trip@1`, and in m in `trip@2`:
+
+    the read                               bound to   rival
+    readerFormat=latest                    trip@2     trip@1, which was the latest before
+    no readerFormat                        trip@1     trip@2, once the old files are gone
+    a type or a schema that states km      trip@1     none
+    readerFormat=trip@1, oldest or an ID   trip@1     none
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from morph.equivalence import Equivalence, find_equivalences
+from morph.errors import MorphError
+from morph.planning.columns import fold
+from morph.units import NO_UNITS, Path, record_to_leaves, units_differ, units_match
+from morph.versions import Version
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.engine.reading.doubts.query import ReadQuery
+from pbio_spark.engine.reading.version_names import LATEST, OLDEST
+from pbio_spark.formats.arrow.metadata import schema_to_units
+from pbio_spark.formats.spellings import is_label
+
+SHOWN = 4
+"""The most columns that a doubt names."""
+
+
+class _Change(NamedTuple):
+    """A column's meaning is that of `before` up to that version, and another in `after`. It is read as `bound`."""
+
+    column: Path
+    bound: Version
+    before: Version
+    after: Version
+
+
+def find_two_meanings(query: ReadQuery) -> tuple[list[Doubt], list[Path]]:
+    """One doubt for all such columns, or none; and these columns."""
+    reader, history = query.request.reader, query.planner.history
+    if reader.pins or not history.linked:
+        return [], []
+    bound: dict[Version, dict[Path, None]] = {}
+    for form in query.formats:
+        for version, paths in query.list_bound(form).items():
+            bound.setdefault(version, {}).update(dict.fromkeys(paths))
+    changes = [change for version, paths in bound.items() for change in _find_changes(query, version, list(paths))]
+    if not changes:
+        return [], []
+    # `latest` has moved with the last change. Other reads still have the meanings from before the first one.
+    changes.sort(key=lambda change: history.age_of(change.before), reverse=bool(reader.named))
+    columns = list(dict.fromkeys(change.column for change in changes))
+    return [_to_doubt(query, changes[0], columns[1:])], columns
+
+
+def _list_candidates(query: ReadQuery, version: Version) -> list[Version]:
+    """The versions to which the read may bind a column that it now binds to one."""
+    reader, history, wording = query.request.reader, query.planner.history, query.plan.wording
+    relatives = history.find_family([version])
+    own_types = [record for name, record in reader.types if name not in dict(reader.named)]
+    is_named = any(history.version_of(key) is version for _, key in reader.named)
+    if own_types and not is_named:
+        is_exact = any(history.find_version(record) is version for record in own_types)
+        return history.equals_of(version) if is_exact else relatives
+    if wording.is_stream:  # its checkpoint keeps the version
+        return []
+    if not wording.has_types:
+        chosen = {format_id.hex() for format_id in query.plan.selection.ids}
+        return [other for other in relatives if not chosen or not chosen.isdisjoint(other.keys)]
+    names = [name for name in wording.type_names if not is_label(name) and name.lower() != OLDEST]
+    if any(name.lower() == LATEST for name in names):
+        return relatives
+    return [other for other in relatives if other.name in names]
+
+
+def _find_changes(query: ReadQuery, version: Version, paths: Sequence[Path]) -> Iterator[_Change]:
+    """For each column with rivals, the change next to the version that it is bound to."""
+    history = query.planner.history
+    candidates = sorted(_list_candidates(query, version), key=history.age_of)
+    if not (others := [other for other in candidates if other is not version]):
+        return
+    routes, stated = history.find_routes(version.key), _find_stated(query)
+    paths = [path for path in paths if not _is_kept(query, path)]
+    rivals: dict[Path, list[Version]] = {}
+    for other in others if paths else ():
+        with suppress(MorphError):  # a route that needs the program reports it
+            for path, equivalence in find_equivalences(history.graph, routes.get(other, ()), paths).items():
+                unit, other_unit = _unit_of(version, path), _unit_of(other, path)
+                is_redefined = equivalence in (Equivalence.REDEFINED, Equivalence.REBUILT) or units_differ(
+                    unit, other_unit
+                )
+                is_told_apart = fold(path) in stated and unit is not None and not units_match(unit, other_unit)
+                if is_redefined and not is_told_apart:
+                    rivals.setdefault(path, []).append(other)
+    for path, of_path in rivals.items():
+        newer = [rival for rival in of_path if history.age_of(rival) > history.age_of(version)]
+        if newer:
+            same = [other for other in others if other not in of_path and other in newer[0].ancestors]
+            same = [other for other in same if version in other.ancestors and path in record_to_leaves(other.shape)]
+            yield _Change(path, version, (version, *same)[-1], newer[0])
+        else:
+            yield _Change(path, version, of_path[-1], version)
+
+
+def _find_stated(query: ReadQuery) -> set[Path]:
+    """The columns whose unit the user has stated, in a schema or a type."""
+    reader = query.request.reader
+    units = [NO_UNITS.stated_by(record) for name, record in reader.types if name not in dict(reader.named)]
+    if query.plan.wording.is_projection:
+        units.append(schema_to_units(query.plan.selection.reader_schema))
+    return {fold(path) for each in units for path, _ in each.wanted}
+
+
+def _is_kept(query: ReadQuery, path: Path) -> bool:
+    """Whether a tag in the schema, or a stream's checkpoint, binds a column. A named version outranks both."""
+    reader, graph = query.request.reader, query.planner.history.graph
+    keys = (key for kept, key in reader.kept if kept in (path, path[:1]))
+    return not reader.named and any(graph.record(key) is not None for key in keys)
+
+
+def _unit_of(version: Version, path: Path) -> str | None:
+    field = record_to_leaves(version.shape).get(path)
+    return None if field is None else field.notes.units
+
+
+def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path]) -> Doubt:
+    column = ".".join(change.column)
+    labels = query.label(change.before.key), query.label(change.after.key)
+    unit, later_unit = _unit_of(change.before, change.column), _unit_of(change.after, change.column)
+    if units_differ(unit, later_unit):
+        reason = f"the column {column!r} is in {unit} in {labels[0]} and in {later_unit} in {labels[1]}"
+    else:
+        reason = f"the column {column!r} has one meaning in {labels[0]} and another in {labels[1]}"
+    reason += ", and the read names neither"
+    if more:
+        names = ", ".join(repr(".".join(path)) for path in more[:SHOWN])
+        reason += f" (also changed: {names}{' and more' * (len(more) > SHOWN)})"
+    give = "give readerFormat=" if query.plan.wording.has_options else "give as the type "
+    hint = (
+        f"to keep the earlier meaning, {give}{query.spell(change.before.key)}; for the later one, "
+        f"{give}{query.spell(change.after.key)}"
+    )
+    if units_differ(unit, later_unit) and query.plan.wording.is_projection and not query.request.reader.types:
+        hint += f"; or put {json.dumps({'units': unit})} in the column's metadata"
+    outcome = f"It is read as {query.label(change.bound.key)}"
+    return Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels, outcome=outcome)

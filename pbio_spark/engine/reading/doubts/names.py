@@ -1,0 +1,197 @@
+"""The doubts about a number or `oldest` that may mean another version.
+
+Reads call `find_name_doubts`. Writes, subscriptions and code at the sources reach it through `check_number`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+from morph.equivalence import means_same
+from morph.errors import MorphError
+from morph.history import History
+from morph.units import record_to_leaves
+from morph.versions import Version
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.version_names import OLDEST, suggest_ids
+from pbio_spark.formats import Format
+from pbio_spark.formats.history import prior_ids
+from pbio_spark.formats.spellings import DEFAULT_NAME
+from pbio_spark.formats.versioning.implied import carries_implied_step
+from pbio_spark.wire.indexes.sidecar import FileIndex
+
+
+@dataclass(frozen=True)
+class FileHistories:
+    """What each file of a read describes, and which of their formats have records."""
+
+    indexes: Sequence[FileIndex] = ()
+
+    @cached_property
+    def described(self) -> list[tuple[Format, ...]]:
+        """The formats of each file. Files with the same formats count once."""
+        return list(dict.fromkeys(tuple(index.formats) for index in self.indexes))
+
+    @cached_property
+    def with_records(self) -> set[Format]:
+        pairs = (zip(index.formats, index.counts, strict=True) for index in self.indexes)
+        return {form for of_file in pairs for form, count in of_file if count}
+
+
+NO_FILES = FileHistories()
+
+
+def counts_from_root(name: str) -> bool:
+    """Whether a name is a number or `oldest`."""
+    return name.lower() == OLDEST or (name.rpartition("@")[2].isdigit() and "@" in name)
+
+
+def find_name_doubts(
+    name: str, catalogue: Catalogue, read: Sequence[Format], files: FileHistories, channel: Format | None = None
+) -> list[Doubt]:
+    """The doubts about one name. A name that means nothing has none, since its lookup raises an error elsewhere.
+
+    Args:
+        channel: the type of the channel that is read.
+    """
+    if not counts_from_root(name):
+        return []
+    trial = _as_read(catalogue, channel)
+    try:
+        key = trial.find(name, read).id.hex()
+    except PbioError:
+        return []
+    if channel is not None and (moved := _doubt_implied(name, key, catalogue)):
+        return moved
+    doubts = list(trial.warnings.values())
+    if doubts and channel is not None and _is_fixed_by_channel(name, key, channel, trial):
+        return []
+    history, _ = trial.find_history()
+    if all(doubt.is_advice for doubt in doubts) and history.version_of(key) in history.chained:
+        doubts += _doubt_cut(name, key, history, trial, files) or _doubt_copy(name, key, history, files)
+    return doubts
+
+
+def check_number(
+    name: str,
+    chosen: Format,
+    catalogue: Catalogue,
+    read: Sequence[Format] = (),
+    files: FileHistories = NO_FILES,
+    channel: Format | None = None,
+) -> Doubt | None:
+    """The doubt that a read would have about a name, for another entry, which has found `chosen` by that name.
+
+    It is also a doubt if a read would find another version.
+    """
+    if not counts_from_root(name):
+        return None
+    catalogue = Catalogue((*catalogue.formats, chosen), catalogue.store)
+    trial = _as_read(catalogue, channel)
+    try:
+        found = trial.find(name, read)
+    except PbioError:
+        return None
+    history, _ = trial.find_history([chosen])
+    doubts = [doubt for doubt in find_name_doubts(name, catalogue, read, files, channel) if not doubt.is_advice]
+    if history.version_of(found.id.hex()).stem is not history.version_of(chosen.id.hex()).stem:
+        reason = f"{name} means another type here than in a read, which gets {found.id.hex()}"
+        doubts.append(Doubt("PBIO_UNSTABLE_NUMBER", reason, "", versions=(name,)))
+    if not doubts:
+        return None
+    hint = suggest_ids(chosen.id.hex(), history)
+    return replace(doubts[0], hint=hint, is_new=True)
+
+
+def _as_read(catalogue: Catalogue, channel: Format | None) -> Catalogue:
+    """A new catalogue in which names mean what they do in a read: with a channel's type first, and no implied steps."""
+    formats = catalogue.formats
+    if channel is not None:
+        formats = (channel, *(form for form in formats if not carries_implied_step(form)))
+    return Catalogue(formats, catalogue.store)
+
+
+def _is_fixed_by_channel(name: str, key: str, channel: Format, catalogue: Catalogue) -> bool:
+    """Other types of that name in the space, such as events with further fields, do not move a channel's numbers."""
+    history = Catalogue([channel, *filter(prior_ids, catalogue.formats)], catalogue.store).trace_history((), (), ())
+    return history.labels.get(key) == name and history.version_of(key) in history.fixed_numbers
+
+
+def _doubt_implied(name: str, key: str, catalogue: Catalogue) -> list[Doubt]:
+    """Numbers count only declared steps. So the first type of a channel loses its number to a later one, if it has
+    evolved without a step to it, or by a step between two schemas."""
+    if not any(map(carries_implied_step, catalogue.formats)):
+        return []
+    history = catalogue.trace_history((), (), ())
+    adopted = [version for version in history.fixed_numbers if history.label(version) == name]
+    if key not in history.labels or not adopted:
+        return []
+    route = history.find_routes(key).get(adopted[0], ())
+    with suppress(MorphError):  # the route reports it
+        if means_same(history.graph, route):
+            return []
+    implied = {form.id.hex() for form in catalogue.formats if carries_implied_step(form)}
+    earlier = min(adopted[0].keys, key=implied.__contains__)
+    reason = f"{name} counts only declared steps, and has had another meaning before the channel evolved"
+    hint = f"to keep that, give readerFormat={earlier}; for the later one, give readerFormat={key}"
+    return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(name,))]
+
+
+def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, files: FileHistories) -> list[Doubt]:
+    """Numbers count from the root. If a file lacks the root, they shift once the files that have it are gone."""
+    named = history.version_of(key)
+    family = history.find_family([named])
+    stored = list(catalogue.store or ())
+    for formats in files.described:
+        for start in _find_starts(formats, stored, history):
+            is_counted = name.lower() == OLDEST or any(older.name == named.name for older in start.ancestors)
+            if start in family and is_counted:
+                label = history.label(named)
+                reason = (
+                    f"{name} means another version once older files expire, or did before they came, since the history "
+                    f"of some files begins at {history.label(start)}"
+                )
+                hint = (
+                    f"{suggest_ids(key, history)}; or, if it has always meant the first of these, give a "
+                    "formatStore that has the whole history"
+                )
+                return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label, history.label(start)))]
+    return []
+
+
+def _find_starts(formats: Sequence[Format], stored: Sequence[Format], history: History) -> Iterator[Version]:
+    """The versions that have a parent, to which neither the formats of a file nor those of the store lead."""
+    continued = {history.version_of(form.id.hex()) for form in (*formats, *stored) if prior_ids(form)}
+    for form in formats:
+        version = history.version_of(form.id.hex())
+        if version.parents and version not in continued:
+            yield version
+
+
+def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> list[Doubt]:
+    """A copy in a new folder is called `record`, and brings its history. Up to release 1.2.0 it brought none, so its
+    rows were `record@1`. Nothing tells such a copy from a history of that name whose first records have expired."""
+    first = history.version_of(key)
+    if first.name != DEFAULT_NAME or first.parents:
+        return []
+    written = {history.version_of(form.id.hex()): form for form in files.with_records if form.name == DEFAULT_NAME}
+    if not written or not all(first in version.stem.ancestors for version in written):
+        return []
+    copied = min(written, key=history.age_of)
+    with suppress(MorphError):  # the route reports it
+        has_same_names = record_to_leaves(first.shape).keys() == record_to_leaves(copied.shape).keys()
+        if has_same_names and means_same(history.graph, history.find_routes(copied.key)[first]):
+            return []
+    labels = history.label(copied), history.label(first)
+    reason = (
+        f"{name} means {labels[1]}, which no record has. The rows were written as {labels[0]}, with other names or "
+        "meanings, perhaps as a copy that brought its history along"
+    )
+    own = labels[0] if copied in history.fixed_numbers else written[copied].id.hex()
+    hint = f"for the rows as they were written, give readerFormat={own}; for {labels[1]}, give readerFormat={key}"
+    return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels)]

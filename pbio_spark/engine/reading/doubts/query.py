@@ -1,0 +1,99 @@
+"""`ReadQuery`: what all searches for the doubts of a plan need to know."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+
+import pyarrow as pa
+
+from morph.history import History
+from morph.planning.columns import fold
+from morph.planning.planner import FormatPlanner
+from morph.transforms import Key
+from morph.units import Path, record_to_leaves
+from morph.versions import Version
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.doubts.names import FileHistories, find_name_doubts
+from pbio_spark.engine.reading.names import is_mentioned
+from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.request import BoundRequest
+from pbio_spark.formats import Format
+
+
+@dataclass(frozen=True)
+class ReadQuery:
+    """
+    Attributes:
+        needed: the columns that the query selects or tests.
+        formats: those whose records are read.
+    """
+
+    plan: ReadPlan
+    request: BoundRequest
+    planner: FormatPlanner
+    needed: pa.Schema
+    formats: Sequence[Format]
+    files: FileHistories
+
+    def needs(self, field: Path) -> bool:
+        """Whether the query, or a program of the reader, may see a field."""
+        programs = f"{self.request.filter or ''} {self.request.transform or ''}"
+        if is_mentioned(programs, field[0]):
+            return True
+        return self.request.transform is None and is_among(field, self._columns)
+
+    @cached_property
+    def _columns(self) -> set[Path]:
+        columns = set(list_columns(self.needed))
+        for column, name in self.plan.selection.aliases.items():
+            path = tuple(column.split("."))
+            if is_among(path, columns):
+                columns.add(fold((*path[:-1], name)))
+        return columns
+
+    def list_bound(self, form: Format) -> dict[Version, list[Path]]:
+        """By the version that they are bound to, the needed columns that a format's records fill."""
+        bound: dict[Version, list[Path]] = {}
+        for path, version in self.planner.plan(form.id.hex()).binding.references.items():
+            if (self.request.reader.pins or path in record_to_leaves(version.shape)) and self.needs(path):
+                bound.setdefault(version, []).append(path)
+        return bound
+
+    def label(self, key: Key) -> str:
+        """The version of a format as `name@N`."""
+        return self._numbered.labels.get(key) or self.planner.history.labels[key]
+
+    def spell(self, key: Key) -> str:
+        """What a reader writes to mean the version of a format: `name@N` if that draws no doubt, or else the ID."""
+        label = self.label(key)
+        with suppress(PbioError):
+            found = self._catalogue.find(label, self.formats).id.hex()
+            is_same = self._numbered.labels[found] == self._numbered.labels.get(key)
+            if is_same and not find_name_doubts(label, self._catalogue, self.formats, self.files):
+                return label
+        return key
+
+    @cached_property
+    def _catalogue(self) -> Catalogue:
+        return Catalogue((*self.plan.formats, *self.formats), self.plan.store)
+
+    @cached_property
+    def _numbered(self) -> History:
+        """The history in which `readerFormat` looks numbers up. Unlike that of the routes, it has the whole store."""
+        return self._catalogue.find_history()[0]
+
+
+def list_columns(columns: Iterable[pa.Field]) -> Iterator[Path]:
+    """The paths of columns in lower case. Structures are entered; a list or a map counts as a whole."""
+    for column in columns:
+        inner = list(list_columns(column.type)) if pa.types.is_struct(column.type) else []
+        yield from ((column.name.lower(), *path) for path in inner or [()])
+
+
+def is_among(field: Path, columns: set[Path]) -> bool:
+    """Whether a field is one of the columns from `list_columns`, or lies inside one."""
+    return any(fold(field[: depth + 1]) in columns for depth in range(len(field)))

@@ -1,0 +1,121 @@
+"""Finds the doubts of reading some formats by a plan, and reports each once for the plan's query."""
+
+from __future__ import annotations
+
+import json
+import logging
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
+
+import pyarrow as pa
+
+from morph import Rejection
+from morph.planning.conflicts import CIRCLE
+from morph.units import Path
+from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.engine.reading.doubts.meanings import find_two_meanings
+from pbio_spark.engine.reading.doubts.names import NO_FILES, FileHistories
+from pbio_spark.engine.reading.doubts.query import ReadQuery, is_among, list_columns
+from pbio_spark.engine.reading.doubts.steps import find_step_doubts
+from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.planning.implied_units import find_implied_conversions
+from pbio_spark.formats import Format
+
+_of_source, _of_columns = logging.getLogger("pbio_spark.source"), logging.getLogger("pbio_spark.columns")
+
+
+def report_doubts(plan: ReadPlan, doubts: Iterable[Doubt], log: logging.Logger = _of_columns) -> None:
+    """Warn of each doubt once for a plan's query. If the query is strict, raise the first."""
+    if plan.strict != "silent":
+        for doubt in doubts:
+            report_doubt(doubt, plan.strict, reported=plan.reported, log=log)
+
+
+def check_meanings(
+    plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema, files: FileHistories = NO_FILES
+) -> None:
+    """Report the doubts about the needed columns of some formats, whose converters and router the plan has.
+
+    Raises the first doubt if the query is strict.
+    """
+    formats = [form for form in formats if not isinstance(plan.converters[form.id], Rejection)]
+    if plan.strict == "silent" or not formats:
+        return
+    report_doubts(plan, _skip_repeated(plan, _find_machine_doubts(plan, needed)), _of_source)
+    request, in_doubt = plan.selection.request, list[Path]()
+    planner = None if plan.router is None else plan.router.planner_for(formats)
+    if request is not None and planner is not None:
+        query = ReadQuery(plan, request, planner, needed, formats, files)
+        report_doubts(plan, _skip_repeated(plan, find_step_doubts(query)))
+        report_doubts(plan, _find_gaps(query))
+        doubts, in_doubt = find_two_meanings(query)
+        report_doubts(plan, _skip_repeated(plan, doubts), _of_source)
+    if plan.wording.is_projection and not plan.wording.has_types:
+        report_doubts(plan, _find_implied_units(plan, formats, needed, in_doubt), _of_source)
+
+
+def _skip_repeated(plan: ReadPlan, doubts: Iterable[Doubt]) -> Iterator[Doubt]:
+    """One doubt about two versions is enough, whichever columns and formats lead to it."""
+    for doubt in doubts:
+        is_repeated = any((told.code, told.versions) == (doubt.code, doubt.versions) for told in plan.reported)
+        if not is_repeated or doubt.code == "PBIO_DOUBTFUL_CODE":  # each of those has its own place
+            yield doubt
+
+
+def _find_machine_doubts(plan: ReadPlan, needed: pa.Schema) -> Iterator[Doubt]:
+    """The doubts about C structs, apart from those about a member that cannot reach a needed column."""
+    request, columns = plan.selection.request, {name.lower() for name in needed.names}
+    has_programs = request is not None and bool(request.filter or request.transform)
+    may_rename = has_programs or plan.wording.transforms or plan.wording.has_types or plan.selection.aliases
+    for doubt in plan.wording.machine_doubts:
+        if may_rename or not doubt.column or doubt.column.partition(".")[0].lower() in columns:
+            yield doubt
+
+
+def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
+    """Where the history does not say which version a format is, so that its fields match by name."""
+    for form in query.formats:
+        key = form.id.hex()
+        problems = query.planner.plan(key).problems
+        conflict = query.planner.binder.conflicts.get(key)
+        if conflict is not None and (column := next(filter(query.needs, conflict.fields), None)):
+            labels = query.label(conflict.first.key), query.label(conflict.second.key)
+            reason = (
+                f"the format {form.name} ({key}) fits both {' and '.join(labels)}, in which {'.'.join(column)!r} has "
+                "different meanings, so its fields match by name"
+            )
+            entry = {"from": key, "to": conflict.first.key, "changes": {}}
+            hint = f"link it to one of them; for {labels[0]}, give transforms={json.dumps([entry])}"
+            if not query.plan.wording.has_options:
+                hint = "let its sender make it with pbio.evolve from one of them"
+            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, ".".join(column), labels)
+        for problem in problems:
+            if problem.reason == CIRCLE:
+                label = query.label(key)
+                hint = "evolve each format from the one before it, not from a bare type"
+                yield Doubt("PBIO_TWO_MEANINGS", f"{label}: {CIRCLE} ({problem.code})", hint, versions=(label,))
+            elif problem.code == "MORPH_MISSING_BODY" and len(query.needed):
+                reason = f"no file describes the older format {problem.at}, so fields match by name ({problem.code})"
+                has_options = query.plan.wording.has_options
+                hint = "give a file or a formatStore that has it" if has_options else "put it into the format store"
+                yield Doubt("PBIO_TWO_MEANINGS", reason, hint)
+
+
+def _find_implied_units(
+    plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema, in_doubt: Collection[Path]
+) -> Iterator[Doubt]:
+    """The conversions to a unit that depends on the other columns or on the versions at hand."""
+    columns = set(list_columns(needed))
+    for conversion in find_implied_conversions(plan, formats):
+        if conversion.path not in in_doubt and is_among(conversion.path, columns):
+            column = ".".join(conversion.path)
+            reason = (
+                f"the column {column!r} is converted from {conversion.found!r} to {conversion.wanted!r}, a unit that "
+                "the schema does not state: with other columns or versions, a query may give another one"
+            )
+            hint = (
+                f"to keep it, put {json.dumps({'units': conversion.wanted})} in the column's metadata, or name a "
+                "version that has this unit with readerFormat"
+            )
+            doubt = Doubt("PBIO_TWO_MEANINGS", reason, hint, column)
+            yield replace(doubt, is_advice=plan.wording.is_stream)  # a checkpoint keeps the unit

@@ -1,0 +1,90 @@
+"""Files -> record batches of one schema: shared by Spark's reader, the command line and channels.
+
+Rows are in the order of the file, whatever formats its records have. A record is either read completely or is a bad
+record, which `mode` handles.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import BinaryIO
+
+import pyarrow as pa
+
+from pbio_spark.base.doubts import report_doubt
+from pbio_spark.base.errors import LimitError, PbioError
+from pbio_spark.engine.reading.batches import BatchMaker
+from pbio_spark.engine.reading.plan import FilePart, ReadPlan
+from pbio_spark.engine.reading.walking.chunkers import StructChunker, choose_chunker
+from pbio_spark.engine.reading.walking.chunks import Chunker, Resumption
+from pbio_spark.engine.reading.walking.raw import RawChunker
+from pbio_spark.engine.reading.walking.raw_frames import FrameChunker
+from pbio_spark.formats.store import FormatFinder
+from pbio_spark.storage.compressed import Decompressed
+
+
+def read_batches(
+    plan: ReadPlan, part: FilePart, source: BinaryIO, finder: FormatFinder | None = None
+) -> Iterator[pa.RecordBatch]:
+    """The records of a part of a file as batches of `plan.schema`.
+
+    Args:
+        finder: asked for formats that neither the plan nor the part has; by default, the plan's store.
+
+    Raises:
+        PbioError: the errors of the file or, under FAILFAST, of its first bad record; PBIO_SEVERAL_FORMATS for an
+            unexpected name if none were requested; PBIO_ROWS_GONE if there are fewer or more records than planned.
+    """
+    chunker, part = open_chunker(plan, part, source, finder)
+    maker = BatchMaker(plan, part, chunker.formats)
+    if isinstance(chunker, Chunker):
+        chunker.find_sweeper = maker.find_sweeper
+    records = 0
+    try:
+        for chunk in chunker.chunks(part.start, part.end, part.ordinal, joins=True):
+            records += len(chunk.positions) - (chunk.error is not None)
+            for batch in maker.chunk_to_batches(chunk.select_asked()):
+                if batch.num_rows:
+                    yield batch
+    except MemoryError as error:
+        reason, hint = (
+            f"there is not enough memory for a record: {error}",
+            "give the process more, or lower maxBatchBytes",
+        )
+        raise LimitError("PBIO_RECORD_TOO_LARGE", reason, file=part.name, hint=hint) from None
+    if part.records not in (None, records):
+        raise PbioError(
+            "PBIO_ROWS_GONE",
+            f"planning counted {part.records} records here, but now there are {records}: the file was truncated "
+            "or overwritten meanwhile",
+            file=part.name,
+            offset=part.start,
+            hint="start the query again",
+        )
+    maker.log_omissions()
+
+
+def open_chunker(
+    plan: ReadPlan, part: FilePart, source: BinaryIO, finder: FormatFinder | None
+) -> tuple[Chunker | StructChunker, FilePart]:
+    """What finds the records of a part, and the part with its layout. Raises PBIO_TRUNCATED."""
+    is_of_ffs = part.start and part.raw is None and part.records is None  # only streams begin inside a ULog file
+    chunker = None if is_of_ffs else choose_chunker(source, part.name, part.raw, plan.limits, plan.selection.names)
+    if chunker is None:
+        store, resumption = plan.store if finder is None else finder, Resumption(part.anchors, plan.errors.resync)
+        return Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption), part
+    if isinstance(chunker, FrameChunker):
+        chunker.is_split = plan.errors.tail == "planned"
+    elif isinstance(chunker, RawChunker) and plan.errors.tail == "error" and plan.errors.mode == "FAILFAST":
+        chunker.check_length(part.end)
+    if isinstance(chunker, RawChunker) and part.start == 0:
+        _check_record_size(plan, part, source, chunker)
+    return chunker, replace(part, raw=chunker.layout)
+
+
+def _check_record_size(plan: ReadPlan, part: FilePart, source: BinaryIO, chunker: RawChunker) -> None:
+    """Planning has checked the files of a batch, unless their length is known only once they are decompressed."""
+    is_unchecked = plan.wording.is_stream or isinstance(source, Decompressed)
+    if is_unchecked and plan.strict != "silent" and (doubt := chunker.doubt_size()):
+        report_doubt(doubt, plan.strict, place=part.name)

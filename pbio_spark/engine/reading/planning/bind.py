@@ -1,0 +1,203 @@
+"""A `ReadRequest` with names -> a `BoundRequest` with record types and checked transforms. The planner calls it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+
+import pyarrow as pa
+
+from ecode.suggest import did_you_mean
+from ecode.types import Record
+from morph import Policy
+from morph.planning.reader import ReaderSpec
+from morph.policy import PAPER
+from morph.units import Path, record_to_fields
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.catalogue import Catalogue, ReaderType
+from pbio_spark.engine.reading.names import is_mentioned
+from pbio_spark.engine.reading.planning.own_transforms import bind_transforms
+from pbio_spark.engine.reading.planning.resolve import merge_formats
+from pbio_spark.engine.reading.request import BoundRequest, ReadRequest, records_to_targets
+from pbio_spark.engine.reading.version_names import is_end
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
+from pbio_spark.formats.arrow.metadata import has_notes
+from pbio_spark.formats.arrow.tags import list_tags
+from pbio_spark.formats.formats_to_graph import carries_transforms
+from pbio_spark.formats.spellings import with_name
+from pbio_spark.formats.versioning.history import KnownVersions
+
+
+def bind_request(
+    request: ReadRequest,
+    catalogue: Catalogue,
+    formats: Sequence[Format],
+    channel: Format | None,
+    earlier: Sequence[Format] = (),
+    kept: tuple[tuple[Path, str], ...] = (),
+) -> BoundRequest | None:
+    """What MaxMatch and the reader's programs need of a request; None if fields simply fill the columns.
+
+    Programs without a reader type are written for the union of `formats`, whose records are read; in a stream a filter
+    is written for the columns. The type of a `channel` stands in for a reader type. `InputSummary` has the others.
+
+    Raises PBIO_NO_SCHEMA, PBIO_BAD_OPTION, and what `Catalogue.find`, `bind_transforms` and `merge_formats` raise.
+    """
+    columns = request.selection.data_schema if request.is_projection else None
+    has_program = request.filter is not None or request.transform is not None
+    wanted = _find_wanted(request, catalogue, formats, channel)
+    _check_types_of_transform(request, wanted)
+    targets = records_to_targets(type_.record for type_ in wanted)
+    versions = {name: type_.format for (name, _), type_ in zip(targets, wanted, strict=True) if type_.format}
+    types = [record for _, record in targets]
+    carries = channel is not None or any(map(carries_transforms, catalogue.formats))
+    is_noted = columns is not None and has_notes(columns)
+    if not (targets or has_program or request.transforms or carries or is_noted or request.pins):
+        return None
+    _check_weights(request, [*types, *(form.record for form in formats)])
+    own = bind_transforms(request, catalogue, formats, types or _find_unwritten(request, formats))
+    output = request.context.output if columns is None else _columns_to_type(columns, request)
+    read = [form for form in formats if form not in earlier] if len(versions) < max(len(targets), 1) else []
+    reader = ReaderSpec(
+        types=targets,
+        named=tuple((name, form.id.hex()) for name, form in versions.items()),
+        chosen=tuple(type_.format.id.hex() for type_ in wanted if type_.format and type_.is_exact),
+        columns=output if request.transform is None else None,
+        read=tuple(form.id.hex() for form in read),
+        earlier=tuple(form.id.hex() for form in earlier),
+        kept=(*list_tags(columns or ()), *kept),
+        channel=None if channel is None else channel.id.hex(),
+        policy=_on_channel(request.policy, types, channel) if channel else _for_latest(request, catalogue, formats),
+        has_threshold=request.has_threshold,
+        pins=request.pins,
+    )
+    bound = BoundRequest(
+        reader,
+        transforms=own.transforms,
+        unused_changes=own.unused,
+        filter=request.filter,
+        transform=request.transform,
+        context=replace(request.context, output=output),
+        on_reject=request.on_reject,
+        described=(*own.formats, *catalogue.find_stored(types), *Catalogue(versions.values()).formats),
+        read=(*earlier, *read),
+        table=_find_table_type(request) if columns is None and not targets else None,
+    )
+    if not has_program or targets or not formats or request.is_stream:
+        return bound
+    is_needed = partial(is_mentioned, f"{request.filter} {request.transform}")
+    return replace(bound, input_type=merge_formats(bound, formats, catalogue, is_needed))
+
+
+def find_reader_types(request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format]) -> list[ReaderType]:
+    """The reader's own transforms order what stored ones leave unordered. Raises what `bind_request` raises."""
+    if not (request.transforms and any(map(is_end, request.reader_types))):
+        return catalogue.find_types(request.reader_types, formats)
+    others = catalogue.find_types((type_ for type_ in request.reader_types if not is_end(type_)), formats)
+    own = bind_transforms(request, catalogue, formats, [type_.record for type_ in others])
+    linked = Catalogue((*catalogue.formats, *own.formats), catalogue.store, own=own.transforms)
+    return [(linked if is_end(type_) else catalogue).find_types([type_], formats)[0] for type_ in request.reader_types]
+
+
+def _find_wanted(
+    request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format], channel: Format | None
+) -> list[ReaderType]:
+    if channel is None or request.pins:
+        return find_reader_types(request, catalogue, formats)
+    wanted = catalogue.find_types(request.reader_types, formats)
+    if not wanted and (not request.is_projection or request.filter is not None or request.transform is not None):
+        return [ReaderType(channel.record, channel, is_exact=True)]
+    return wanted
+
+
+def _columns_to_type(columns: pa.Schema, request: ReadRequest) -> Record:
+    """A program can fill a structure in place, but cannot make a pointer to one."""
+    return arrow_to_record(columns if request.transform is None else _in_place(columns), "columns")
+
+
+def _find_unwritten(request: ReadRequest, formats: Sequence[Format]) -> list[Record]:
+    """The columns as a type, if changes that name no types speak of one that no record has yet."""
+    table = (
+        _find_table_type(request)
+        if request.transforms and request.is_projection and request.transform is None and not request.pins
+        else None
+    )
+    if table is None or not formats:
+        return []
+    lacking = set(record_to_fields(table)).difference(*(record_to_fields(form.record) for form in formats))
+    entries = " ".join(f"{text.changes} {text.upgrade}" for text in request.transforms if not text.target)
+    return [with_name(table, formats[0].name)] * any(is_mentioned(entries, path[-1]) for path in lacking)
+
+
+def _find_table_type(request: ReadRequest) -> Record | None:
+    with suppress(PbioError):  # not all columns can be written as records
+        return arrow_to_record(request.selection.data_schema, "columns") if request.selection.data_schema else None
+    return None
+
+
+def _for_latest(request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format]) -> Policy:
+    """Where `latest` has ordered unlinked types by extension, they are relatives: the default threshold spares them."""
+    policy = request.policy
+    is_default = not request.has_threshold and policy.mismatch_threshold == PAPER.mismatch_threshold
+    if (
+        not (is_default and len(formats) > 1 and list(map(is_end, request.reader_types)) == [True])
+        or request.transforms
+    ):
+        return policy
+    history = KnownVersions((*catalogue.with_stored(), *formats)).history
+    first, *others = (history.version_of(form.id.hex()) for form in formats)
+    return policy if {*others} <= {*history.find_family([first])} else replace(policy, mismatch_threshold=1.0)
+
+
+def _on_channel(policy: Policy, types: Sequence[Record], channel: Format) -> Policy:
+    """On a channel names do not matter, and every event that it took reaches its own type."""
+    return replace(policy, same_name=False, unwritten_is_missing=list(types) not in ([], [channel.record]))
+
+
+def _check_types_of_transform(request: ReadRequest, wanted: Sequence[ReaderType]) -> None:
+    """Check that a transform has a known source and target type."""
+    if request.transform is None or request.context.output is not None:
+        return
+    if not request.is_projection:
+        raise PbioError(
+            "PBIO_NO_SCHEMA",
+            "the option transform makes columns, but no schema names them",
+            hint="name them with .schema(...)",
+        )
+    if request.is_stream and not wanted:
+        raise PbioError(
+            "PBIO_BAD_OPTION",
+            "a stream's transform needs a fixed input type, since later versions are not known yet",
+            hint="name the type of its `input` with readerFormat",
+        )
+
+
+def _check_weights(request: ReadRequest, types: Sequence[Record]) -> None:
+    """Raise PBIO_BAD_OPTION for the weight of an unknown field."""
+    names = list(dict.fromkeys(field.name for record in types for field in record.fields))
+    for path, _ in request.policy.field_weights if types and not request.is_stream else ():
+        if path not in names and path.partition(".")[0] not in names:
+            raise PbioError(
+                "PBIO_BAD_OPTION",
+                f"option 'fieldWeights' names a field {path!r}, which no type has",
+                hint=did_you_mean(path, names),
+            )
+
+
+def _in_place(schema: pa.Schema) -> pa.Schema:
+    """The columns, with all structures not null."""
+
+    def field(of: pa.Field) -> pa.Field:
+        return of.with_type(type_(of.type)).with_nullable(of.nullable and not pa.types.is_struct(of.type))
+
+    def type_(of: pa.DataType) -> pa.DataType:
+        if pa.types.is_struct(of):
+            return pa.struct([field(part) for part in of])
+        if pa.types.is_map(of):
+            return pa.map_(field(of.key_field), field(of.item_field))
+        return pa.list_(field(of.value_field)) if pa.types.is_list(of) else of
+
+    return pa.schema([field(column) for column in schema])

@@ -1,0 +1,211 @@
+"""A reader's option `transforms` -> steps of the history, between known formats or ones that are made for it."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import lru_cache
+from typing import NamedTuple
+
+from ecode.types import Record
+from morph import MorphError, Transform, compile_transform
+from morph.evolution.complete import complete_transform
+from morph.evolution.links import link_types
+from morph.shortform.expressions import text_to_path
+from morph.suspects.find import Suspect, check_step
+from morph.transforms import record_to_meaning
+from morph.units import Path, field_at
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.catalogue import Catalogue, record_to_known
+from pbio_spark.engine.reading.request import ReadRequest
+from pbio_spark.formats import Format
+from pbio_spark.formats.formats_to_graph import formats_to_history
+from pbio_spark.formats.suspects import suspects_to_doubts
+from pbio_spark.formats.transform_text import TransformText
+
+log = logging.getLogger("pbio_spark.source")
+
+
+class OwnTransforms(NamedTuple):
+    """
+    Attributes:
+        formats: of the record types that they name.
+        unused: the fields whose changes name no types, and fit none.
+    """
+
+    transforms: tuple[Transform, ...] = ()
+    formats: tuple[Format, ...] = ()
+    unused: tuple[str, ...] = ()
+
+
+def bind_transforms(
+    request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format], targets: Sequence[Record]
+) -> OwnTransforms:
+    """In a stream, a transform is left out until records of its source type have appeared.
+
+    Raises PBIO_UNKNOWN_FORMAT, PBIO_BAD_TYPE; PBIO_BAD_PROGRAM for a transform that does not compile, keeps state, or
+    leads from a version to itself; PBIO_BAD_OPTION for two between the same types, or one without a source.
+    """
+    names = {"", *(form.name for form in formats), *(record.name for record in targets)}
+    if not (texts := [text for text in request.transforms if text.format_name in names]):
+        return OwnTransforms()
+    known = catalogue.with_stored()
+    wanted = [record_to_known(record, known) for record in targets]
+    transforms: dict[object, Transform] = {}
+    named: dict[Format, None] = {}
+    redefined: dict[Path, Format] = {}
+    for text in (text for text in texts if text.target):
+        for new, old in _find_ends(text, catalogue, formats, wanted, is_stream=request.is_stream):
+            ends = _identify(new, known), _identify(old, known)
+            if ends[0] == ends[1]:
+                _check_idle(text, new)
+                continue
+            transform = _make_transform(text, new, old, catalogue)
+            if transforms.setdefault(ends, transform).ecode != transform.ecode:
+                reason = f"option 'transforms' has two programs from {text.source!r} to {text.target!r}"
+                raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
+            named |= dict.fromkeys((new, old))
+            computed = (name for name, change in (text.changes or {}).items() if change not in (None, name))
+            redefined |= {path: new for name in computed if (path := text_to_path(name, new.record))}
+    own = OwnTransforms(tuple(transforms.values()), tuple(named))
+    if entries := [text for text in texts if not text.target]:
+        own = _link(entries, own, catalogue, [*formats, *wanted])
+    if redefined:
+        _warn_of_unlinked(redefined, own, catalogue, formats)
+    return own
+
+
+def _warn_of_unlinked(
+    redefined: Mapping[Path, Format], own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
+) -> None:
+    """Nothing says which meaning a redefined field has in a type that no entry names."""
+    history, _ = catalogue.find_history((*formats, *own.formats), own.transforms)
+    for path, new in redefined.items():
+        family = history.find_family([history.version_of(new.id.hex())])
+        for form in (form for form in formats if form.name == new.name and field_at(form.record, path)):
+            if history.version_of(form.id.hex()) not in family:
+                column, label = ".".join(path), history.labels[form.id.hex()]
+                catalogue.warnings[f"unlinked {new.name}"] = Doubt(
+                    "PBIO_TWO_MEANINGS",
+                    f"the option transforms changes the meaning of {column!r}, but has no entry for {label}, whose "
+                    "meaning is guessed from its fields",
+                    f"add one that has the ID {form.id.hex()} as its `from` or `to`",
+                    column,
+                    (label,),
+                )
+
+
+def list_linked_names(transforms: Iterable[TransformText], formats: Iterable[Format]) -> Iterator[set[str]]:
+    """The names of the records at the ends of each transform."""
+    catalogue = Catalogue(formats)
+    for text in transforms:
+        with suppress(PbioError):  # `bind_transforms` reports it
+            yield {catalogue.find(end).name for end in (text.source, text.target)}
+
+
+def _find_ends(
+    text: TransformText, catalogue: Catalogue, formats: Sequence[Format], wanted: Sequence[Format], *, is_stream: bool
+) -> Iterator[tuple[Format, Format]]:
+    source, to = text.source, text.target
+    if not source:
+        raise PbioError(
+            "PBIO_BAD_OPTION",
+            f"a transform of the option 'transforms', to {to!r}, lacks its `from`",
+            hint='give a JSON list, not a folder, with the type that each reads: [{"from": ..., '
+            '"to": ..., "changes": ...}], or with "ecode" for a program',
+        )
+    try:
+        if is_stream:
+            catalogue.check_lasting(source)
+            catalogue.check_lasting(to, [form.name for form in wanted])
+            is_wanted = source.lstrip().startswith("{") and catalogue.find(source, formats) in wanted
+            is_wanted |= bool(text.format_name) and source.lstrip().startswith("{")  # a chain may lead through it
+            if not is_wanted and not catalogue.has(source, formats):  # old records may need its inverse
+                log.info("the transform from %r to %r waits for records of its type", source, to)
+                return
+        own = [form for form in wanted if form.name == to]  # the reader's own name takes precedence
+        old = own[0] if len(own) == 1 else catalogue.find(to, formats, wanted)
+        sources = catalogue.find_alike(source, formats)
+        if any(record_to_meaning(new.record) == record_to_meaning(old.record) for new in sources):
+            sources = [catalogue.find(source, formats)]  # the step itself is about nulls or names of values
+    except PbioError as error:
+        place = f"transforms, from {source!r} to {to!r}"
+        raise PbioError(error.code, error.reason, field=place, hint=error.hint or "") from None
+    yield from ((new, old) for new in sources)
+
+
+def _identify(form: Format, known: Sequence[Format]) -> object:
+    """Its type, and which of the stored versions of that type it is."""
+    history = formats_to_history(tuple({other.id: other for other in known}.values()))
+    return record_to_meaning(form.record), history.version_of(form.id.hex()).key if form in known else None
+
+
+def _check_idle(text: TransformText, form: Format) -> None:
+    if not text.is_idle:
+        raise PbioError(
+            "PBIO_BAD_PROGRAM",
+            f"the transform from {text.source!r} to {text.target!r} leads from a record type to itself: "
+            "no record shows which it is",
+            hint="`from` is the type that records have, `to` the one that they become; name versions as "
+            f"{form.name}@1, by the patterns of cHeader, or types as JSON",
+        )
+
+
+def _link(
+    entries: Sequence[TransformText], own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
+) -> OwnTransforms:
+    """With the steps of the entries that name no types."""
+    history, by_key = catalogue.find_history((*formats, *own.formats), own.transforms)
+    items = tuple((tuple((text.changes or {}).items()), tuple((text.upgrade or {}).items())) for text in entries)
+    try:
+        links = link_types(
+            history, items, frozenset(form.name for form in formats), tuple(text.format_name for text in entries)
+        )
+    except MorphError as error:
+        code = "PBIO_BAD_PROGRAM" if error.code == "MORPH_BAD_TRANSFORM" else "PBIO_BAD_OPTION"
+        raise PbioError(code, f"option 'transforms': {error.reason}", hint=error.hint) from None
+    _note_doubts(catalogue, links.warnings, links.suspects)
+    named = dict.fromkeys(by_key[key] for link in links.transforms for key in (link.source, link.target))
+    return OwnTransforms((*own.transforms, *links.transforms), (*own.formats, *named), tuple(links.unused))
+
+
+def _make_transform(text: TransformText, new: Format, old: Format, catalogue: Catalogue) -> Transform:
+    transform, warnings, suspects = _complete(text, new, old)
+    _note_doubts(catalogue, warnings, suspects)
+    return transform
+
+
+def _note_doubts(catalogue: Catalogue, warnings: Iterable[str], suspects: Iterable[Suspect]) -> None:
+    catalogue.warnings |= {warning: _warning_to_doubt(warning) for warning in warnings}
+    catalogue.warnings |= {doubt.reason: doubt for doubt in suspects_to_doubts(suspects, "in the option transforms, ")}
+
+
+def _warning_to_doubt(warning: str) -> Doubt:
+    """A warning about an expression has its remedy after a semicolon."""
+    reason, _, hint = warning.partition("; ")
+    return Doubt("PBIO_DOUBTFUL_SCALE", f"in the option transforms, {reason}", hint or "change the expression")
+
+
+@lru_cache(maxsize=1 << 11)
+def _complete(text: TransformText, new: Format, old: Format) -> tuple[Transform, list[str], list[Suspect]]:
+    """A user's transform as a complete program, and the doubts about it. Raises PBIO_BAD_PROGRAM."""
+    what, warnings = f"from {text.source!r} to {text.target!r}", list[str]()
+    try:
+        ecode, upgrade = complete_transform(
+            old.record, new.record, text.changes, text.ecode, text.upgrade, warnings.append
+        )
+        statics = text.ecode is not None and compile_transform(ecode, new.record, old.record, is_own=True).statics
+    except MorphError as error:
+        reason = error.reason.removeprefix("the transform ")
+        reason = f"is wrong: {reason}" if reason == error.reason else reason
+        raise PbioError("PBIO_BAD_PROGRAM", f"the transform {what} {reason}", hint=error.hint) from error
+    if statics:
+        raise PbioError(
+            "PBIO_BAD_PROGRAM",
+            f"the transform {what} keeps state ({', '.join(statics)}), but the records of a read have no order",
+            hint="keep state in Spark",
+        )
+    suspects = list(check_step(old.record, new.record, text.changes, text.ecode, text.upgrade))
+    return Transform(new.id.hex(), old.id.hex(), ecode, is_own=True, upgrade=upgrade), warnings, suspects

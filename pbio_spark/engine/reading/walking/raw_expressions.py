@@ -1,0 +1,196 @@
+"""E-code over the members of a C struct, as in `cLength="size + 8"`, -> the text of functions for a kernel.
+
+The functions read the struct where it lies in a file, bit fields included.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import NoReturn
+
+import ecode
+from ecode.native import compile_kernel, loads
+from ecode.semantics.arithmetic import plain
+from ecode.typed import Compare, Constant, Expression, Not, Return, Typed, children, walk
+from ecode.typed_to_numba import Destinations, Keep, typed_to_numba
+from ecode.typed_to_numba.bindings import Reader, Site, WrittenFields
+from ecode.typed_to_numba.emitter import FIRST_TRAP, Emitter
+from ecode.typed_to_numba.numbers import wrapped
+from ecode.types import INT64, Array, Basic, Field, Kind, Ref, Type
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.columns import number_at
+from pbio_spark.engine.reading.walking.raw import SCRATCH, FileHeader
+from pbio_spark.formats.c.header import CStruct
+from pbio_spark.formats.c.unpacking import BitField, ByteCopy, Nested, Unpacking
+
+_STRUCT = "members"
+_WORD = re.compile(r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|\.\s*\w+|\w+""")
+
+
+def expressions_to_functions(struct: CStruct, expressions: Mapping[str, str]) -> str:
+    """A function `NAME(at, scratch)` for the expression of each option, by its name.
+
+    It stores the value for the struct at an address as an int64 at `scratch`, which has `SCRATCH` bytes, and returns
+    whether there is a value: a division by zero has none. Raises PBIO_BAD_OPTION.
+    """
+    return "".join(_to_function(struct, option, text) for option, text in expressions.items())
+
+
+def compile_file_header(struct: CStruct, skip: int | str | None, count: int | str | None) -> FileHeader:
+    """The reader of the options `skipBytes` and `recordCount`. Raises PBIO_BAD_OPTION."""
+    expressions = {"skipBytes": str(struct.size if skip is None else skip), "recordCount": str(count or 0)}
+    source = f"""{expressions_to_functions(struct, expressions)}
+def kernel(count, table):
+{loads(["at", "scratch"])}
+    if not recordCount(at, scratch):
+        return 1
+    count = load_int64(scratch)
+    if not skipBytes(at, scratch):
+        return 1
+    store_int64(scratch + 8, count)
+    return 0
+"""
+    return FileHeader(struct.name, struct.size, compile_kernel(source), count is not None)
+
+
+def find_constant(struct: CStruct, text: str) -> int | None:
+    """The value of an expression that is the same for all records."""
+    result = _to_result(struct, text)
+    return result.value if isinstance(result, Constant) and isinstance(result.value, int) else None
+
+
+def asks_for_equality(struct: CStruct, text: str) -> bool:
+    """As `a == 5` and `!(a != 5)` do, and `a != 255` does not."""
+    waiting: list[tuple[Typed, bool]] = [(_to_result(struct, text), False)]
+    while waiting:
+        node, is_negated = waiting.pop()
+        if isinstance(node, Compare) and node.op == ("!=" if is_negated else "=="):
+            return True
+        waiting += [(child, is_negated != isinstance(node, Not)) for child in children(node)]
+    return False
+
+
+def _to_result(struct: CStruct, text: str) -> Expression:
+    nodes = walk(_to_program(struct, text).typed.body)
+    return next(node.value for node in nodes if isinstance(node, Return) and node.value)
+
+
+def _to_program(struct: CStruct, text: str) -> ecode.Program:
+    members = _list_members(struct)
+    qualified = _WORD.sub(lambda word: f"{_STRUCT}.{word[0]}" if word[0] in members else word[0], text)
+    return ecode.compile(f"{{ return ({qualified}\n); }}", [ecode.Param(_STRUCT, struct.format.record)], returns=INT64)
+
+
+def _list_members(struct: CStruct) -> list[str]:
+    return [field.name for field in struct.format.record.fields if not (field.notes.hidden or _is_open(field))]
+
+
+def _to_function(struct: CStruct, option: str, text: str) -> str:
+    def refuse(reason: str, hint: str = "") -> NoReturn:
+        members = ", ".join(_list_members(struct)[:20])
+        hint = hint or f"write an expression in C over the members of {struct.name}: {members}"
+        raise PbioError("PBIO_BAD_OPTION", f"option {option!r} cannot be {text[:200]!r}: {reason}", hint=hint) from None
+
+    if re.search(r"[;{}]", _WORD.sub("", text)):
+        refuse("it must be one expression")
+    try:
+        program = _to_program(struct, text)
+        to = Destinations({}, Keep.ALL, _Result())
+        event = typed_to_numba(program.typed, {_STRUCT: _StructBinding(struct)}, to, program.limits)
+    except ecode.EcodeError as error:
+        refuse(error.message.replace(f"{_STRUCT}.", "").replace(repr(_STRUCT), repr(struct.name)))
+    function = event.source.partition("def kernel(")[0].replace("one_event", f"{option}_event")
+    given = {"event": "0", "row": "0", "at": "at", "result": "scratch", "trap_values": f"scratch + {SCRATCH // 2}"}
+    given["budget_given"] = str(1 << 40)
+    names = re.findall(rf"def {option}_event\((.*)\):", function)[0].split(", ")
+    if not given.keys() >= set(names):
+        refuse("it may compute only with numbers", "compare text by its characters: magic[0] == 'L'")
+    call = f"{option}_event({', '.join(given[name] for name in names)})"
+    return f"{function}@within\ndef {option}(at, scratch):\n    return {call} < {FIRST_TRAP}\n\n\n"
+
+
+def _is_open(field: Field) -> bool:
+    return isinstance(field.type, Array) and field.type.is_dynamic
+
+
+class _Result:
+    """The sink of an expression's value."""
+
+    def write(self, emitter: Emitter, source: Reader, site: Site, written: WrittenFields) -> None:
+        emitter.line(f"store_int64({emitter.entry('result')}, {source.number(emitter, site, INT64)})")
+
+
+@dataclass(frozen=True, slots=True)
+class _Site:
+    """A member in the bytes of a struct.
+
+    Attributes:
+        size: of one element there.
+        unpacking: of a struct, or of a number in the other byte order; None if it lies as in the format.
+        bits: if it is a bit field of the struct at the address.
+    """
+
+    type: Type
+    address: str
+    size: int
+    unpacking: Unpacking | None = None
+    bits: BitField | None = None
+
+
+class _StructBinding:
+    """Reads a parameter from the struct at the address `at`."""
+
+    def __init__(self, struct: CStruct) -> None:
+        self._struct, self._format = struct, struct.format
+        self._layouts = {layout.name: layout for layout in struct.format.structs}
+
+    def root(self, emitter: Emitter) -> _Site:
+        return _Site(Ref(self._format.name), emitter.entry("at"), self._struct.size, self._struct.unpacking)
+
+    def field(self, emitter: Emitter, site: _Site, field: Field) -> _Site:
+        assert isinstance(site.type, Ref)
+        laid = next(member for member in self._layouts[site.type.name].fields if member.name == field.name)
+        for step in () if site.unpacking is None else site.unpacking.steps:
+            match step:
+                case ByteCopy(source, target, size) if target <= laid.offset < target + size:
+                    return _Site(field.type, f"{site.address} + {source + laid.offset - target}", laid.size)
+                case BitField() if step.target == laid.offset:
+                    return _Site(field.type, site.address, laid.size, bits=step)
+                case Nested(source, target, _, inner) if target == laid.offset:
+                    return _Site(field.type, f"{site.address} + {source}", inner.size, inner)
+        return _Site(field.type, f"{site.address} + {laid.offset}", laid.size)
+
+    def element(self, emitter: Emitter, site: _Site, array: Array, index: str) -> _Site:
+        return replace(site, type=array.element, address=f"{site.address} + {site.size} * ({index})")
+
+    def elements(self, emitter: Emitter, site: _Site) -> None:
+        return None
+
+    def target(self, emitter: Emitter, site: _Site) -> NoReturn:
+        raise AssertionError("the format of a struct has no pointers")
+
+    def present(self, emitter: Emitter, site: _Site) -> str:
+        return "True"
+
+    def number(self, emitter: Emitter, site: _Site, type_: Basic) -> str:
+        number = plain(type_)
+        assert number is not None
+        if site.bits is not None:
+            return self._bits(site.address, site.bits)
+        load = number_at(self._format, number, 0)
+        order = load.order if site.unpacking is None else "" if load.order else "_swapped"
+        text = f"load_{load.type}{order}({site.address})"
+        return text if number.kind is Kind.FLOAT else wrapped(f"as_int64({text})", number)
+
+    def _bits(self, address: str, bits: BitField) -> str:
+        parts = []
+        for byte in range(bits.bit // 8, (bits.bit + bits.width + 7) // 8):
+            shift = bits.shift_of(byte, self._format.byte_order)
+            parts.append(f"(as_int64(load_uint8({address} + {byte})) {'<<' if shift >= 0 else '>>'} {abs(shift)})")
+        value, spare = f"({' | '.join(parts)})", 64 - bits.width
+        return f"({value} << {spare} >> {spare})" if bits.is_signed or not spare else f"({value} & {2**bits.width - 1})"
+
+    def string(self, emitter: Emitter, site: _Site) -> NoReturn:
+        raise ecode.NotCompilable("it may compute only with numbers; compare text by its characters: magic[0] == 'L'")

@@ -1,0 +1,144 @@
+"""A framed log -> chunks of records. This feeds the compiled walk (`raw_walk`) with bytes.
+
+Bytes between records are entries of their own, of the format `JUNK`, so that they cost no more than a bad record.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Iterator
+from dataclasses import replace
+from enum import IntEnum
+from typing import BinaryIO
+
+import numpy as np
+
+from ecode.native import Table
+from ecode.native.table import address_of
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.request import BatchLimits
+from pbio_spark.engine.reading.walking.chunks import FIRST_WINDOW, JUNK, Chunk, read_into
+from pbio_spark.engine.reading.walking.raw import SCRATCH, TAIL_HINT, RawLayout, check_raw, torn_chunk
+from pbio_spark.wire import TruncatedError
+from pbio_spark.wire.container import truncated_frame
+
+LONGEST = 64 << 20
+"""The longest record; a greater length is corruption."""
+PIECE = 1 << 20
+"""The most bytes in one entry of junk."""
+SURE, CERTAIN = 3, 12
+"""The points (see `raw_walk`) of a place where reading resumes, and of one where a file is split."""
+WINDOW = 4 << 20
+NUMBER, POINTS, LEAST, MOST, CARRIER = (SCRATCH + 8 * place for place in range(5))
+"""Where in `scratch` the function `measure` leaves its other results, and the walk a record with others in it."""
+TABLES, CLEARED = 2 * SCRATCH, 1024
+"""The place there of a checksum's tables; without one, of so many lengths that covered no records."""
+
+log = logging.getLogger("pbio_spark.source")
+
+TABLE = (
+    *("position", "is_lost", "count", "data", "length", "left", "stop", "sure", "is_growing", "scratch"),
+    *("positions", "ends", "formats", "are_valid"),
+)
+"""The entries of the walk. `data` has `length` of the `left` bytes that may be looked at; it ends at `stop`."""
+
+
+class FrameStop(IntEnum):
+    """Why a walk stopped: at its end, for lack of room for entries, for more data, or inside the file's last record."""
+
+    END = 1
+    FULL = 2
+    MORE = 3
+    TORN = 4
+
+
+class FrameChunker:
+    """Reads chunks of one framed log, as a `Chunker` does of an FFS file.
+
+    Attributes:
+        is_split: whether another reader begins at the end of the part, which must then be the end of a record.
+        is_growing: whether the rest of a last record may still be written, so that no records are looked for in it.
+    """
+
+    def __init__(self, source: BinaryIO, name: str, layout: RawLayout, limits: BatchLimits) -> None:
+        self.formats = list(layout.formats)
+        self.is_split = self.is_growing = self._has_warned = False
+        self._source, self._name, self.layout, self._limits = source, name, layout, limits
+
+    def chunks(self, start: int, end: int, ordinal: int | None, *, joins: bool = False) -> Iterator[Chunk]:
+        """The entries from the start of a record, or 0, up to an offset; a torn last record is a chunk of damage.
+
+        Raises what `check_raw` and `RawLayout.of_file` raise, and PBIO_BAD_INDEX.
+        """
+        source, name, is_counted, ordinal = self._source, self._name, ordinal is not None, ordinal or 0
+        if start == 0:
+            check_raw(source, name)
+        size = source.seek(0, os.SEEK_END)
+        layout, end = self.layout.of_file(source, name), min(end, size)
+        start = max(start, layout.skip)
+        most = None if layout.records is None else max(layout.records - ordinal, 0)
+        for chunk in self._walk(start, end, size if self.is_split else end, most):
+            yield replace(chunk, ordinal=ordinal, is_counted=is_counted)
+            start, ordinal = chunk.offset + int(chunk.ends[-1]) - address_of(chunk.data), ordinal + len(chunk.ends)
+        if self.is_split and start != end:
+            reason, hint = "the log was split inside a record", "raise maxPartitionBytes above the size of the file"
+            raise PbioError("PBIO_BAD_INDEX", reason, file=name, offset=end, hint=hint)
+        error = truncated_frame(source, name, min(start, end)) if end == size else None
+        is_complete = layout.records is not None and ordinal >= layout.records
+        if end and not is_complete and (start != end or (layout.records is not None and end == size)):
+            reason = f"the file ends inside a record, after {end - start} of its bytes"
+            reason = reason if start < end else f"the file ends before record {ordinal}, which its header announces"
+            error = error or TruncatedError("PBIO_TRUNCATED", reason, file=name, offset=min(start, end), hint=TAIL_HINT)
+        if error is not None:
+            yield replace(torn_chunk(source, error, ordinal, end), is_counted=is_counted)
+
+    def find_boundary(self, offset: int, reach: int, size: int) -> int | None:
+        """The end of a record some way after an offset, if the records there leave no doubt.
+
+        A walk that begins among records which another one carries finds the outer ones at its end.
+        """
+        boundary, stop = None, min(offset + reach, size)
+        junk = next(self._walk(offset, stop, size, 1, is_lost=True), None)
+        if junk is not None and junk.formats[0] == JUNK:
+            offset = junk.offset + int(junk.ends[0]) - address_of(junk.data)
+        for chunk in self._walk(offset, stop, size, None):
+            if len(records := np.flatnonzero(chunk.formats != JUNK)):
+                boundary = chunk.offset + int(chunk.ends[records[-1]]) - address_of(chunk.data)
+        return boundary
+
+    def _walk(self, offset: int, stop: int, bound: int, most: int | None, *, is_lost: bool = False) -> Iterator[Chunk]:
+        """At most so many entries that begin before `stop`, by the bytes before `bound`."""
+        framing, limits = self.layout.framing, self._limits
+        assert framing is not None
+        sure = CERTAIN if is_lost else SURE
+        scratch = np.frombuffer(bytearray(TABLES) + (framing.tables or bytes(8 * CLEARED)), np.int64)
+        buffer = np.empty(max(min(WINDOW, limits.most_bytes, bound - offset), FIRST_WINDOW), np.uint8)
+        position = length = 0
+        why = FrameStop.MORE
+        while most != 0 and why in (FrameStop.MORE, FrameStop.FULL) and offset + position < stop:
+            if why is FrameStop.MORE:
+                rest = buffer[position:length]
+                if 2 * len(rest) > len(buffer):
+                    buffer = np.empty(2 * len(buffer), np.uint8)
+                buffer[: len(rest)] = rest
+                offset, position = offset + position, 0
+                self._source.seek(offset + len(rest))
+                length = len(rest) + read_into(self._source, room := buffer[len(rest) : bound - offset])
+                if length < len(rest) + len(room):
+                    return  # the file has shrunk, which the caller finds out
+            room_for = min(limits.most_records, most or limits.most_records, length // framing.size + 2)
+            positions, ends = np.empty(room_for, np.int64), np.empty(room_for, np.int64)
+            formats, are_valid = np.empty(room_for, np.int32), np.empty(room_for, np.bool_)
+            window = (buffer, length, bound - offset, stop - offset, sure, int(self.is_growing), scratch)
+            table = Table([position, int(is_lost), 0, *window, positions, ends, formats, are_valid])
+            why = FrameStop(framing.kernel(room_for, table))
+            position, is_lost, count = table[0], bool(table[1]), table[2]
+            most = None if most is None else most - count
+            if (carrier := int(scratch[CARRIER // 8])) and not self._has_warned:
+                self._has_warned = True
+                message = "%s: the record at offset %d covers sound ones; unless it carries them, its length is corrupt"
+                log.warning(f"{message}, which cChecksum can tell", self._name, offset + carrier - 1)
+            if count:
+                places = positions[:count], positions[:count] + address_of(buffer), ends[:count]
+                yield Chunk(buffer[:length], offset, *places, formats[:count], are_valid[:count], 0)

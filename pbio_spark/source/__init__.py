@@ -1,1 +1,0 @@
-"""Import paths that earlier releases offered. The code is in `pbio_spark.spark`."""

@@ -1,1 +1,0 @@
-"""The module that jars of earlier releases call."""

@@ -1,0 +1,113 @@
+"""Options as Python values -> options as Spark passes them."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterable, Mapping
+from dataclasses import is_dataclass
+from datetime import datetime, timedelta
+from typing import Any
+
+from ecode.suggest import did_you_mean
+from ecode.types import Record
+from pbio_spark.base.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.merge import marks_to_pointers
+from pbio_spark.formats.python_types import is_python_type
+from pbio_spark.formats.record_json import record_to_json
+from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format, type_to_reader_type
+from pbio_spark.formats.store import FolderStore
+from pbio_spark.tables.options.options import Options, Scope
+from pbio_spark.tables.options.parse import STEPS_HINT, check_known, parse_options
+
+_OF_TYPES = ("readerformat", "writeformat", "transforms")
+
+
+def options_of(options: Mapping[str, Any], scope: Scope, own: Iterable[str], path: str = "") -> Options:
+    """The options of a call for a path. The call also has its own arguments, which may be misspelled."""
+    try:
+        check_known(options, scope)
+        return parse_options({**options_to_strings(options), "path": path}, scope)
+    except PbioError as error:
+        if error.code == "PBIO_UNKNOWN_OPTION" and "did you mean" not in (error.hint or ""):
+            near = (did_you_mean(name, own) for name in options if repr(name).lower() in error.reason.lower())
+            error.hint = next(filter(None, near), None) or error.hint
+        raise
+
+
+def options_to_strings(options: Mapping[str, Any]) -> dict[str, str]:
+    """Options as Spark passes them; None counts as absent. Raises PBIO_BAD_OPTION."""
+    given = {name: value for name, value in options.items() if value is not None}
+    folded: dict[str, str] = {}
+    for name in given:
+        if folded.setdefault(name.lower(), name) != name:
+            reason = f"options {folded[name.lower()]!r} and {name!r} are one option"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
+    formats: list[Format] = []
+    strings = {name: _option_to_string(name, value, formats) for name, value in given.items()}
+    if formats:
+        name = folded.get("formatbodies", "formatBodies")
+        bodies = (f"{form.id.hex()}:{form.body.hex()}" for form in dict.fromkeys(formats))
+        strings[name] = ",".join(filter(None, (strings.get(name), *bodies)))
+    return strings
+
+
+def _option_to_string(name: str, value: Any, formats: list[Format]) -> str:
+    """The text of a value; `formats` receives those that it names as types by their IDs."""
+    if name.lower() in _OF_TYPES and is_spelling(value) and not isinstance(value, str | Mapping):
+        return _type_to_string(name, value, formats)
+    if name.lower() in ("filter", "transform", "where", "predicate") and not isinstance(value, str):
+        hint = "give its text: path.read_text()" if isinstance(value, os.PathLike) else ""
+        hint = hint or ("give SQL text, such as x > 3" if name.lower() == "predicate" else "")
+        if name.lower() == "transform" and isinstance(value, Mapping | list | tuple):
+            hint = STEPS_HINT
+        raise PbioError(
+            "PBIO_BAD_OPTION",
+            f"option {name!r} cannot be of type {type(value).__name__}",
+            hint=hint or "give the text of a program in E-code, such as { return input.x > 3; }",
+        )
+    match value:
+        case str():
+            return value
+        case bool():
+            return str(value).lower()
+        case int() | float():
+            return repr(value)
+        case bytes():
+            return value.hex()
+        case datetime():
+            return value.isoformat()
+        case timedelta():
+            return f"{value.total_seconds()}s"
+        case Record():
+            return record_to_json(value)
+        case Format():
+            return value.id.hex() if name.lower() != "formatname" else value.name
+        case FolderStore():
+            return value.root
+        case os.PathLike():
+            return str(os.fspath(value))
+        case Mapping() | list() | tuple():
+            try:
+                return json.dumps(value, default=lambda part: _option_to_string(name, part, formats))
+            except (TypeError, ValueError) as error:
+                raise PbioError(
+                    "PBIO_BAD_OPTION",
+                    f"option {name!r} cannot be written as JSON: {error}",
+                    hint="give it as a string of JSON",
+                ) from None
+    reason = f"option {name!r} cannot be of type {type(value).__name__}"
+    raise PbioError("PBIO_BAD_OPTION", reason, hint="give a string as described in docs/reference/options.md")
+
+
+def _type_to_string(name: str, type_: RecordType, formats: list[Format]) -> str:
+    """A type as JSON; or the ID of its format, if JSON would lose its transforms or the offsets to write."""
+    is_written = name.lower() == "writeformat"
+    if isinstance(type_, Format) or (is_written and is_python_type(type_) and not is_dataclass(type_)):
+        form = type_to_format(type_)
+        formats += (form, *form.history)
+        return form.id.hex()
+    is_named = is_written and not isinstance(type_, Record)
+    record = type_to_format(type_).record if is_named else type_to_reader_type(type_)
+    return record_to_json(marks_to_pointers(record) if name.lower() == "readerformat" else record)

@@ -1,0 +1,49 @@
+"""Rows decoded without Arrow are those of the kernel, and corrupt records are left to it."""
+
+from __future__ import annotations
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.columns import format_to_row_decoder
+from pbio_spark.engine.values.record_to_row import Shown
+from pbio_spark.formats.arrow.written import columns_to_record
+from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.record_json import json_to_record
+from pbio_spark.wire import decode
+from tests.engine.columns import arrow_rows
+from tests.engine.columns.encode.test_generate import MANY
+from tests.engine.columns.encode.test_row_encoder import MACHINES, by_columns
+from tests.engine.columns.records import same
+
+FLAT = {"r": {"a": "int8", "text": "string", "f": "float32", "data": "binary", "u": "uint16", "last": "string"}}
+ROW = {"a": -1, "text": "é", "f": 1.5, "data": b"\0\1" * 2000, "u": 65535, "last": ""}
+
+
+def by_oracle(form, item):
+    try:
+        return Shown(form).shown(decode(form, item[8:], empty=True))
+    except PbioError:
+        return None
+
+
+@MANY
+@given(st.data())
+def test_rows_come_back(data):
+    schema, rows = data.draw(arrow_rows.rows(nulls=True))
+    form = record_to_format(columns_to_record(schema, "r", "mask"), data.draw(st.sampled_from(MACHINES)))
+    for item in by_columns(form, rows).to_array().to_pylist():
+        row = format_to_row_decoder(form).row(item)
+        assert len(item) > 2048 or (same(row, by_oracle(form, item)) and list(row) == schema.names)
+
+
+@MANY
+@given(st.sampled_from(MACHINES), st.integers(8, 100), st.integers(0, 255))
+def test_a_changed_byte_gives_the_oracles_row_or_none(machine, at, byte):
+    form = record_to_format(json_to_record(FLAT), machine)
+    item, decoder = bytearray(by_columns(form, [ROW]).buffer), format_to_row_decoder(form)
+    assert decoder.row(item) == ROW
+    item[at] = byte
+    row = decoder.row(item)
+    assert row is None or same(row, by_oracle(form, bytes(item)))

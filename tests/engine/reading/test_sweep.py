@@ -1,0 +1,206 @@
+"""A read that sweeps gives the rows, the places and the errors of one that does not."""
+
+import random
+from math import inf, nan
+
+import pyarrow as pa
+import pytest
+
+import pbio_spark as pbio
+from pbio_spark.engine.reading import planner
+from pbio_spark.engine.reading.counters import COUNTERS
+from pbio_spark.engine.reading.walking import chunks, sweep
+from pbio_spark.tables.files import indexing, table
+from tests.selection import LONG
+
+FIELDS = {"id": "int64", "small": "int8", "wide": "uint32", "x": "float64", "text": "string", "marks": "int16[]"}
+NUMBERS = {
+    "small": [-128, -1, 0, 5, 127],
+    "wide": [0, 5, 2**31, 2**32 - 1],
+    "x": [-inf, -2.5, -0.0, 0.0, 5.0, inf, nan],
+}
+
+
+def draw_rows(chance, count, first=0):
+    longest = chance.choice([2, 20, 300])
+    for number in range(first, first + count):
+        text = chance.choice([None, "é", "t" * chance.randrange(longest)])
+        numbers = {name: chance.choice(values) for name, values in NUMBERS.items()}
+        yield {"id": number, **numbers, "text": text, "marks": [7] * chance.randrange(3)}
+
+
+def draw_options(chance):
+    def draw_test():
+        op, value = chance.choice(["<", "<=", "=", ">=", ">"]), chance.choice([-2.5, -1, 0, 5, 127, 2**31])
+        return f"{chance.choice(list(NUMBERS))} {op} {value}"
+
+    tests = [None, draw_test(), f"{draw_test()} AND {draw_test()}", f"{draw_test()} OR id < 9", "small IN (-1, 5)"]
+    return {
+        "predicate": chance.choice(tests),
+        "mode": chance.choice(["FAILFAST", "PERMISSIVE", "DROPMALFORMED"]),
+        "recordsPerBatch": chance.choice([150, 5000]),
+        "metadataColumn": "place",
+    }
+
+
+def damage(chance, sound):
+    data, at = bytearray(sound), chance.randrange(5000, len(sound))
+    data[at : at + 9] = chance.choice([data[at : at + 9], b"\xff" * 9, b"\xff" + data[at + 1 : at + 9], b""])
+    return data
+
+
+@pytest.fixture
+def compare(monkeypatch):
+    """Reads both ways, through small windows. Returns how many records were swept."""
+    for module, name in ((sweep, "WINDOW"), (chunks, "WINDOW"), (chunks, "FIRST_WINDOW")):
+        monkeypatch.setattr(module, name, 4096)
+    results, sweep_run = [], sweep.Sweeper.sweep
+
+    def note_sweeps(*given):
+        for swept in sweep_run(*given):
+            results.append(swept.records)
+            yield swept
+
+    monkeypatch.setattr(sweep.Sweeper, "sweep", note_sweeps)
+
+    def read(path, least, options):
+        monkeypatch.setattr(planner, "LEAST_SWEPT", least)
+        before = COUNTERS.copy()
+        try:
+            batches = list(pbio.read_batches(path, **options))  # all are held while the later ones are made
+        except pbio.PbioError as error:
+            return str(error)
+        for batch in batches:
+            batch.validate(full=True)
+            assert len(batch) <= options.get("recordsPerBatch", 32768)
+        rows = [row for batch in batches for row in batch.to_pylist()]
+        for row in rows:  # how much of a damaged place is shown depends on the window
+            (row.get("_corrupt_record") or {}).pop("bytes", None)
+        return list(map(repr, rows)), COUNTERS - before
+
+    def compare(path, **options):
+        results.clear()
+        assert read(path, 0, options) == read(path, 1 << 60, options), options
+        return sum(results)
+
+    return compare
+
+
+@pytest.mark.parametrize("seed", range(200 if LONG else 8))
+def test_files_with_other_items_and_damage(tmp_path, compare, seed):
+    chance, path = random.Random(seed), tmp_path / "a.ffs"
+    for part in range(3):
+        machine = chance.choice(["x86-64", "x86-64", "sparc"])
+        with pbio.open_writer(path, {"row": FIELDS}, append=True, machine=machine, indexed=seed % 4 == 3) as writer:
+            writer.write(draw_rows(chance, 400, 400 * part))
+            writer.comment("between")
+    assert compare(path) > 300
+    sound = path.read_bytes()
+    for _ in range(6):
+        path.write_bytes(damage(chance, sound))
+        compare(path, resync=True, **draw_options(chance))
+
+
+SHARED = {"id": "int64", "small": "int8", "wide": "uint32", "x": "float64", "text": "string"}
+OLD = pbio.Format.of({"row": {**SHARED, "share": "int64"}})
+NEW = pbio.evolve(OLD, {"row": {"total": "int64", "parts": "int64", **SHARED}}, changes={"share": "total / parts"})
+OTHER = pbio.Format.of({"status": {"code": "int32"}})
+FILTER = "{ return 100 / (input.id - 1700) < 200 && input.id % 3 != 0; }"
+QUERIES = {
+    "oldest": {"readerFormat": "oldest"},
+    "union": {},
+    "no columns": {"columns": [], "readerFormat": "oldest"},
+    "numbers": {"columns": ["share", "id"], "readerFormat": "oldest"},
+    "filter": {"readerFormat": "oldest", "filter": FILTER},
+    "transform": {
+        "readerFormat": "oldest",
+        "schema": pa.schema({"small": pa.int8(), "wide": pa.int64(), "x": pa.float64(), "id": pa.int64(), "t": "str"}),
+        "transform": "{ output.id = input.share; output.t = input.text; output.small = input.small; "
+        "output.wide = input.wide; output.x = input.x; return input.id % 5 != 0; }",
+    },
+}
+
+
+def write_interleaved(chance, path, trap=None):
+    """Stretches with different shares of two versions and another type. Returns the rows in the old version."""
+    rows = []
+    with path.open("wb") as file, pbio.FileWriter(file) as writer:
+        for part in range(4):
+            weights = chance.choice([(1, 1, 1), (1, 1, 0), (50, 1, 1), (0, 1, 0), (0, 0, 1)] if part else [(1, 1, 1)])
+            for drawn in draw_rows(chance, 600, 600 * part):
+                row, (form,) = {name: drawn[name] for name in SHARED}, chance.choices([OLD, NEW, OTHER], weights)
+                number = row["id"]
+                own = {"share": number} if form is OLD else {"total": 2 * number, "parts": 2 * (number != trap)}
+                writer.data(form, {"code": 1} if form is OTHER else row | own)
+                rows += [row | {"share": number}] * (form is not OTHER)
+    return rows
+
+
+@pytest.mark.parametrize("query", QUERIES)
+@pytest.mark.parametrize("seed", range(40 if LONG else 2))
+def test_interleaved_types_and_versions(tmp_path, monkeypatch, compare, seed, query):
+    monkeypatch.setattr(indexing, "STEP", 9000)
+    chance, path = random.Random(f"{seed}{query}"), tmp_path / "a.ffs"
+    write_interleaved(chance, path, trap=chance.randrange(2400))
+    options, sound = {"formatName": "row", **QUERIES[query]}, path.read_bytes()
+    assert compare(path, mode="DROPMALFORMED", recordsPerBatch=150, **options) > 300
+    for _ in range(6):
+        path.write_bytes(chance.choice([sound, damage(chance, sound), sound[: chance.randrange(5000, len(sound))]]))
+        sizes = {"maxPartitionBytes": chance.choice([None, 50_000]), "maxBatchBytes": chance.choice([None, 60_000])}
+        drawn = draw_options(chance) | {"metadataColumn": chance.choice([None, "place"])}
+        compare(path, resync=True, **options, **drawn, **sizes)
+
+
+def test_threads_give_the_rows_that_were_written(tmp_path, monkeypatch, compare):
+    monkeypatch.setattr(table, "gains_by_threads", lambda *_: True)
+    monkeypatch.setattr(pa, "cpu_count", lambda: 4)
+    rows = [row for seed in range(6) for row in write_interleaved(random.Random(seed), tmp_path / f"{seed}.ffs")]
+    options = {"formatName": "row", "readerFormat": "oldest", "recordsPerBatch": 150, "maxPartitionBytes": 1}
+    monkeypatch.setattr(planner, "LEAST_SWEPT", 0)
+    assert list(map(repr, pbio.read_arrow(tmp_path, **options).to_pylist())) == list(map(repr, rows))
+    assert compare(tmp_path / "0.ffs", **options) > 300
+
+
+def test_a_rare_type_after_many_others(tmp_path, compare):
+    with (tmp_path / "a.ffs").open("wb") as file, pbio.FileWriter(file) as writer:
+        for number in range(6000):
+            row = dict.fromkeys(SHARED, 1) | {"text": "t", "share": number}
+            writer.data(*(OLD, row) if number % 2000 == 1999 else (OTHER, {"code": number}))
+    assert compare(tmp_path, formatName="row") > 4000
+
+
+def test_few_rows_do_not_hold_the_room_of_many(tmp_path, monkeypatch, compare):
+    pbio.write(pa.table({"n": [number % 100 for number in range(20_000)]}), tmp_path / "t")
+    assert compare(tmp_path / "t", predicate="n < 30", recordsPerBatch=500) > 19_000
+    monkeypatch.setattr(planner, "LEAST_SWEPT", 0)
+    rows = pbio.read_arrow(tmp_path / "t", predicate="n < 30", recordsPerBatch=500)
+    assert rows.get_total_buffer_size() < 1.5 * rows.nbytes
+
+
+def test_batches_stay_small_when_strings_grow(tmp_path, monkeypatch, compare):
+    texts = ["t" * (1 if number < 3000 else 500) for number in range(6000)]
+    pbio.write(pa.table({"text": texts}), tmp_path / "t")
+    assert compare(tmp_path / "t", maxBatchBytes=50_000) > 5000
+    monkeypatch.setattr(planner, "LEAST_SWEPT", 0)
+    assert max(batch.nbytes for batch in pbio.read_batches(tmp_path / "t", maxBatchBytes=50_000)) <= 50_000
+
+
+def test_nulls_decimals_and_values_that_no_column_holds(tmp_path, compare):
+    numbers = pa.array([None if n % 7 == 0 else n % 100 + 999 * (n == 2500) for n in range(3000)], pa.int16())
+    pbio.write(pa.table({"n": numbers, "price": numbers.cast(pa.decimal128(9, 2))}), tmp_path / "t")
+    for predicate in ("n <= 0", "price > 98.5", "price BETWEEN 3 AND 4 AND n > 3"):
+        assert compare(tmp_path / "t", predicate=predicate) > 2500
+    assert compare(tmp_path / "t", predicate="n < 5", schema=pa.schema({"n": pa.int8()}), recordsPerBatch=500) > 1000
+
+
+def test_parts_of_a_channel(tmp_path, compare):
+    chance, space = random.Random(1), pbio.ChannelSpace.create(tmp_path)
+    channel, other = (space.create_channel(name, {"row": FIELDS}) for name in "ab")
+    for part in range(2):
+        channel.submit(list(draw_rows(chance, 600, 600 * part)))
+        other.submit(list(draw_rows(chance, 20)))
+    space.compact()
+    places = pbio.read_arrow(tmp_path, channel="a", metadataColumn="place")["place"].to_pylist()
+    ends = {"startingOffsets": places[333]["position"], "endingOffsets": places[999]["position"]}
+    assert sum(compare(tmp_path, channel="a", **ends, **draw_options(chance)) for _ in range(8)) > 1000
+    assert compare(tmp_path, channel="a", **ends, filter=FILTER, recordsPerBatch=150) > 300

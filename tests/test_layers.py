@@ -125,6 +125,7 @@ STILL_TOO_LARGE: dict[str, set[str]] = {
         "pbio_spark.channels.channel.subscribe",
         "pbio_spark.channels.space.__init__",
         "pbio_spark.channels.space.derive_channel",
+        "pbio_spark.channels.subscribe.delivered.new_event",  # the fields of an event, without an object between
         "pbio_spark.cli.convert.convert",
     },
 }

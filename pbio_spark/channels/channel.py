@@ -314,17 +314,8 @@ class Channel:
                     PBIO_UNKNOWN_CHANNEL if the channel was dropped and nothing of it is left to read; PBIO_EVENTS_GONE,
                     with `fail_on_loss`, if it was dropped and created again before the subscriber had read its events.
         """
-        wishes = mode, on_reject, on_unfilled, fail_on_loss
-        options = SubscriptionOptions(
-            start,
-            filter,
-            *wishes,
-            expire_after,
-            skip_blocks,
-            strict=self.space.strict,
-            on_error=on_error,
-            arrays=arrays,
-        )
+        wishes = start, filter, mode, on_reject, on_unfilled, fail_on_loss, expire_after, skip_blocks
+        options = SubscriptionOptions(*wishes, strict=self.space.strict, on_error=on_error, arrays=arrays)
         return self._subscribe(handlers, name, options, modulator, demodulator, (max_wait, capacity, on_gap))
 
     def _subscribe(

@@ -70,7 +70,7 @@ class FieldLink(NamedTuple):
         return FieldLink(origin, 1 / self.factor, -self.offset / self.factor, self.units[::-1])
 
     def keeps(self, path: Path) -> bool:
-        """Whether it does nothing to a field that the types do not show."""
+        """Whether it leaves a field under its name, and either copies it or converts between declared units."""
         return self.path == path and (any(self.units) or (self.factor, self.offset) == (1, 0))
 
 

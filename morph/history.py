@@ -67,14 +67,14 @@ class History:
         """The versions that have the type of one, itself included: several after a rollback."""
         return self._equals[version]
 
-    def is_return(self, version: Version) -> bool:
+    def is_rollback(self, version: Version) -> bool:
         """Whether a rollback has led to a version. A direct step from its own type, as for nulls, is none."""
         equals = self._equals[version]
         earlier = [equal for equal in equals if equal not in version.parents]
         return any(parent not in equals and not parent.ancestors.isdisjoint(earlier) for parent in version.parents)
 
     @property
-    def has_returns(self) -> bool:
+    def has_rollbacks(self) -> bool:
         """Whether any two versions have one type."""
         return len(self._by_shape) < len(self.versions)
 

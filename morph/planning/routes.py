@@ -3,6 +3,9 @@
 If the step from version 3 to 2 says `cm = mm / 10`, and that from 2 to 1 says `m = cm / 100`, then the composed route
 from 3 to 1 says `m = 0.001 * mm`. Routes are composed on demand and kept as a tree, so those that begin alike share
 the work. A step is compiled when a route first takes it; if it is flawed, the planner starts again without it.
+
+The *carrier* of a step is the format that stores its code. A *rollback* is a version that has the type of an earlier
+one again, and versions of one type are *equals*.
 """
 
 from __future__ import annotations
@@ -93,7 +96,7 @@ class RouteFinder:
         """Return the composed route to a related version. Raises FlawedStepError, MORPH_TOO_COMPLEX."""
         if version not in self._by_version:
             route = self.routes[version]
-            if self._history.has_returns:
+            if self._history.has_rollbacks:
                 composed = self._compose(self._cut_loops(route))
                 if any(map(self._is_rollback, route)):
                     composed = replace(composed, is_detour=True)
@@ -104,7 +107,7 @@ class RouteFinder:
 
     def between_equals(self, version: Version) -> ComposedRoute | None:
         """The best route if versions of one type count as one, as far as no step redefines a field between them."""
-        route = self._merged_routes.get(version) if self._history.has_returns else None
+        route = self._merged_routes.get(version) if self._history.has_rollbacks else None
         return self._compose(route) if route else None
 
     @cached_property
@@ -121,13 +124,14 @@ class RouteFinder:
                 waiting.append(extension)
                 step = extension.route[-1]
                 carrier = find_carrier(step)
+                # A step's code is beyond dispute if the reader gave or named it, or the record brought it along.
                 is_chosen = step in self.entry or step.is_own or carrier == reached or carrier in self._named
                 if not is_chosen and (conflict := find_code_conflict(self._history, step)):
                     yield conflict
 
     def _is_rollback(self, step: Transform) -> bool:
         carrier = find_carrier(step)
-        return not carrier.startswith(WAYPOINT) and self._history.is_return(self._history.version_of(carrier))
+        return not carrier.startswith(WAYPOINT) and self._history.is_rollback(self._history.version_of(carrier))
 
     def _cut_loops(self, route: Route) -> Route:
         """Remove the idle loops from a route, the longest first."""

@@ -88,6 +88,7 @@ class ProgramConverter:
         beside: the converters of the other columns of `schema`.
         is_optional: whether the pipeline's columns are null where they cannot be computed.
         fallback: gets the records on which the reader's pipeline traps, and runs it with optional columns null.
+            Only a read that names no version has such columns, and it has no state.
     """
 
     programs: Programs
@@ -133,9 +134,10 @@ class ProgramConverter:
 
     def decoded(self, result: BatchResult) -> Decoded:
         """Turn the result of a run into rows. It raises OverflowError if they are too large for a batch."""
-        (filled,) = result.filled.values()
+        (filled,) = result.filled.values()  # A pipeline has one output.
         batch, bad = self.output.to_batch(filled.column())
-        status = np.zeros(filled.lengths[0], np.int32)
+        row_count = filled.lengths[0]
+        status = np.zeros(row_count, np.int32)
         if len(bad):
             status[bad] = -1
         kept = None if len(status) == len(result.passed) else np.flatnonzero(result.passed)

@@ -24,7 +24,7 @@ def run(pytester, monkeypatch):
     for name, value in {"PYTHONPATH": ROOT, "JAVA_HOME": pytester.path, "PBIO_LONG": "", "CI": ""}.items():
         monkeypatch.setenv(name, str(value))
     return lambda *flags: pytester.runpytest_subprocess(
-        "-ptests.selection", "-ptests.tiers", "-ptests.kafka.fixtures", *flags
+        "-ptests.selection", "-ptests.tiers", "-ptests.connectors.kafka.fixtures", *flags
     )
 
 

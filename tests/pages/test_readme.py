@@ -28,7 +28,7 @@ SOURCES_OF_FIGURES = {
     ("reads and writes", "Parquet"): ("Buckets", "(read|write).*", "speed against Parquet"),
     ("writing rows", "Avro"): ("Writes and streams", "write against Avro", ".+"),
     ("decoding records", "the FFS library in C"): ("Records", "records of (100 B to Arrow|10 kB)", "ratio"),
-    ("a query in Polars", "Parquet"): ("Data frames", "a query in Polars", "speed"),
+    ("seven queries in Polars", "Parquet"): ("Data frames", "(Polars|DuckDB|pandas): .*", "speed"),
 }
 """For each row of the README's table, in order: the section, the rows and the columns on the page on performance."""
 
@@ -122,6 +122,7 @@ def test_the_figures_are_those_of_the_page_on_performance() -> None:
         assert re.search(rf'ONLY="?{benchmark.strip("`").removeprefix("ONLY=")}\b', section), job
         heading, *rows = read_table(section)
         places = [place for place, name in enumerate(heading) if re.fullmatch(column, name)]
-        figures = [cells[place] for cells in rows if re.fullmatch(row, cells[0]) for place in places]
+        chosen = [cells[place] for cells in rows if re.fullmatch(row, cells[0]) for place in places]
+        figures = [figure for cell in chosen for figure in cell.split("; ")]
         ends = min(figures, key=float), max(figures, key=float)
         assert speed == " to ".join(f"**{end}**" if float(end) < 1 else end for end in dict.fromkeys(ends)), job

@@ -2,7 +2,6 @@
 
 import logging
 import re
-import shutil
 import subprocess
 from ast import literal_eval
 from dataclasses import fields
@@ -16,6 +15,7 @@ import pbio_spark as pbio
 from pbio_spark.connectors.bp5.table.options import Bp5Options
 from pbio_spark.tables.options.options import Options, Scope, option_name
 from pbio_spark.tables.options.parse import parse_table
+from tests.c.compilers import needed
 from tests.conftest import ROOT
 from tests.hints.following import SUGGESTED, Hint, measured, put, read, to_options
 
@@ -298,8 +298,9 @@ def test_each_documented_default_is_accepted_and_means_the_default(table):
     assert parse_table(table, given, *Scope) == defaults
 
 
-@pytest.mark.skipif(not shutil.which("zstd"), reason="needs zstd")
+@pytest.mark.more
 def test_the_hinted_window_of_zstd_is_within_the_limit(caplog):
+    needed("zstd")
     assert Hint(read_compressed, "such as (.*)", BOTH, "zstd --long=28").follow(caplog) == BOTH
 
 

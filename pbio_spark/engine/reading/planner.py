@@ -331,8 +331,9 @@ class ReadPlanner:
                 report_doubts(plan, doubts)
         schema = plan.selection.schema
         needed = schema if request.pushdown is None else request.pushdown.needed(schema)
-        check_meanings(with_router(plan), summary.formats, needed, summary.files)
-        report_doubts(plan, find_program_doubts(with_router(plan), summary.formats))
+        routed = with_router(plan)
+        check_meanings(routed, summary.formats, needed, summary.files)
+        report_doubts(plan, find_program_doubts(routed, summary.formats))
         report_doubts(plan, find_idle_entries(plan, (*summary.earlier, *summary.formats), self.catalogue))
         compiled.checked = inputs
 

@@ -15,7 +15,8 @@ from collections.abc import Iterator, Sequence
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from ecode.types import Array, Pointer, Record, Type
+from ecode.types import Record
+from morph.comparison.convertible import shape
 from morph.units import Path, field_at
 from pbio_spark.base.errors import PbioError
 
@@ -62,15 +63,9 @@ def _list_parts(
 def _find_size(path: Path, dimension: int, types: Sequence[Record]) -> int:
     """The largest extent of one dimension of a field; 0 if it varies from record to record, or no type has it."""
     fields = filter(None, (field_at(record, path) for record in types))
-    extents = [extent for field in fields for extent in _list_extents(field.type)[dimension : dimension + 1]]
+    extents = [extent for field in fields for extent in shape(field.type).dims[dimension : dimension + 1]]
     fixed = [extent for extent in extents if isinstance(extent, int)]
     return max(fixed, default=0) if fixed == extents else 0
-
-
-def _list_extents(type_: Type) -> tuple[int | str, ...]:
-    if isinstance(type_, Pointer):
-        return _list_extents(type_.target)
-    return (*type_.dims, *_list_extents(type_.element)) if isinstance(type_, Array) else ()
 
 
 def _refuse(name: str, flaw: str) -> PbioError:

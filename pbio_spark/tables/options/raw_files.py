@@ -26,6 +26,7 @@ from pbio_spark.formats.suspects import suspects_to_doubts
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.globs import compile_glob, expand
+from pbio_spark.tables.options.options import option_name
 
 if TYPE_CHECKING:
     from pbio_spark.engine.reading.walking.raw import RawLayout
@@ -38,13 +39,7 @@ OF_HEADERS = (
 """The options that describe raw records, each of which a pattern may have for itself."""
 
 EVERY_FILE = "**"
-_EXPRESSIONS = {
-    "c_sync": "cSync",
-    "c_length": "cLength",
-    "c_tag": "cTag",
-    "skip_bytes": "skipBytes",
-    "record_count": "recordCount",
-}
+_EXPRESSIONS = ("c_sync", "c_length", "c_tag", "skip_bytes", "record_count")
 _MAPPING = '{"v1/*": header, "v2/*": {"cHeader": header, "machine": "arm"}}'
 
 
@@ -168,8 +163,8 @@ def _find_doubts(structs: Sequence[CStruct], header: CHeader, options: Mapping[s
     for struct in structs:
         yield from find_system_doubts(struct, header) if "machine" in options else find_char_doubts(struct, expressions)
         yield from struct.doubts
-    for name, option in _EXPRESSIONS.items():
-        yield from suspects_to_doubts(check_text(option, str(options.get(name, "")), is_expression=True))
+    for name in _EXPRESSIONS:
+        yield from suspects_to_doubts(check_text(option_name(name), str(options.get(name, "")), is_expression=True))
 
 
 def _list_read(version: RawVersion, names: Sequence[str]) -> list[CStruct]:

@@ -22,6 +22,7 @@ from pbio_spark.engine.columns.decode.plan import Deref, Scalar
 from pbio_spark.engine.columns.decode.runner import Runner
 from pbio_spark.engine.columns.decode.steps import Stepper, Steps
 from pbio_spark.wire import EXPANSION_LIMIT, EXPANSION_ROOM, VALUE_COST
+from pbio_spark.wire.images import align
 
 
 class _LevelRunners(NamedTuple):
@@ -43,7 +44,7 @@ class Decoder:
             self._levels.append(_LevelRunners(level.level, runners))
         self._type = pa.struct(list(compiled.plan.schema))
         self._base_cost = VALUE_COST * compiled.plan.parts
-        self._min_slot = -(-compiled.plan.size // 8) * 8  # The base record is padded to 8 bytes.
+        self._min_slot = align(compiled.plan.size)  # The base record is padded to 8 bytes.
         self._has_checks = not all(isinstance(node, Scalar) for node in compiled.levels[0].level.nodes)
         """Kernels of numbers alone touch neither `status` nor `visited`."""
 

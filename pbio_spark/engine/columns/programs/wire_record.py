@@ -32,6 +32,7 @@ from pbio_spark.engine.columns.decode.plan import order_of
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.names import Names, Path
 from pbio_spark.formats.body.slots import slot_size
+from pbio_spark.wire.images import align
 
 
 class GuardedAddress(NamedTuple):
@@ -107,7 +108,7 @@ class WireRecord:
         self._structs = {struct.name: struct for struct in format_.record.structs}
         self._wanted = {struct.name: struct for struct in record.flattened().structs}
         self._offsets = format_.offsets()
-        self._min_slot = -(-format_.structs[0].record_length // 8) * 8
+        self._min_slot = align(format_.structs[0].record_length)
 
     @property
     def texts(self) -> dict[str, bytes]:

@@ -24,6 +24,7 @@ from ecode.native.table import address_of
 from pbio_spark.formats import Format
 from pbio_spark.wire import ITEM_HEAD
 from pbio_spark.wire.header import length_word
+from pbio_spark.wire.images import align
 
 _BIG = "_swapped" if sys.byteorder == "little" else ""
 
@@ -310,6 +311,6 @@ def _pack(form: Format) -> tuple[int, ...]:
     first = int.from_bytes(form.id[:8], sys.byteorder, signed=True)
     rest = int.from_bytes(form.id[8:], sys.byteorder) | len(form.id) - 8 << 32
     base = form.base_length
-    least, most = (-(-base // 8) * 8, 2**31 - 1) if form.is_variant else (base, base)
+    least, most = (align(base), 2**31 - 1) if form.is_variant else (base, base)
     at, size = length_word(form)
     return first, rest, 0, form.header_size, least, most, at, size, form.byte_order != sys.byteorder

@@ -11,6 +11,7 @@ import pytest
 import typer
 
 from pbio_spark import cli
+from pbio_spark.cli import matching
 
 build_command = cache(typer.main.get_command)
 
@@ -30,6 +31,7 @@ def pbio(monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> 
 
     def run(*arguments: str | Path) -> Ran:
         monkeypatch.setattr("sys.argv", ["pbio", *map(str, arguments)])
+        matching._count.cache_clear()  # a real command has a process of its own
         capfd.readouterr()
         with pytest.raises(SystemExit) as stopped:
             cli.main()

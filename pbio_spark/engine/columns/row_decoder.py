@@ -36,7 +36,6 @@ class RowDecoder:
     Attributes:
         few: the most records that cost less in this way than as columns.
         is_flat: whether `struct` reads them.
-        row: the row of a data item; None if the kernel must read it, or say what is wrong.
     """
 
     def __init__(self, form: Format) -> None:
@@ -52,7 +51,11 @@ class RowDecoder:
         """The columns that lie behind a slot: strings, and bytes with the name of their count."""
         is_flat = all(self._place(column, places) for column in columns) and bool(columns)
         self.few, self.is_flat = 32 if is_flat else 8, is_flat
-        self.row = self._generate(places, [column.name for column in columns]) if is_flat else self._decode
+        self._read = self._generate(places, [column.name for column in columns]) if is_flat else self._decode
+
+    def row(self, item: bytes | bytearray | memoryview) -> dict[str, Any] | None:
+        """The row of a data item; None if the kernel must read it, or say what is wrong."""
+        return self._read(item)
 
     def _place(self, column: SchemaColumn, places: dict[str, tuple[int, str]]) -> bool:
         """Note the offsets and codes of a column's numbers; False if it is not flat."""

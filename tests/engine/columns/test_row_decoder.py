@@ -44,6 +44,7 @@ def test_a_changed_byte_gives_the_oracles_row_or_none(machine, at, byte):
     form = record_to_format(json_to_record(FLAT), machine)
     item, decoder = bytearray(by_columns(form, [ROW]).buffer), format_to_row_decoder(form)
     assert decoder.row(item) == ROW
+    assert type(decoder).row(decoder, item=item) == ROW  # as release 1.4.0 offered it
     item[at] = byte
     row = decoder.row(item)
     assert row is None or same(row, by_oracle(form, bytes(item)))

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import doctest
+import io
 import re
+from contextlib import redirect_stdout
+from itertools import pairwise
 from pathlib import Path
 
 from tests.conftest import ROOT
@@ -31,3 +35,22 @@ def code(page: str | Path, language: str, *sections: str) -> str:
 def printed_lines(output: str) -> list[str]:
     """Output as a page shows it, where the empty lines after Spark's tables do not count."""
     return [line.rstrip() for line in output.splitlines() if line.strip()]
+
+
+def assert_shown(output: str, shown: str) -> None:
+    """The output is what a page shows, where `...` stands for any text."""
+    output, shown = ("\n".join(printed_lines(text)) for text in (output, shown))
+    assert doctest.OutputChecker().check_output(shown, output, doctest.ELLIPSIS), f"{output}\n\nis shown as\n\n{shown}"
+
+
+def run_examples(found: list[tuple[str, str]], names: dict | None = None) -> dict:
+    """Run the `python` blocks in order, and return their variables.
+
+    Each must print what the `text` block after it shows, or nothing if it has none."""
+    names = {} if names is None else names
+    for (language, example), (next_language, shown) in pairwise([*found, ("", "")]):
+        if language == "python":
+            with redirect_stdout(io.StringIO()) as output:
+                exec(example, names)
+            assert_shown(output.getvalue(), shown if next_language == "text" else "")
+    return names

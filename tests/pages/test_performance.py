@@ -34,8 +34,9 @@ def test_the_examples_run_and_are_what_conf_says(spark: SparkSession, other_limi
 
 
 def test_commands_name_what_is_there() -> None:
-    assert set(re.findall(r"ONLY=(\w+)", PAGE)) <= set(homes())
+    page = (ROOT / "docs" / "reference" / "benchmarks.md").read_text(encoding="utf-8")
+    assert {"queries"} <= set(re.findall(r'ONLY="?(\w+)', page)) <= set(homes())
     stages = (ROOT / "benchmarks" / "spark" / "stages.py").read_text(encoding="utf-8")
     for what in ("write", "read", "write-channel", "stream-in", "stream-out"):
         assert f'if what == "{what}"' in stages
-        assert what in PAGE
+        assert what in page

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import re
 import shlex
 from collections.abc import Callable
+from itertools import groupby
 from pathlib import Path
 
 import pytest
@@ -12,7 +12,7 @@ from pyspark.sql import SparkSession
 
 from tests.channels.live.conftest import runtime  # noqa: F401
 from tests.command import Ran
-from tests.pages.manual import DOCS, EXAMPLES
+from tests.pages.manual import DOCS, EXAMPLES, blocks, run_examples
 
 
 @pytest.mark.spark
@@ -21,17 +21,19 @@ def test_every_example_and_every_command_of_the_page_runs(
     folder: Path, pbio: Callable[..., Ran], spark: SparkSession, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    text = (folder / "channels.md").read_text(encoding="utf-8")
-    blocks = re.findall(r"^```(\w+)\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
-    assert {language for language, _ in blocks} == {"python", "bash"}
-    names: dict[str, object] = {"spark": spark}
-    for language, block in blocks:
-        if language == "python":
-            # Spark's processes work in another folder.
-            exec(
-                compile(block.replace("build/space", f"{tmp_path}/build/space"), "channels.md", "exec"),
-                names,
-            )
-            continue
-        for command in block.splitlines():
-            assert pbio(*shlex.split(command, comments=True)[1:]).code == 0, command
+    monkeypatch.setattr("pbio_spark.spark_session", lambda: spark)
+    # Spark's processes work in another folder.
+    found = [
+        (language, block.replace("build/space", f"{tmp_path}/build/space"))
+        for language, block in blocks(folder / "channels.md")
+    ]
+    assert {language for language, _ in found} - {"text"} == {"python", "bash"}
+    names: dict[str, object] = {} if folder == DOCS else {"spark": spark}
+    for is_shell, group in groupby(found, key=lambda block: block[0] == "bash"):
+        if is_shell:
+            for command in "".join(block for _, block in group).splitlines():
+                assert pbio(*shlex.split(command, comments=True)[1:]).code == 0, command
+        elif folder == DOCS:
+            run_examples(list(group), names)
+        else:  # the longer scenario checks itself with assertions
+            exec("".join(block for _, block in group), names)

@@ -15,10 +15,9 @@ from pbio_spark.connectors.gateways.evpath import Stone, ThinSettings
 from pbio_spark.connectors.gateways.grid import GridSettings
 from pbio_spark.connectors.gateways.limits import GatewayLimits
 from tests.command import Ran
-from tests.conftest import ROOT
-from tests.pages.manual import DOCS, EXAMPLES, blocks
+from tests.pages.manual import DOCS, EXAMPLES, blocks, run_examples
 
-PAGE = (ROOT / "docs" / "gateways.md").read_text(encoding="utf-8")
+PAGE = (DOCS / "reference" / "gateways.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("folder", [DOCS, EXAMPLES], ids=["page", "examples"])
@@ -27,11 +26,12 @@ def test_every_example_and_every_command_of_the_page_runs(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     found = blocks(folder / "gateways.md")
-    assert {language for language, _ in found} <= {"python", "bash", "toml"}
+    assert {language for language, _ in found} <= {"python", "bash", "toml", "text"}
     names: dict[str, object] = {}
-    for language, block in found:
+    for index, (language, block) in enumerate(found):
         if language == "python":
-            exec(compile(block, "gateways.md", "exec"), names)
+            output = [following for following in found[index + 1 : index + 2] if following[0] == "text"]
+            run_examples([(language, block), *output], names)
         elif language == "toml":
             assert text_to_config(block) != text_to_config("")
         elif language == "bash":

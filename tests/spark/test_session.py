@@ -69,13 +69,14 @@ os.environ["PYSPARK_SUBMIT_ARGS"] = "{binding}.address=127.0.0.1 {binding}.port=
 {script}"""
 
 
-def run(script: str, folder: Path, **environment: str) -> None:
+def run(script: str, folder: Path, **environment: str) -> str:
     inherited = {name: value for name, value in os.environ.items() if not name.startswith("PYSPARK_")}
     command = [sys.executable, "-c", script, str(folder)]
     ran = subprocess.run(
         command, env={**inherited, "PYTHONPATH": str(ROOT), **environment}, capture_output=True, text=True, check=False
     )
     assert ran.returncode == 0, ran.stdout + ran.stderr
+    return ran.stdout
 
 
 @pytest.mark.spark
@@ -89,9 +90,10 @@ def test_an_environment_need_not_be_active(tmp_path: Path) -> None:
 
 @pytest.mark.spark
 def test_spark_connect(tmp_path: Path) -> None:
-    [(_, block)] = blocks(DOCS / "operating.md", "Spark Connect")
+    [(_, block), (_, shown)] = blocks(DOCS / "operating.md", "Spark Connect")
     example = block.replace("sc://host:15002", "local[1]").replace("/data/", f"{tmp_path}/")
-    run(on_free_port(CONNECT + example), tmp_path)
+    output = run(on_free_port(CONNECT + example), tmp_path)
+    assert shown.strip() in output.splitlines()  # the JVM shares this output
 
 
 def test_a_spark_that_runs_another_python_is_reported(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

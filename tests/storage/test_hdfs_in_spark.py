@@ -8,7 +8,7 @@ from hdfs_native import Client
 import pbio_spark as pbio
 from pbio_spark.spark.compat import VERSION
 from tests.hadoop.fixtures import unused_url
-from tests.pages.manual import code
+from tests.pages.manual import DOCS, blocks, run_examples
 from tests.storage.test_hdfs import path_of, read, run_python, statuses, write
 from tests.storage.test_stores import configured, drain, numbers
 
@@ -73,8 +73,10 @@ def test_a_stream_keeps_its_schema_its_checkpoint_and_its_sink_there(spark, hdfs
     assert read(f"{root}/out") == [1, 2]
 
 
-def test_the_example_of_the_page(spark, hdfs):
-    exec(code("hdfs.md", "python").replace("namenode:8020", hdfs.rpc), names := {"spark": spark})
+def test_the_example_of_the_page(spark, hdfs, monkeypatch):
+    monkeypatch.setattr("pbio_spark.spark_session", lambda: spark)
+    found = blocks(DOCS / "hdfs.md")
+    names = run_examples([(language, text.replace("namenode:8020", hdfs.rpc)) for language, text in found])
     assert list(names["space"].channels()) == []
 
 

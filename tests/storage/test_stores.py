@@ -19,7 +19,7 @@ from pbio_spark.spark.compat import VERSION
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.settings import with_options
 from tests.connectors.bp5.made import make
-from tests.pages.manual import code
+from tests.pages.manual import DOCS, blocks, run_examples
 from tests.selection import sample
 from tests.spark import by_hand
 from tests.spark.local import RUNS_AFTER_A_CRASH
@@ -240,7 +240,8 @@ def test_wrong_settings_are_errors_without_the_secret(azure, caplog, make_option
     assert key not in "".join(traceback.format_exception(raised.value)) + caplog.text
 
 
-def test_the_example_of_the_page(spark, endpoint):
-    names = {"spark": spark, "key": "dummy", "secret": "dummy"}
-    exec(code("operating.md", "python", "Storage").replace("https://minio.example:9000", endpoint), names)
+def test_the_example_of_the_page(spark, endpoint, monkeypatch):
+    monkeypatch.setattr("pbio_spark.spark_session", lambda: spark)
+    found = blocks(DOCS / "operating.md", "Storage")
+    names = run_examples([(language, text.replace("https://minio.example:9000", endpoint)) for language, text in found])
     assert list(names["space"].channels()) == []

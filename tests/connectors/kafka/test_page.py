@@ -13,7 +13,7 @@ from pyspark.sql import SparkSession
 
 from tests.conftest import ROOT
 from tests.connectors.kafka.test_store import make
-from tests.pages.manual import DOCS, EXAMPLES
+from tests.pages.manual import DOCS, EXAMPLES, assert_shown, blocks
 
 pytestmark = pytest.mark.spark
 
@@ -29,6 +29,7 @@ def test_the_page_runs(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("pbio_spark.spark_session", lambda builder: kafka_spark)
     page = (folder / "kafka.md").read_text(encoding="utf-8").replace("localhost:9092", broker)
     made = re.search(r"with the topics (.*?); create", page, re.DOTALL)
     assert made is not None
@@ -49,3 +50,6 @@ def test_the_page_runs(
         environment = {"PYTHONPATH": str(ROOT)}
         ran = subprocess.run(main, capture_output=True, text=True, env={**__import__("os").environ, **environment})
         assert ran.stdout.strip() == out, ran.stderr
+        said += ran.stdout
+    if folder == DOCS:
+        assert_shown(said, "".join(text for language, text in blocks(DOCS / "kafka.md") if language == "text"))

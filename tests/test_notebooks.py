@@ -24,14 +24,11 @@ NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
 
 CHECKS = {
     "01-evolving-formats": {
-        "oldest = spark": """
-            rows = [tuple(row) for row in oldest.orderBy("host").collect()]
-            assert rows[::2] == [("ada", 0.5, 2048), ("cyd", 1.5, 65536 - 60000), ("eve", 3.5, 1048576 - 94304)]
-            """,
-        "def read_latest": """
+        "repaired = ": "assert daily.shape == (184, 12) and (daily.diff().iloc[1:].abs() < 3).all(axis=None)",
+        "def read(": """
             import pytest
             with pytest.raises(Exception, match="PBIO_REJECTED"):
-                read_latest(mismatchThreshold=0.5).collect()
+                read(readerFormat="weather@3", mismatchThreshold=0).collect()
             """,
     },
     "04-from-a-simulation": {

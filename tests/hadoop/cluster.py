@@ -87,8 +87,10 @@ def run_job(hdfs, user, mode, variables, shipped, folder):
     """Submits the README's examples and yarn_job.py, and checks what they print and leave."""
     hdfs.shell("-mkdir", home := f"/user/{user}")
     hdfs.shell("-chown", user, home)
-    examples = "".join([text for language, text in blocks(README) if language == "python"][:2])
-    examples = examples.replace('open_writer("', f'open_writer("hdfs://{hdfs.rpc}{home}/')
+    sections = ("Read every version as one table", "Stream to an older subscriber")
+    examples = code(README, "python", *sections)
+    for call in ('open_writer("', 'ChannelSpace.create("'):
+        examples = examples.replace(call, f"{call}hdfs://{hdfs.rpc}{home}/")
     (shipped / "job.py").write_text(examples + (servers.HERE / "yarn_job.py").read_text("utf-8"), "utf-8")
     command, pythons = ["sh", "-ec", SUBMIT.replace("--deploy-mode cluster", f"--deploy-mode {mode}")], set()
     with yarn(folder, hdfs) as site, (folder / "stdout").open("w") as out, (folder / "stderr").open("w") as err:
@@ -100,7 +102,8 @@ def run_job(hdfs, user, mode, variables, shipped, folder):
     driver = folder if mode == "client" else min(folder.glob("logs/*/container_*"), default=folder)
     printed, logged = ((driver / name).read_text("utf-8") for name in ("stdout", "stderr"))
     assert job.returncode == 0, printed[-5000:] + logged[-5000:]
-    assert [line for line in printed_lines(printed) if line[0] in "+|"] == printed_lines(code(README, "text"))
+    tables_and_events = [line for line in printed_lines(printed) if line.startswith(("+", "|", "{'id'"))]
+    assert tables_and_events == printed_lines(code(README, "text", *sections))
     assert "ExecutorLostFailure" in logged
     assert {has_jvm for _, has_jvm in pythons} == {False}
     owners = list_owners(hdfs, home)

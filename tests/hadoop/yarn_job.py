@@ -13,6 +13,12 @@ spark = pbio.spark_session()
 assert pbio.register(spark), "the adapter is off"
 home = f"{spark._jsc.hadoopConfiguration().get('fs.defaultFS')}/user/{spark.sparkContext.sparkUser()}"
 
+landed = spark.readStream.format("pbio").option("pbio.schemaLocation", "state/schema").load("sensor-*.ffs")
+ingest = landed.writeStream.format("parquet").option("checkpointLocation", "state/checkpoint")
+ingest.trigger(availableNow=True).start("table").awaitTermination()
+ingested = spark.read.parquet("table").select("id", "rh", "temp", "n").collect()
+assert sorted(ingested) == [(1, 0.5, 212.0, None), (2, 0.75, 68.0, None), (3, 0.4, 77.0, 2)]
+
 rows = spark.range(0, 30, 1, 2).selectExpr("id n", "concat('host ', id) host", "int(id % 3) day")
 for kind in ("parquet", "pbio"):
     rows.write.format(kind).partitionBy("day").option("path", f"{home}/{kind}").saveAsTable(kind)

@@ -20,17 +20,13 @@ SET_UP, COMMANDS = (text for language, text in blocks(README) if language == "sh
 INSTALLS = re.findall(r"pip install '[^']*'", TEXT)
 
 SOURCES_OF_FIGURES = {
-    ("six queries", "Parquet"): ("Queries", ".*", "with the adapter"),
+    ("six Spark queries", "Parquet"): ("Queries", ".*", "with the adapter"),
     ("the same", "Avro"): ("Queries", ".*", "against Avro"),
-    ("the same over three versions", "Parquet"): ("Queries", ".*", "three versions"),
-    ("the same without", "Parquet"): ("Queries", ".*", "without the adapter"),
-    ("ten joins", "Parquet"): ("Joins", ".*", "against Parquet"),
-    ("reads and writes", "Parquet"): ("Buckets", "(read|write).*", "speed against Parquet"),
-    ("writing rows", "Avro"): ("Writes and streams", "write against Avro", ".+"),
     ("decoding records", "the FFS library in C"): ("Records", "records of (100 B to Arrow|10 kB)", "ratio"),
     ("seven queries in Polars", "Parquet"): ("Data frames", "(Polars|DuckDB|pandas): .*", "speed"),
+    ("live events", "pyzmq"): ("Live channels", "(100 k?B|batches).*", "relative speed"),
 }
-"""For each row of the README's table, in order: the section, the rows and the columns on the page on performance."""
+"""For each row of the README's table, in order: the section, the rows and the columns on the page of benchmarks."""
 
 
 def run(command: list[str], folder: Path, **variables: str) -> str:
@@ -89,11 +85,13 @@ def test_the_other_commands_of_the_set_up_run_in_a_fresh_clone(tmp_path: Path) -
 @pytest.mark.essential
 def test_the_examples_run_in_an_empty_folder_and_print_what_is_shown(tmp_path: Path) -> None:
     compare = """
-latest = spark.read.format("pbio").option("readerFormat", "sensor@3").load("sensor-*.ffs")
-assert latest.columns == list(frame) == ["id", "percent", "temp", "site"]
-assert sorted(map(tuple, latest.collect())) == [tuple(row.values()) for row in sensors.to_arrow().to_pylist()]
-assert sorted(latest.collect()) == [(1, 50.0, 100.0, None), (2, 75.0, 20.0, None), (3, 40.0, 25.0, "roof")]
-assert pbio.read_arrow("mild")["id"].to_pylist() == [2, 3]
+second = spark.read.format("pbio").option("readerFormat", "sensor@2").load("sensor-*.ffs")
+assert second.columns == list(frame) == ["id", "humidity", "temp"]
+rows = [(1, 0.5, 100.0), (2, 0.75, 20.0), (3, 0.4, 25.0)]
+assert sorted(second.collect()) == list(frame.itertuples(index=False)) == rows
+sensors = pbio.scan("sensor-*.ffs", readerFormat=v2)
+assert sensors.to_polars().collect().rows() == sensors.to_duckdb().fetchall() == rows
+assert [event.values["probes"] for event in channel.subscribe(start="earliest").events()] == [[24.0, 26.0]]
 """
     output = run([sys.executable, "-c", code(README, "python") + compare], tmp_path)
     assert printed_lines(output) == printed_lines(code(README, "text"))
@@ -112,17 +110,23 @@ def read_table(section: str) -> list[list[str]]:
     return [[cell.strip() for cell in row.split("|")[1:-1]] for row in (heading, *rows)]
 
 
+def read_range(benchmark: str, title: str, row: str, column: str) -> str:
+    """The lowest and highest of some figures, in the table that follows a benchmark's command in a section."""
+    page = (DOCS / "reference" / "benchmarks.md").read_text(encoding="utf-8")
+    section = page.partition(f"\n## {title}\n")[2].partition("\n## ")[0]
+    _, after_command = re.split(rf'ONLY="?{benchmark}\b', section, maxsplit=1)
+    heading, *rows = read_table(after_command)
+    places = [place for place, name in enumerate(heading) if re.fullmatch(column, name)]
+    chosen = [cells[place] for cells in rows if re.fullmatch(row, cells[0]) for place in places]
+    figures = [figure for cell in chosen for figure in cell.split("; ")]
+    ends = min(figures, key=float), max(figures, key=float)
+    return " to ".join(f"**{end}**" if float(end) < 1 else end for end in dict.fromkeys(ends))
+
+
 def test_the_figures_are_those_of_the_page_on_performance() -> None:
-    page = (DOCS / "speed.md").read_text(encoding="utf-8")
     _, *headlines = read_table(TEXT.partition("\n## Speed\n")[2])
-    for headline, (label, (title, row, column)) in zip(headlines, SOURCES_OF_FIGURES.items(), strict=True):
-        job, against, speed, benchmark = headline
+    for (job, against, speed, command), (label, source) in zip(headlines, SOURCES_OF_FIGURES.items(), strict=True):
         assert (job[: len(label[0])], against) == label
-        section = page.partition(f"\n## {title}\n")[2].partition("\n## ")[0]
-        assert re.search(rf'ONLY="?{benchmark.strip("`").removeprefix("ONLY=")}\b', section), job
-        heading, *rows = read_table(section)
-        places = [place for place, name in enumerate(heading) if re.fullmatch(column, name)]
-        chosen = [cells[place] for cells in rows if re.fullmatch(row, cells[0]) for place in places]
-        figures = [figure for cell in chosen for figure in cell.split("; ")]
-        ends = min(figures, key=float), max(figures, key=float)
-        assert speed == " to ".join(f"**{end}**" if float(end) < 1 else end for end in dict.fromkeys(ends)), job
+        assert speed == read_range(command.strip("`").removeprefix("ONLY="), *source), job
+    without_adapter = read_range("queries", "Queries", ".*", "without the adapter")
+    assert f"Without the JVM adapter, the Spark queries reach only {without_adapter} of" in TEXT

@@ -21,7 +21,7 @@ from tests.pages.manual import README, blocks, code
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "pbio-spark-tests" / "arm"
 PYTHON, GLIBC = "3.11", "2.28"
 PLATFORMS = ("manylinux2014_aarch64", *(f"manylinux_2_{minor}_aarch64" for minor in range(17, 29)))
-SPARK_NAMES = {"spark", "landed", "ingest"}
+SPARK_NAMES = {"spark", "stream", "sink"}
 """A statement of the README that uses one of these needs Spark."""
 
 CHECKS = """
@@ -31,10 +31,17 @@ assert platform.machine() == "aarch64"
 assert pbio.read_arrow("sensor-*.ffs", readerFormat="sensor@1").to_pydict() == {
     "id": [1, 2, 3], "rh": [0.5, 0.75, 0.4], "temp": [212.0, 68.0, 77.0]
 }
-assert sensors.to_arrow().to_pydict() == {
-    "id": [1, 2, 3], "percent": [50.0, 75.0, 40.0], "temp": [100.0, 20.0, 25.0], "site": [None, None, "roof"]
-}
+rows = [(1, 0.5, 100.0), (2, 0.75, 20.0), (3, 0.4, 25.0)]
+assert list(frame.itertuples(index=False)) == rows
+sensors = pbio.scan("sensor-*.ffs", readerFormat=v2)
+assert sensors.to_polars().collect().rows() == sensors.to_duckdb().fetchall() == rows
+pbio.write(frame[frame.temp < 50], "mild", writeFormat=v2, strict="all")
 assert pbio.read_arrow("mild")["id"].to_pylist() == [2, 3]
+
+channel.submit(pbio.read_arrow("sensor-3.ffs"))  # in place of Spark's stream
+received = []
+channel.subscribe({"sensor@1": received.append}, start="earliest").run()
+assert [event.values for event in received] == [{"id": 3, "rh": 0.4, "temp": 77.0}]
 
 pathlib.Path("log.bin").write_bytes(bytes([0xF6]))
 for machine, celsius in (("native", 246), ("x86-64", -10)):

@@ -48,9 +48,9 @@ def test_from_disk_a_notebook_has_its_report_and_the_search_finds(site: Path) ->
         page.set_default_timeout(0)  # no limit
         page.on("request", lambda request: requested.append(request.url))
         page.goto((site / "notebooks" / "01-evolving-formats.html").as_uri())
-        assert page.locator(".matrix td.lossy").count() == 5
-        page.locator(".matrix td.lossy").nth(1).click()
-        assert "Monitor@1 read as Monitor@3" in " ".join(page.inner_text(".why").split())
+        assert page.locator(".matrix td.rejected").count() == 4
+        page.locator(".matrix td.rejected").nth(1).click()
+        assert "weather@1 read as weather@3" in " ".join(page.inner_text(".why").split())
         assert page.locator(".md-search__input").is_visible()
         page.locator(".md-search__input").press_sequentially("cHeader")
         page.wait_for_selector(".md-search-result__link[href*='c-logs.html']")

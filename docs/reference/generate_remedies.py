@@ -15,7 +15,7 @@ Run `pbio doctor [PATH]` first: it finds most faults of an installation. For slo
 | `Python worker failed to connect back`, `CANNOT_OPEN_SOCKET` | The machine was too busy. Start the query again. |
 | `BrokenPipeError`, `EOFError` while a query stops | They are Spark's, and harmless. |
 | `UNSUPPORTED_DATA_SOURCE_SAVE_MODE`, `The provided partitioning or clustering columns do not match` | Call \
-`register(spark)`, or [do without the adapter](../spark.md#without-the-adapter). |
+`register(spark)`, or [do without the adapter](spark.md#without-the-adapter). |
 | A DataFrame or view lacks new rows | It keeps its files. Load again, run `REFRESH TABLE`, or use a table or stream. |
 | Under Connect, `PBIO_NO_PATH` in `foreachBatch`, or `Stream '/artifacts/...' was not found` | Spark loses a client's \
 jars. Put the file of `pbio jar` on the server's class path, and do not call `register`. |
@@ -52,7 +52,7 @@ REMEDIES = {
     "PBIO_DELETED_ROWS": "Read the table with `deltalake` or Spark. To convert the file as it is, copy it elsewhere.",
     "PBIO_EVENTS_GONE": '`failOnDataLoss=false` continues. `keep="subscribed"` with `subscriber` prevents removal.',
     "PBIO_NOT_EMPTY": "An overwrite is also refused if old records would remain. Choose another folder.",
-    "PBIO_NO_PATH": "For a table, call `register(spark)`, or [give the path](../spark.md#without-the-adapter).",
+    "PBIO_NO_PATH": "For a table, call `register(spark)`, or [give the path](spark.md#without-the-adapter).",
     "PBIO_OTHER_BATCH": "Nothing was written. Usually the checkpoint is outdated: start a new one from the first "
     "missing row, or with `sequenceColumn` from any earlier one. If a query with `rand()` or `uuid()` failed just "
     "after its commit, run it once with `failOnDataLoss=false`. If you have changed the query since a crash, run the "

@@ -8,7 +8,6 @@ import pytest
 import pbio_spark as pbio
 from tests.adapter import setting
 from tests.lakehouse import page
-from tests.pages.manual import code, printed_lines
 from tests.spark.ingest.job import Job, typed
 from tests.spark.ingest.test_thirty_days import undo_commit
 
@@ -19,9 +18,8 @@ def list_rows(table):
     return sorted(map(tuple, table.collect()))
 
 
-def test_the_page(spark, tmp_path, capsys):
+def test_the_page(spark, tmp_path):
     names = page.run(tmp_path, page.RECORDS, page.INGEST, "Appending and merging", "Back to a channel", spark=spark)
-    assert printed_lines(capsys.readouterr().out) == printed_lines(code(page.PAGE, "text"))
     events = pbio.read_arrow(tmp_path / "space", channel="sensor").sort_by("id")
     assert events["temp"].to_pylist() == pytest.approx([212, 68])
     names["space"].create_channel("metric", typed(id="int64", rh="float64", temp="float64 degC"))

@@ -8,7 +8,8 @@ import pytest
 
 from pbio_spark import read_arrow
 from pbio_spark.spark.compat import VERSION
-from tests.pages.manual import DOCS, EXAMPLES, PROSE, blocks, code, printed_lines
+from tests.pages.guides import blocks_in_folder
+from tests.pages.manual import DOCS, EXAMPLES, PROSE, blocks, code, run_examples
 from tests.test_layers import ROOT
 
 HERE = "tests/pages/test_blocks.py"
@@ -31,18 +32,20 @@ RUN_BY = {
         "python": "tests/spark/test_session.py tests/storage/test_stores.py",
         "sh": "tests/hadoop/cluster.py",
     },
-    "docs/python.md": {"pycon": "tests/engine/values/test_python_types.py"},
+    "docs/python.md": {"python": "tests/engine/values/test_python_types.py"},
     "docs/reference/api.md": {"pycon": "tests/pages/test_api.py"},
     "docs/reference/cli.md": {"sh": "tests/cli/test_examples.py"},
     "docs/reference/errors.md": {"python": HERE},
+    "docs/reference/python.md": {"python": "tests/engine/values/test_python_types.py"},
+    "docs/reference/spark.md": {"sql": HERE},
+    "docs/reference/versions.md": {"python": "tests/pages/test_evolution.py"},
     "docs/spark.md": {
-        "python sql": HERE,
-        "python": "tests/engine/pushdown/test_adapter.py",
+        "python": f"{HERE} tests/engine/pushdown/test_adapter.py",
         "sh": "tests/cli/test_examples.py",
     },
     "docs/speed.md": {"python": "tests/pages/test_performance.py"},
     "docs/streams.md": {"python": HERE},
-    "docs/versions.md": {"pycon": "tests/pages/test_evolution.py"},
+    "docs/versions.md": {"python": "tests/pages/test_evolution.py"},
 }
 """By page, the languages of its blocks and the test that runs them."""
 
@@ -57,7 +60,7 @@ def test_every_block_has_a_test(page: str) -> None:
     ("page", "language", "sections"),
     [
         ("spark.md", "python", (*BASICS, "Reading less")),
-        ("spark.md", "sql", ("SQL and tables", "The JVM adapter")),
+        ("reference/spark.md", "sql", ("Rules of tables", "The JVM adapter")),
         ("operating.md", "python", ("Spark Connect", "Storage")),
     ],
 )
@@ -75,34 +78,26 @@ def test_the_command_for_the_jar_is_the_example_of_its_help() -> None:
     assert code("spark.md", "sh") in code("reference/cli.md", "sh")
 
 
-def test_reading_and_writing(on, tmp_path, capsys) -> None:
-    page = "spark.md"
+def test_reading_and_writing(on, tmp_path) -> None:
     try:
-        exec(code(page, "python", *BASICS).replace("build/", f"{tmp_path}/"), names := {})
+        run_examples(blocks_in_folder(tmp_path, "spark.md", *BASICS))
     finally:
         on.catalog.dropTempView("loads")
-    assert printed_lines(capsys.readouterr().out) == printed_lines(code(page, "text", *BASICS))
-    assert (names["bad"].columns, names["bad"].count(), names["busiest"]) == (["reason"], 0, "bob")
 
 
-def test_streams(on, tmp_path, capsys) -> None:
-    for folder, n in (("logs", "1L"), ("senders", "2L"), ("senders/.late", "'three'")):
-        on.sql(f"SELECT {n} n, 'kPa' unit, 2D temp").write.format("pbio").mode("append").save(str(tmp_path / folder))
-    next((tmp_path / "senders/.late").glob("*.ffs")).rename(tmp_path / "senders/late.ffs")
-    page = code("streams.md", "python").replace("/data/", f"{tmp_path}/")
-    exec(page, names := {"spark": on})
-    assert [tuple(row) for row in on.table("readings").collect()] == [(1, "kPa")]
-    assert names["table"].collect() == [(1, "kPa", 2.0)]
-    on.catalog.dropTempView("readings")
-    assert read_arrow(tmp_path / "copy" / "unit=kPa").to_pylist() == [{"n": 1}]
-    assert names["copy"].lastProgress.sink.description == f"pbio[{tmp_path}/copy]"
-    assert names["replayed"].collect() == [("three", 2.0)]
-    assert f"# {capsys.readouterr().out}" in page or VERSION < (4, 2)
+def test_streams(on, tmp_path) -> None:
+    examples = blocks_in_folder(tmp_path, "streams.md")
+    if VERSION < (4, 2):  # Sources have no metrics there.
+        examples = [block for block in examples if block not in blocks(DOCS / "streams.md", "Monitoring")]
+    progress = run_examples(examples)["query"].lastProgress
+    assert read_arrow(tmp_path / "copy" / "day=2").to_pylist() == [{"celsius": 20}]
+    assert progress.sink.description == f"pbio[{tmp_path}/copy]"
+    assert progress.sources[0].description == f"pbio[{tmp_path}/logs]" or VERSION < (4, 2)
 
 
 def test_troubleshooting(spark, tmp_path) -> None:
     python = code("reference/errors.md", "python").replace("/data/", f"{tmp_path}/")
-    sql = code("spark.md", "sql", "The JVM adapter").replace("/data/", f"{tmp_path}/")
+    sql = code("reference/spark.md", "sql", "The JVM adapter").replace("/data/", f"{tmp_path}/")
     exec(python, {"spark": spark})
     try:
         for statement in sql.splitlines():
@@ -114,11 +109,9 @@ def test_troubleshooting(spark, tmp_path) -> None:
 
 
 def test_tables(on, tmp_path) -> None:
+    statements = code("reference/spark.md", "sql", "Rules of tables").replace("/data", str(tmp_path))
     try:
-        *_, rows = [
-            on.sql(line)
-            for line in code("spark.md", "sql", "SQL and tables").replace("/data", str(tmp_path)).splitlines()
-        ]
+        *_, rows = [on.sql(statement) for statement in statements.splitlines()]
         assert [(*row[:3], row[3].endswith(".ffs")) for row in rows.collect()] == [("bob", 1.5, 2, True)]
     finally:
         for name in ("loads", "same"):

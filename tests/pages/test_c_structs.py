@@ -6,10 +6,11 @@ import os
 import re
 import subprocess
 import sys
+from itertools import pairwise
 from pathlib import Path
 
 from tests.c.compilers import needed
-from tests.c.logs import ubx_log
+from tests.pages.manual import run_examples
 from tests.test_layers import ROOT
 
 
@@ -18,18 +19,17 @@ def test_the_blocks_run(spark, tmp_path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PATH", f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}")
     page = (ROOT / "docs" / "c-logs.md").read_text(encoding="utf-8")
-    page = re.sub(r"(?s)## PX4 flight logs.*?\n## ", "", page)  # tests/c/test_ulog.py runs these
+    page = page.partition("## PX4 flight logs")[0]  # tests/c/test_ulog.py runs the rest
     blocks = re.findall(r"```(\w*)\n(.*?)```", page, re.DOTALL)
-    assert {language for language, _ in blocks} == {"c", "sh", "python"}
-    Path("gps.log").write_bytes(b"$GPTXT*00\r\n" + ubx_log(3))
-    names = {"spark": spark}
-    for language, text in blocks:
+    assert {language for language, _ in blocks} == {"c", "sh", "python", "text"}
+    names = {}
+    for (language, text), following in pairwise([*blocks, ("", "")]):
         if language == "c":
             Path(text.split()[1]).write_text(text)
         elif language == "sh":
             ran = subprocess.run(["sh", "-ec", text], capture_output=True, text=True, check=False)
             assert (ran.returncode, ran.stderr) == (0, "")
-            assert "# " + ran.stdout.splitlines()[-1] == text.splitlines()[-1]
-        else:  # Spark's processes have another working directory
-            exec(re.sub(r'"(?=logs/|v1\.h)', f'"{tmp_path}/', text), names)
-    assert names["positions"]["lat"].to_pylist() == [0, 1, 2]
+            assert following == ("text", ran.stdout)
+        elif language == "python":  # Spark's processes have another working directory
+            example = re.sub(r'"(?=logs/|v1\.h)', f'"{tmp_path}/', text)
+            run_examples([(language, example), following], names)

@@ -9,15 +9,19 @@ import re
 import pytest
 
 import pbio_spark as pbio
-from tests.pages.manual import EXAMPLES
-from tests.test_layers import ROOT
+from tests.pages.manual import DOCS, EXAMPLES, blocks, run_examples
 
-PAGE = ROOT / "docs" / "versions.md"
+REFERENCE = DOCS / "reference" / "versions.md"
 
 
-@pytest.mark.parametrize("page", [PAGE, EXAMPLES / "evolution.md"], ids=["page", "examples"])
-def test_the_examples_run(page) -> None:
-    results = doctest.testfile(str(page), module_relative=False)
+@pytest.mark.parametrize("page", [DOCS / "versions.md", REFERENCE], ids=["guide", "reference"])
+def test_the_page_prints_what_it_shows(page, tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert "pbio" in run_examples(blocks(page))
+
+
+def test_the_longer_examples_run() -> None:
+    results = doctest.testfile(str(EXAMPLES / "evolution.md"), module_relative=False)
     assert (results.failed, results.attempted > 20) == (0, True)
 
 
@@ -64,7 +68,7 @@ VALUES = {
 
 
 def test_the_table_of_changes(tmp_path) -> None:
-    table = PAGE.read_text(encoding="utf-8").partition("| change | `changes` |")[2].partition("\n\n")[0]
+    table = REFERENCE.read_text(encoding="utf-8").partition("| change | `changes` |")[2].partition("\n\n")[0]
     rows = [
         [[ast.literal_eval(text) for text in re.findall(r"`(\{.*?\})`", cell)] for cell in row.split("|")[2:4]]
         for row in table.splitlines()[2:]

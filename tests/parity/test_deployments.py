@@ -29,5 +29,5 @@ def test_a_spark_that_was_not_tested_replaces_no_table(tmp_path, monkeypatch):
 
 
 def test_the_page_names_each_setting():
-    page = (ROOT / "docs" / "spark.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "reference" / "spark.md").read_text(encoding="utf-8")
     assert [setting for setting in SETTINGS.values() if f"`{setting}`" not in page] == []

@@ -84,7 +84,7 @@ def test_without_the_adapter(spark, start, name):
 
 
 def test_the_page_of_differences_lists_exactly_the_refusals():
-    page = (ROOT / "docs" / "spark.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "reference" / "spark.md").read_text(encoding="utf-8")
     section = page.partition("## What is refused")[2].partition("\n## ")[0]
     rows = re.findall(r"^\| (.+?) \| `(\w+)` \|", section, re.MULTILINE)
     refused = {name: operation.refused for name, operation in OPERATIONS.items() if operation.refused}

@@ -163,7 +163,7 @@ class Options:
         values.checksum,
         None,
         *READS,
-        doc="The [checksum](../c-logs.md#checksums) of each record, which decides what is a record "
+        doc="The [checksum](c-logs.md#checksums) of each record, which decides what is a record "
         "and where reading resumes.",
     )
     c_trailer: int | None = option(
@@ -368,7 +368,7 @@ class Options:
         "all",
         *READS,
         doc="The metadata of inferred columns. `units` leaves out the version tags. `comment` does too, and repeats "
-        "each unit at the end of its column's comment; see [Delta and Iceberg](../lakehouse.md).",
+        "each unit at the end of its column's comment; see [Delta and Iceberg](lakehouse.md#keeping-units).",
     )
     field_aliases: Mapping[str, str] = option(
         values.aliases, dict, *DECODES, doc="An additional name of a column's field; its own name takes precedence."
@@ -443,7 +443,7 @@ class Options:
         *DECODES,
         doc="What happens to a column of `.schema()` or `readerFormat` that no record, transform or default can "
         "fill, a name in `defaults` or `fieldAliases` that matches nothing, and one of `transforms` that fits no "
-        "type. The default is [an error for likely mistakes](../versions.md#never-a-silent-null), else a "
+        "type. The default is [an error for likely mistakes](versions.md#unfilled-columns), else a "
         "warning.",
     )
     filter: str | None = option(

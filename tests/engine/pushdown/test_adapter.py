@@ -23,6 +23,7 @@ from tests.connectors.bp5.made import make
 from tests.engine.pushdown.table import ROWS, predicate
 from tests.engine.pushdown.test_scan import save
 from tests.pages import manual
+from tests.pages.guides import blocks_in_folder
 from tests.selection import LONG
 from tests.spark.test_session import on_free_port
 
@@ -238,9 +239,6 @@ def test_through_connect(table, tmp_path):
     assert all(part in ran.stdout for part in ("ColumnarToRow", "seq < 3"))
 
 
-def test_the_examples_of_the_page(on, tmp_path, capsys):
-    known = {"spark": on}
-    examples = manual.code("spark.md", "python", "Reading less").replace("build/", f"{tmp_path}/")
-    exec(f"import pbio_spark as pbio\n{examples}", known)
+def test_the_examples_of_the_page(on, tmp_path):
+    known = manual.run_examples(blocks_in_folder(tmp_path, "spark.md", "Reading less"), {"spark": on})
     assert firsts(known["busy"]) == list(range(906, 1000, 7))
-    assert "day = 3, load > 9.0], ReadSchema: struct<id:bigint,load:double>" in capsys.readouterr().out

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ctypes as c
-import doctest
 import math
 from dataclasses import dataclass, field, make_dataclass
 from datetime import UTC, date, datetime, timedelta
@@ -19,7 +18,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pb
-from tests.test_layers import ROOT
+from tests.pages.manual import DOCS, blocks, run_examples
 
 needs_scan = pytest.mark.skipif(not hasattr(pl, "scan_arrow_c_stream"), reason="this Polars cannot scan a stream")
 
@@ -106,9 +105,10 @@ def stored(request, tmp_path):
 
 
 @needs_scan
-def test_the_page_runs() -> None:
-    found = doctest.testfile(str(ROOT / "docs" / "python.md"), module_relative=False)
-    assert (found.failed, found.attempted > 9) == (0, True)
+@pytest.mark.parametrize("page", ["python.md", "reference/python.md"])
+def test_the_page_runs(page, tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert "pbio" in run_examples(blocks(DOCS / page), {"__name__": __name__})
 
 
 def test_a_dataclass(stored) -> None:

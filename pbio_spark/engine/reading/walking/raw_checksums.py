@@ -20,7 +20,7 @@ _Offset = Annotated[int, msgspec.Meta(ge=-(1 << 26), le=1 << 26)]
 
 
 class RecordChecksum(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """docs/c-logs.md explains the attributes. Negative offsets count from the end of the record."""
+    """docs/reference/c-logs.md explains the attributes. Negative offsets count from the end of the record."""
 
     algorithm: Literal["crc", "fletcher", "sum", "xor"]
     width: Literal[8, 16, 24, 32]

@@ -45,7 +45,7 @@ RUN_BY = {
     },
     "docs/speed.md": {"python": "tests/pages/test_performance.py"},
     "docs/streams.md": {"python": HERE},
-    "docs/tutorial.md": {"python": "tests/pages/test_tutorial.py"},
+    "docs/tutorial.md": {"python": "tests/pages/test_fleet.py"},
     "docs/versions.md": {"python": "tests/pages/test_evolution.py"},
 }
 """By page, the languages of its blocks and the test that runs them."""

@@ -46,12 +46,26 @@ def admin(broker: str) -> Any:
     return AdminClient({"bootstrap.servers": broker})
 
 
+def topics(broker: str) -> set[str]:
+    """All but those of the broker itself."""
+    return {name for name in admin(broker).list_topics(timeout=30).topics if not name.startswith("__")}
+
+
 def make(broker: str, topic: str, **config: str) -> None:
     from confluent_kafka.admin import NewTopic
 
     new = NewTopic(topic, 1, 1, config={key.replace("_", "."): value for key, value in config.items()})
     client = admin(broker)
     client.create_topics([new])[topic].result()
+    while topic not in topics(broker):  # The controller answers before the broker has heard of the change.
+        time.sleep(0.01)
+
+
+def delete(broker: str, topic: str) -> None:
+    client = admin(broker)
+    client.delete_topics([topic])[topic].result()
+    while topic in topics(broker):
+        time.sleep(0.01)
 
 
 def say(broker: str, topic: str, *messages: tuple[bytes | None, bytes | None]) -> None:
@@ -172,10 +186,7 @@ def test_a_topic_that_is_deleted_and_created_again(broker: str, topic: str) -> N
     store = KafkaStore(f"kafka://{broker}/{topic}", PATIENT)
     store.put(ONE)
     store.put(TWO)
-    client = admin(broker)
-    client.delete_topics([topic])[topic].result()
-    while topic in client.list_topics(timeout=5).topics:
-        time.sleep(0.05)
+    delete(broker, topic)
     three = form("three", 3)
     assert store.get(three.id) is None
     store.put(three)
@@ -190,10 +201,7 @@ def test_a_format_is_put_again_into_a_topic_that_was_created_again(
     address = f"kafka://{broker}/{topic}"
     store = KafkaStore(address, PATIENT)
     store.put(ONE)
-    client = admin(broker)
-    client.delete_topics([topic])[topic].result()
-    while topic in client.list_topics(timeout=5).topics:
-        time.sleep(0.05)
+    delete(broker, topic)
     for each in later:
         KafkaStore(address).put(each)
     store.put(ONE)

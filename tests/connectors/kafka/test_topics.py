@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import time
 from typing import Any
 
 import pytest
@@ -16,12 +15,7 @@ from pbio_spark.connectors.kafka.outward import OutwardOptions, RelayOut
 from pbio_spark.connectors.kafka.store import KafkaStore
 from pbio_spark.connectors.kafka.topics import loses, make_compacted
 from tests.connectors.kafka.test_serializers import OLD
-from tests.connectors.kafka.test_store import ONE, PATIENT, admin, make, say
-
-
-def topics(broker: str) -> set[str]:
-    """All but those of the broker itself."""
-    return {name for name in admin(broker).list_topics(timeout=30).topics if not name.startswith("__")}
+from tests.connectors.kafka.test_store import ONE, PATIENT, delete, make, say, topics
 
 
 def test_the_broker_makes_topics_of_itself(broker: str, topic: str) -> None:
@@ -45,8 +39,7 @@ def test_the_first_serialiser_makes_a_topic_that_is_kept(broker: str, topic: str
 def test_a_topic_that_is_deleted_is_not_made_by_those_who_have_it_open(broker: str, topic: str) -> None:
     store = KafkaStore(f"kafka://{broker}/{topic}", PATIENT | {"topic.metadata.propagation.max.ms": "3000"})
     store.put(ONE)
-    client = admin(broker)
-    client.delete_topics([topic])[topic].result()
+    delete(broker, topic)
     assert store.find([OLD.id]) == []
     with pytest.raises(PbioError, match=r"\[PBIO_KAFKA\]"):
         store._produce(OLD)  # as if it went while a format is put
@@ -113,10 +106,7 @@ def test_a_topic_that_is_created_again_lacks_what_was_relayed_and_it_is_said(
     for n, is_new in enumerate((True, False, True)):
         if is_new:
             if n:
-                client = admin(broker)
-                client.delete_topics([topic])[topic].result()
-                while topic in topics(broker):
-                    time.sleep(0.01)
+                delete(broker, topic)
             make(broker, topic)
         loads.submit([{"host": "a", "load": n / 2}])
         with caplog.at_level(logging.WARNING):

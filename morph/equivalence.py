@@ -196,7 +196,9 @@ def _classify(steps: Sequence[_LinkedStep], path: Path) -> Equivalence:
     if arrives is not None:
         return Equivalence.SAME if arrives else Equivalence.REDEFINED
     changes = sum(step.changes(path) for step in steps)
-    if changes == len(steps) == 2:  # the second step may undo the first
+    # A change and its rollback look like this: `x * x`, and then `sqrt(x)`. Links cannot show whether they cancel.
+    may_be_undone = len(steps) == 2 and changes == 2
+    if may_be_undone:
         return Equivalence.REBUILT
     if changes:
         return Equivalence.REDEFINED
@@ -206,6 +208,7 @@ def _classify(steps: Sequence[_LinkedStep], path: Path) -> Equivalence:
 def _describe_simple(effect: Effect) -> _SimpleEffect | None:
     """Describe an effect that copies, scales or leaves out a field; return None for any other."""
     if isinstance(effect, Computed):
+        # Generated code wraps plain assignments in tests for nulls and ranges, which change no value.
         is_copy = effect.exact is not None or effect.is_checked
         return _describe_simple(effect.assigned) if is_copy and effect.assigned else None
     if isinstance(effect, Linear):

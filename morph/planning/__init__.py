@@ -31,6 +31,8 @@ slope of v2: a copy of slope; steps: 0
 `planner` runs the stages. Its input is in `reader`, and its result in `format_plan`. The other modules serve them:
 
 joining        finds the nearest version for a type that no step links
+flaws          finds the steps that must not run
+rollbacks      shortens the routes that return to an earlier type
 conflicts      reports formats that disagree about a step
 columns        matches columns with fields by name and kind
 scoring        gives MaxMatch's verdict on what a route fills (`partial_types`), and explains a rejection

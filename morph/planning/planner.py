@@ -16,10 +16,11 @@ from morph.field_map import fills_by_name
 from morph.history import History
 from morph.planning.binding import Binder, BoundColumns
 from morph.planning.columns import fold, record_to_folded
+from morph.planning.flaws import FlawedStepError
 from morph.planning.format_plan import FormatPlan
 from morph.planning.pins import PinnedSources
 from morph.planning.reader import ReaderSpec
-from morph.planning.routes import FlawedStepError, RouteFinder
+from morph.planning.routes import RouteFinder
 from morph.planning.scoring import MAX_CANDIDATES, NO_PROBLEMS, Scorer
 from morph.planning.sources import Fits, SourceFinder
 from morph.planning.type_choice import TypeChooser
@@ -67,7 +68,7 @@ class FormatPlanner:
     def plan(self, key: Key, unrunnable: Mapping[Transform, Problem] = NO_PROBLEMS) -> Decision:
         """Plan a format, avoiding flawed steps and those that the caller cannot run. Raises MORPH_TOO_COMPLEX."""
         case = key, frozenset(unrunnable)
-        flaws = {step: FlawedStepError(step, problem, is_wrong=False) for step, problem in unrunnable.items()}
+        flaws = {step: FlawedStepError(step, problem, is_refused=False) for step, problem in unrunnable.items()}
         while case not in self._decisions:
             try:
                 self._decisions[case] = self._plan_around(key, flaws)

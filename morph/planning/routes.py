@@ -1,31 +1,40 @@
 """Finds the routes from one format to its related versions, and composes the effects of their steps.
 
-If the step from version 3 to 2 says `cm = mm / 10`, and that from 2 to 1 says `m = cm / 100`, then the composed route
-from 3 to 1 says `m = 0.001 * mm`. Routes are composed on demand and kept as a tree, so those that begin alike share
-the work. A step is compiled when a route first takes it; if it is flawed, the planner starts again without it.
+A *step* is a transform between two neighbouring versions. A sender writes the step down to the older version, and the
+step up is *derived* from it. A *route* is a sequence of steps. `RouteFinder` does three things for a version:
 
-The *carrier* of a step is the format that stores its code. A *rollback* is a version that has the type of an earlier
-one again, and versions of one type are *equals*.
+1. It takes the route that the history offers, around the steps that are known to be flawed (`flaws`).
+2. It cuts out the parts that return to the type at which they began, and change nothing (`rollbacks`).
+3. It composes the effects of the remaining steps. The results form a tree, so routes that begin alike share the work.
+
+Here a length is in metres in version 1, in centimetres in version 2, and in millimetres in version 3:
+
+>>> from ecode.types import FLOAT64, Field, record
+>>> from morph.transforms import TransformGraph
+>>> fields = {"v1": "m", "v2": "cm", "v3": "mm"}
+>>> types = {key: record("way", [Field(name, FLOAT64)]) for key, name in fields.items()}
+>>> steps = [Transform("v3", "v2", "old.cm = new.mm / 10;"), Transform("v2", "v1", "old.m = new.cm / 100;")]
+>>> history = History(TransformGraph(types, steps))
+>>> finder = RouteFinder(history, "v3", entry=(), named=(), flaws={}, max_cost=1000)
+>>> composed = finder.to(history.version_of("v1"))
+>>> print(*composed.route, composed.effects[("m",)], sep="; ")
+v3 -> v2; v2 -> v1; 0.001 * mm
 """
 
 from __future__ import annotations
 
-import math
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 
 from ecode.types import Record
 from morph.effects import Effects, compose_effects, programs_to_effects
-from morph.equivalence import Equivalence, find_equivalences
-from morph.errors import MorphError, Problem
+from morph.errors import Problem
 from morph.history import History
-from morph.planning.conflicts import (
-    find_carrier,
-    find_circle_conflicts,
-    find_code_conflict,
-)
-from morph.transforms import WAYPOINT, Key, Route, Transform, nominal_cost
+from morph.planning.conflicts import find_carrier, find_circle_conflicts, find_code_conflict
+from morph.planning.flaws import FlawedStepError, check_step
+from morph.planning.rollbacks import crosses_rollback, cut_idle_loops
+from morph.transforms import WAYPOINT, Key, Route, Transform
 from morph.versions import Version
 
 
@@ -34,8 +43,10 @@ class ComposedRoute:
     """A route with the record type at its end, and its effects; an empty route has none.
 
     Attributes:
-        is_detour: whether it goes both down and up in the history, crosses a rollback, or starts at an unlinked type.
-        can_run: whether its programs can run. If not, only its copies and linear functions count.
+        is_detour: whether it goes both down and up in the history, crosses a rollback, or begins with an `entry`.
+            A version on such a route may lack a field that both ends have, so `sources` may copy that field by name.
+        can_run: whether none of its steps is flawed. Otherwise it gives only copies and linear functions, which the
+            decoder applies without running a program.
         extensions: the routes that are one step longer, by the identity of that step.
     """
 
@@ -47,22 +58,17 @@ class ComposedRoute:
     extensions: dict[int, ComposedRoute] = field(default_factory=dict, repr=False)
 
 
-@dataclass(slots=True)
-class FlawedStepError(Exception):
-    """A route has met a transform that must be avoided. One that `is_wrong` does not even say what its fields mean."""
-
-    transform: Transform
-    problem: Problem
-    is_wrong: bool
-
-
 class RouteFinder:
     """Composes the routes that start at one format.
 
     Args:
-        entry: the step from a format of an unlinked type to its nearest version.
-        named: the formats that the reader names, with those that they evolved from.
+        key: the format of the records.
+        entry: empty, unless no transform links the format to the history. Then it is the step to the most similar
+            version (see `joining`), with which every route begins.
+        named: the formats that the reader names, with those that they evolved from. If several formats carry code for
+            the same step, the code of these is preferred.
         flaws: the steps that have turned out to be flawed so far.
+        max_cost: the number of operations that the reader allows a step.
 
     Attributes:
         routes: the route to each related version.
@@ -83,12 +89,12 @@ class RouteFinder:
         self.entry = entry
         self._named = named
         self._flaws = flaws
-        self._max_cost = max_cost
+        self._check = partial(check_step, history.graph, max_cost=max_cost, known=flaws)
         self._start = entry[-1].target if entry else key
         self.routes = history.find_routes(self._start, flaws, named)
         if flaws:  # where there is no way around it, a step that cannot run still says what its fields mean
-            wrong = [transform for transform, flaw in flaws.items() if flaw.is_wrong]
-            self.routes = history.find_routes(self._start, wrong, named) | self.routes
+            refused = [step for step, flaw in flaws.items() if flaw.is_refused]
+            self.routes = history.find_routes(self._start, refused, named) | self.routes
         self.direct = ComposedRoute((), self._graph.known(key), {}, is_detour=bool(entry))
         self._by_version: dict[Version, ComposedRoute] = {}
 
@@ -97,8 +103,8 @@ class RouteFinder:
         if version not in self._by_version:
             route = self.routes[version]
             if self._history.has_rollbacks:
-                composed = self._compose(self._cut_loops(route))
-                if any(map(self._is_rollback, route)):
+                composed = self._compose(cut_idle_loops(self._history, route, self._check))
+                if crosses_rollback(self._history, route):
                     composed = replace(composed, is_detour=True)
             else:
                 composed = self._compose(route)
@@ -106,7 +112,11 @@ class RouteFinder:
         return self._by_version[version]
 
     def between_equals(self, version: Version) -> ComposedRoute | None:
-        """The best route if versions of one type count as one, as far as no step redefines a field between them."""
+        """Return a shortcut to a version, on which a rollback counts as the version that it restores.
+
+        If version 4 restores version 2, its records reach version 1 by the step of version 2. They then keep the
+        fields that version 3 lacks. The result is None without rollbacks, or if the shortcut has no step.
+        """
         route = self._merged_routes.get(version) if self._history.has_rollbacks else None
         return self._compose(route) if route else None
 
@@ -115,7 +125,7 @@ class RouteFinder:
         return self._history.find_routes(self._start, self._flaws, self._named, merges_equals=True)
 
     def find_conflicts(self) -> Iterator[Problem]:
-        """Report where formats disagree about the routes that were composed so far, and nothing chose among them."""
+        """Report the steps taken so far for which formats carry different code, and cycles that redefine a field."""
         yield from find_circle_conflicts(self._history, self._start)
         waiting = [self.direct]
         for composed in waiting:  # grows while it is walked
@@ -123,38 +133,18 @@ class RouteFinder:
             for extension in composed.extensions.values():
                 waiting.append(extension)
                 step = extension.route[-1]
-                carrier = find_carrier(step)
-                # A step's code is beyond dispute if the reader gave or named it, or the record brought it along.
-                is_chosen = step in self.entry or step.is_own or carrier == reached or carrier in self._named
-                if not is_chosen and (conflict := find_code_conflict(self._history, step)):
+                if not self._is_settled(step, reached) and (conflict := find_code_conflict(self._history, step)):
                     yield conflict
 
-    def _is_rollback(self, step: Transform) -> bool:
+    def _is_settled(self, step: Transform, reached: Key) -> bool:
+        """Whether a step's code is the right one for a record of the format `reached`, whatever other formats carry."""
         carrier = find_carrier(step)
-        return not carrier.startswith(WAYPOINT) and self._history.is_rollback(self._history.version_of(carrier))
-
-    def _cut_loops(self, route: Route) -> Route:
-        """Remove the idle loops from a route, the longest first."""
-        for start in range(len(route)):
-            for end in range(len(route), start + 1, -1):
-                if self._is_idle_loop(route[start:end]):
-                    return route[:start] + self._cut_loops(route[end:])
-        return route
-
-    def _is_idle_loop(self, steps: Route) -> bool:
-        """Whether steps return to the type at which they began, and give every field back or only lose it."""
-        history = self._history
-        first = steps[0].source
-        last = steps[-1].target
-        if first.startswith(WAYPOINT) or last.startswith(WAYPOINT):  # an intermediate schema is no version
-            return False
-        if history.version_of(last) not in history.equals_of(history.version_of(first)):
-            return False
-        for step in steps:
-            self._check(step)
-        return set(find_equivalences(self._graph, steps).values()) <= {Equivalence.SAME, Equivalence.INTERRUPTED}
+        is_readers_choice = step.is_own or carrier in self._named
+        comes_with_record = carrier == reached or step in self.entry
+        return is_readers_choice or comes_with_record
 
     def _compose(self, route: Route) -> ComposedRoute:
+        """Walk down the tree of composed routes, and add the nodes that it lacks."""
         composed = self.direct
         for step in (*self.entry, *route):
             extension = composed.extensions.get(id(step))
@@ -168,25 +158,14 @@ class RouteFinder:
         self._check(step)
         program = self._graph.program(step)
         route = (*composed.route, step)
-        turns = step.is_derived != route[0].is_derived and not step.source.startswith(WAYPOINT)
-        is_flawed = bool(self._flaws) and step in self._flaws
+        # A step may be split into parts, with intermediate schemas between them. Its first part gives its direction.
+        starts_at_version = not step.source.startswith(WAYPOINT)
+        changes_direction = starts_at_version and step.is_derived != route[0].is_derived
+        is_flawed = bool(self._flaws) and step in self._flaws  # Hashing a step is slow, and flaws are rare.
         return ComposedRoute(
             route,
             record=self._graph.known(step.target),
             effects=compose_effects(composed.effects, program) if composed.route else programs_to_effects([program]),
-            is_detour=composed.is_detour or turns,
+            is_detour=composed.is_detour or changes_direction,
             can_run=composed.can_run and not is_flawed,
         )
-
-    def _check(self, step: Transform) -> None:
-        """Raise FlawedStepError if a step does not compile, costs too much or keeps state."""
-        try:
-            program = self._graph.program(step)
-        except MorphError as error:
-            raise FlawedStepError(step, Problem(error.code, error.reason, str(step)), is_wrong=True) from error
-        if self._max_cost < math.inf and (cost := nominal_cost(program)) > self._max_cost:
-            reason = f"the transform may take {cost:g} operations, more than {self._max_cost:g}"
-            raise FlawedStepError(step, Problem("MORPH_TOO_COSTLY", reason, str(step)), is_wrong=True)
-        if program.checked.statics and step not in self._flaws:  # the records of a read have no order
-            reason = f"it keeps state ({', '.join(program.statics)})"
-            raise FlawedStepError(step, Problem("MORPH_BAD_TRANSFORM", reason, str(step)), is_wrong=False)

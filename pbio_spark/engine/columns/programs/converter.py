@@ -1,6 +1,28 @@
-"""Defines the two converters that run E-code. `compile` builds them, and `decoders` runs them.
+"""Defines the two converters that run E-code.
 
-Like the plain `Converter`, which explains their common members, they are immutable and pickle with their machine code.
+The driver builds a converter for each format (`compile`). It is immutable, and is pickled with its machine code for
+the executors. There each thread calls `decoder()`, and gets the mutable object that turns records into Arrow batches.
+
+Converters nest. Say that a reader has a filter, and wants the stored field `id` and the column `free`, which a
+transform computes as `total - used`:
+
+    FilterConverter                 runs the filter on every record
+      inner: ProgramConverter       computes `free` for the records that pass
+        beside: Converter           copies `id` from these records, without E-code
+
+A *pipeline* (`Programs`) is a sequence of E-code programs in one kernel. It *traps* if it fails on a record, as in a
+division by zero. That makes the record bad, unless the failing column is *optional*: the reader named no version and
+so did not ask for it. Such a column becomes null instead.
+
+All three classes have these members, so that their callers need not tell them apart:
+
+    route, target       the versions through which and as which records are read, as text for users
+    source              the text of all kernels
+    unfilled            the columns that are always null
+    plan, compiled      the plan of a decoder without E-code, and its kernels; None where E-code takes their place
+    is_filter           whether the pipeline only selects records
+    sharing             returns the converter with its parts interned, since thousands of formats may compile alike
+    sharing_key         the identities of those parts; converters with equal keys use one decoder
 """
 
 from __future__ import annotations
@@ -8,17 +30,15 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import ClassVar, TypeAlias
 
-import numpy as np
 import pyarrow as pa
 
-from ecode.columns import BatchResult
 from pbio_spark.engine.columns.decode.compiled import CompiledPlan, SharedPlans
 from pbio_spark.engine.columns.decode.converter import Converter
-from pbio_spark.engine.columns.decode.decoded import AnyDecoder, Decoded
-from pbio_spark.engine.columns.programs.decoders import FilterDecoder, ProgramDecoder, with_dropped_records
+from pbio_spark.engine.columns.decode.decoded import AnyDecoder
+from pbio_spark.engine.columns.programs.decoders import FilterDecoder, ProgramDecoder
 from pbio_spark.engine.columns.programs.joining import JoiningDecoder
 from pbio_spark.engine.columns.programs.output import ProgramOutput
-from pbio_spark.engine.columns.programs.pipeline import BEHAVIOUR_ATTRIBUTES, Programs
+from pbio_spark.engine.columns.programs.pipeline import Programs
 from pbio_spark.engine.columns.programs.recovery import OptionalDecoder, RetryingDecoder
 from pbio_spark.formats import Format
 
@@ -34,9 +54,9 @@ class FilterConverter:
     """Decodes only the records that the reader's filter keeps.
 
     Attributes:
-        inner: decodes these records. It has no state.
-        programs: the pipeline that ends with the filter.
-        fallback: see `ProgramConverter`.
+        inner: decodes these records.
+        programs: the transforms that give the filter its input, and then the filter.
+        fallback: tries a record again on which `programs` trapped, with some optional columns null.
     """
 
     inner: Converter | ProgramConverter
@@ -53,7 +73,6 @@ class FilterConverter:
 
     @property
     def source(self) -> str:
-        """The text of all kernels."""
         return f"{self.programs.program.kernel.source}\n\n{self.inner.source}"
 
     @property
@@ -66,10 +85,10 @@ class FilterConverter:
 
     @property
     def sharing_key(self) -> tuple[int, ...]:
-        if self.programs.initial or self.programs.statics is not None:
+        has_state = self.programs.initial or self.programs.statics is not None
+        if has_state:  # The decoder holds the filter's static variables, so it cannot serve another converter.
             return (id(self),)
-        identities = [id(getattr(self.programs, name)) for name in BEHAVIOUR_ATTRIBUTES]
-        return (*identities, *self.inner.sharing_key)
+        return (*self.programs.sharing_key, *self.inner.sharing_key)
 
     def sharing(self, shared: SharedPlans) -> FilterConverter:
         return replace(self, programs=self.programs.sharing(shared), inner=self.inner.sharing(shared))
@@ -84,11 +103,13 @@ class ProgramConverter:
     """Computes columns with a pipeline.
 
     Attributes:
+        programs: transforms between versions, followed by the reader's programs if the reader has a transform.
         output: turns what the pipeline writes into a batch.
-        beside: the converters of the other columns of `schema`.
-        is_optional: whether the pipeline's columns are null where they cannot be computed.
-        fallback: gets the records on which the reader's pipeline traps, and runs it with optional columns null.
-            Only a read that names no version has such columns, and it has no state.
+        beside: the converters of the columns that the pipeline does not compute.
+        schema: the columns of the pipeline and of `beside` together, in the reader's order.
+        is_optional: whether the pipeline computes only optional columns.
+        fallback: tries a record again on which `programs` trapped, with some optional columns null. It is needed only
+            if the reader's programs read such columns.
     """
 
     programs: Programs
@@ -109,7 +130,6 @@ class ProgramConverter:
 
     @property
     def source(self) -> str:
-        """The text of all kernels."""
         return "\n\n".join((self.programs.program.kernel.source, *(other.source for other in self.beside)))
 
     @property
@@ -118,7 +138,7 @@ class ProgramConverter:
 
     @property
     def sharing_key(self) -> tuple[int, ...]:
-        return (id(self),)
+        return (id(self),)  # `output` and `beside` are not interned, so no two converters have the same parts.
 
     def sharing(self, shared: SharedPlans) -> ProgramConverter:
         return replace(self, programs=self.programs.sharing(shared))
@@ -131,14 +151,3 @@ class ProgramConverter:
             decoder = OptionalDecoder(decoder)
         others = [other.decoder(most_bytes) for other in self.beside]
         return JoiningDecoder([decoder, *others], self.schema) if others else decoder
-
-    def decoded(self, result: BatchResult) -> Decoded:
-        """Turn the result of a run into rows. It raises OverflowError if they are too large for a batch."""
-        (filled,) = result.filled.values()  # A pipeline has one output.
-        batch, bad = self.output.to_batch(filled.column())
-        row_count = filled.lengths[0]
-        status = np.zeros(row_count, np.int32)
-        if len(bad):
-            status[bad] = -1
-        kept = None if len(status) == len(result.passed) else np.flatnonzero(result.passed)
-        return with_dropped_records(Decoded(batch, status), kept, self.programs, result)

@@ -52,7 +52,7 @@ class FilterDecoder:
                 statics = self._state.copy()
                 programs.run(starts[:done], ends[:done], self._capacities, self._max_bytes, statics)
         self._state.commit(statics)
-        return with_dropped_records(decoded, kept, self.converter.programs, result)
+        return _with_dropped_records(decoded, kept, self.converter.programs, result)
 
     def find_stepper(self) -> Stepper | None:
         filter_stepper = self.converter.programs.find_stepper(self._capacities, 1, None)
@@ -80,7 +80,7 @@ class ProgramDecoder:
     def decode(self, starts: Int64s, ends: Int64s) -> Decoded:
         statics = self._state.copy()
         result = self.converter.programs.run(starts, ends, self._capacities, self._max_bytes, statics)
-        decoded = self.converter.decoded(result)
+        decoded = result_to_decoded(self.converter, result)
         self._state.commit(statics)
         self._max_records = max(self._max_records, len(decoded.status))
         return decoded
@@ -108,7 +108,19 @@ class _State:
         self._kept.update(statics)
 
 
-def with_dropped_records(decoded: Decoded, kept: Int64s | None, programs: Programs, result: BatchResult) -> Decoded:
+def result_to_decoded(converter: ProgramConverter, result: BatchResult) -> Decoded:
+    """Turn what a pipeline wrote into rows. It raises OverflowError if they are too large for a batch."""
+    (filled,) = result.filled.values()  # A pipeline has one output.
+    batch, bad = converter.output.to_batch(filled.column())
+    row_count = filled.lengths[0]
+    status = np.zeros(row_count, np.int32)
+    if len(bad):
+        status[bad] = -1
+    kept = None if row_count == len(result.passed) else np.flatnonzero(result.passed)
+    return _with_dropped_records(Decoded(batch, status), kept, converter.programs, result)
+
+
+def _with_dropped_records(decoded: Decoded, kept: Int64s | None, programs: Programs, result: BatchResult) -> Decoded:
     """Widen the result for the `kept` records (None: all) with those that were refused or trapped."""
     count = len(result.passed)
     if kept is None or len(kept) == count:

@@ -33,7 +33,7 @@ FILTER = "filter"
 TRANSFORM = "transform"
 
 
-BEHAVIOUR_ATTRIBUTES = ("program", "names", "texts", "blocks", "samples")
+_BEHAVIOUR = ("program", "names", "texts", "blocks", "samples")
 """Pipelines without state behave alike if these attributes are equal."""
 
 
@@ -64,12 +64,17 @@ class Programs:
         """This is the state before the first record. It is empty if the programs keep none."""
         return self.program.initial
 
+    @property
+    def sharing_key(self) -> tuple[int, ...]:
+        """After `sharing`, pipelines without state have equal keys if they behave alike."""
+        return tuple(id(getattr(self, name)) for name in _BEHAVIOUR)
+
     def sharing(self, shared: SharedPlans) -> Programs:
         """Return the pipeline with its parts interned, unless it has state or parameters."""
         if self.initial or self.blocks:
             return self
         interned = {}
-        for name in (*BEHAVIOUR_ATTRIBUTES, "excluding"):
+        for name in (*_BEHAVIOUR, "excluding"):
             interned[name] = shared.same((name, self.program.kernel.source), getattr(self, name))
         return replace(self, **interned)
 

@@ -36,6 +36,7 @@ class RowDecoder:
     Attributes:
         few: the most records that cost less in this way than as columns.
         is_flat: whether `struct` reads them.
+        source: the generated function of a flat format; empty for others.
     """
 
     def __init__(self, form: Format) -> None:
@@ -51,6 +52,7 @@ class RowDecoder:
         """The columns that lie behind a slot: strings, and bytes with the name of their count."""
         is_flat = all(self._place(column, places) for column in columns) and bool(columns)
         self.few, self.is_flat = 32 if is_flat else 8, is_flat
+        self.source = ""
         self._read = self._generate(places, [column.name for column in columns]) if is_flat else self._decode
 
     def row(self, item: bytes | bytearray | memoryview) -> dict[str, Any] | None:
@@ -108,8 +110,8 @@ class RowDecoder:
         scope: dict[str, Any] = {f"name_{variable}": name for name, variable in variables.items()}
         scope.update(is_whole=self._is_whole, unpack=struct.Struct(codes).unpack_from, decode=self._decode, BAD=_BAD)
         body = "".join(f"        {line}\n" for line in lines)
-        source = f"def row(data):\n    try:\n{body}    except BAD: return None"
-        exec(compile(source, "<row decoder>", "exec"), scope)  # noqa: S102 - see the docstring
+        self.source = f"def row(data):\n    try:\n{body}    except BAD: return None"
+        exec(compile(self.source, "<row decoder>", "exec"), scope)  # noqa: S102 - see the docstring
         row: Callable[[Any], dict[str, Any] | None] = scope["row"]
         return row
 

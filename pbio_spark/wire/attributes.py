@@ -52,6 +52,9 @@ def attributes_to_bytes(attributes: Iterable[Attribute], byte_order: Literal["li
         PbioError: PBIO_BAD_ATTRIBUTES if a value does not fit its type, a name appears twice, or there are too many.
     """
     order = ">" if byte_order == "big" else "<"
+    attributes = list(attributes)
+    if not all(isinstance(attribute, Attribute) for attribute in attributes):
+        _fail("they must be given as a list of `Attribute`")
     ordered = sorted(attributes, key=lambda a: (a.type != "int4", a.atom))
     if len({a.atom for a in ordered}) < len(ordered):
         _fail("two attributes have the same name")

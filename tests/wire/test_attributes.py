@@ -82,6 +82,7 @@ def test_damage(listed: str) -> None:
         [Attribute(1, "string", 5)],
         [Attribute(1, "opaque", bytes(2**15))],
         [Attribute(i, "int4", 0) for i in range(256)],
+        {"step": 1},
     ],
 )
 def test_what_has_no_bytes(refused: list[Attribute]) -> None:

@@ -72,10 +72,7 @@ class KeptTypes(msgspec.Struct, rename="camel", omit_defaults=True):
             return StreamMeanings({path: find(key) for path, key in json_to_paths(self.column_versions)}, units)
         types = self.reader_formats or self.channel_types or {}
         bound = {name: find(key) for key, names in self.union_versions.items() for name in names}
-        versions = {
-            path: form for form in map(find, reversed(types.values())) for path in record_to_leaves(form.record)
-        }
-        return StreamMeanings({**versions, **StreamMeanings.of(bound=bound).versions}, units)
+        return StreamMeanings.of(map(find, types.values()), bound, units)
 
 
 def _reading(offset: object) -> AbstractContextManager[None]:

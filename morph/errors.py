@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ecode.errors import printable, printable_lines
+from ecode.escaping import printable, printable_lines
 from ecode.tracebacks import CodedError
 
 CODES: dict[str, str] = {

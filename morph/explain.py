@@ -6,7 +6,7 @@ import html
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ecode.errors import printable
+from ecode.escaping import printable
 from morph.comparison.differences import Comparison
 from morph.field_map import StructMap
 

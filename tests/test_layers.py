@@ -213,7 +213,7 @@ def test_what_spark_imports_to_find_us_is_light(module: str) -> None:
     assert (HEAVY - {"pyspark"}) & loaded_by(module) == set()
 
 
-def test_a_scan_and_a_write_of_files_load_neither_channels_nor_connectors(tmp_path):
+def test_a_scan_and_a_write_of_files_load_only_the_core_and_no_compiler_of_ecode(tmp_path):
     job = """
 import sys, pyarrow, pbio_spark as pbio
 pbio.write(pyarrow.table({"n": [1]}), "rows", formatStore="formats")
@@ -223,6 +223,7 @@ print(*sys.modules)
     loaded = subprocess.check_output([sys.executable, "-c", job], cwd=tmp_path, text=True).split()
     parts = {module.split(".")[1] for module in loaded if module.startswith("pbio_spark.")}
     assert parts == {"base", "storage", "formats", "wire", "engine", "tables"}
+    assert {"lark", "ecode.typed_to_numba"}.isdisjoint(loaded)
 
 
 @pytest.mark.parametrize(("old", "new"), [*MOVED.items(), ("source.datasource", "spark.datasource")])

@@ -12,7 +12,8 @@ from typing import Annotated, Any
 import typer
 
 from ecode.cli.description import described
-from ecode.errors import EcodeError, Trap, printable
+from ecode.errors import EcodeError, Trap
+from ecode.escaping import printable
 from ecode.json_text import parse_json
 from ecode.library import PRINTF
 from ecode.pipe import ends_with_its_reader

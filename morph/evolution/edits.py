@@ -21,7 +21,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, fields
 from typing import TypeAlias
 
-from ecode.errors import printable
+from ecode.escaping import printable
 from ecode.types import Field, Notes, Record, Struct, Type, references
 from morph.errors import check_pairs
 

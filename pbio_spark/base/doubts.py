@@ -23,7 +23,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
-from ecode.errors import printable
+from ecode.escaping import printable
 from pbio_spark.base.errors import PbioError, path_to_text
 
 STRICT_VARIABLE = "PBIO_STRICT"

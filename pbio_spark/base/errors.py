@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any, Self
 
-from ecode.errors import printable, printable_lines
+from ecode.escaping import printable, printable_lines
 from ecode.tracebacks import CodedError
 
 CODES: dict[str, str] = {

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, TypeAlias, cast, get
 
 import typer
 
-from ecode.errors import printable_lines as printable_lines
+from ecode.escaping import printable_lines as printable_lines
 from ecode.tracebacks import print_frames
 from pbio_spark.base.errors import PbioError, after_record
 from pbio_spark.base.quantities import parse_duration, parse_size

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 import typer
 
-from ecode.errors import valid_text
+from ecode.escaping import valid_text
 from ecode.suggest import did_you_mean
 from ecode.types import Notes, Struct
 from pbio_spark.base.errors import PbioError

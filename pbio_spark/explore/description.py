@@ -17,7 +17,7 @@ from html import escape
 from itertools import islice
 from typing import Any, TypeAlias
 
-from ecode.errors import valid_text
+from ecode.escaping import valid_text
 from pbio_spark.base.extras import require
 from pbio_spark.base.text import printable, table
 from pbio_spark.explore import html

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ecode.errors import valid_text
+from ecode.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.layouts import body_length

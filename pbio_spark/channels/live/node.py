@@ -20,7 +20,7 @@ from typing import Protocol, TypeAlias, TypeVar
 import zmq
 from msgspec import MsgspecError, structs
 
-from ecode.errors import valid_text
+from ecode.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import lifetime, times
 from pbio_spark.channels.live.descriptors import PER_LINK, count_spare, disown_sockets

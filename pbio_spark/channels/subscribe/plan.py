@@ -9,7 +9,7 @@ from functools import partial
 
 import pyarrow as pa
 
-from ecode.errors import valid_text
+from ecode.escaping import valid_text
 from ecode.types import Record
 from morph import Rejection
 from pbio_spark.base.errors import PbioError

@@ -11,7 +11,7 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
-from ecode.errors import valid_text
+from ecode.escaping import valid_text
 from ecode.native.table import address_of
 from morph import Rejection
 from pbio_spark.base.errors import PbioError, after_record

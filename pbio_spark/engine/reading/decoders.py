@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from ecode.outcome import Statics
 from morph import Rejection
-from pbio_spark.engine.columns import AnyDecoder, Plan, SharedPlans, with_state
+from pbio_spark.engine.columns import AnyDecoder, Plan, SharedPlans
 from pbio_spark.engine.pushdown.predicates import TRUE
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.prefilter import PrefilterDecoder
@@ -97,6 +97,8 @@ class Decoders:
         if isinstance(converter, Rejection) or converter.programs is None:
             return converter
         if self.is_ordered and converter.programs.statics is None:
+            from pbio_spark.engine.columns import with_state  # It loads the compiler of E-code.
+
             # One state for records of all formats.
             converter = with_state(converter, self._state)
         return converter

@@ -9,7 +9,7 @@ from functools import lru_cache
 
 import pyarrow as pa
 
-from ecode.errors import valid_text
+from ecode.escaping import valid_text
 from morph.units import Path
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format

@@ -32,6 +32,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from threading import Lock
+from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
@@ -41,7 +42,7 @@ from morph.planning.format_plan import FormatPlan
 from morph.units import NO_UNITS, Path, Units, has_units
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.columns import AnyConverter, RecordRoute, SharedPlans, schema_to_symbols
+from pbio_spark.engine.columns import RecordRoute, SharedPlans, schema_to_symbols
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.catalogue import Catalogue, ReaderType, order_versions
 from pbio_spark.engine.reading.doubts.code import find_idle_entries, find_program_doubts
@@ -69,6 +70,9 @@ from pbio_spark.engine.reading.walking.sweep import LEAST_SWEPT, sweep_kernel
 from pbio_spark.engine.reading.walking.walk import walk_kernel
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
+
+if TYPE_CHECKING:
+    from pbio_spark.engine.columns import AnyConverter
 
 _in_task = Lock()
 """Threads that read one plan share what it has learnt of its formats."""

@@ -9,7 +9,7 @@ from typing import Any, BinaryIO, NamedTuple
 import numpy as np
 import pyarrow as pa
 
-from ecode.errors import valid_text
+from ecode.escaping import valid_text
 from ecode.native.table import address_of
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.batches import BatchMaker, group_entries

@@ -8,7 +8,7 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from itertools import combinations
 
-from ecode.errors import valid_text
+from ecode.escaping import valid_text
 from ecode.suggest import did_you_mean
 from morph import Key
 from morph.equivalence import means_same

@@ -10,7 +10,7 @@ from functools import partial
 
 import pyarrow as pa
 
-from ecode.errors import printable
+from ecode.escaping import printable
 from ecode.suggest import did_you_mean
 from ecode.types import Record, Struct
 from morph.planning.binding import Binder

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 import numpy as np
 import pyarrow as pa
 
-from ecode.errors import valid_text
+from ecode.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.folder import DatasetFolder
 from pbio_spark.connectors.bp5.meta.variables import Shape

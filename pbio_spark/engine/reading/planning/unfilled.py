@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from itertools import accumulate
 from typing import NoReturn
 
-from ecode.errors import valid_text
+from ecode.escaping import valid_text
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph import Rejection, Route, edit_script

@@ -9,7 +9,7 @@ from typing import Any, TypeAlias
 import numpy as np
 import pyarrow as pa
 
-from ecode.errors import valid_text
+from ecode.escaping import valid_text
 from ecode.types import NO_NOTES, Basic, Field, Kind, record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.meta.metadata import Array

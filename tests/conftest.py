@@ -55,10 +55,13 @@ os.environ.update(
 )
 
 
+def pytest_configure() -> None:
+    gc.set_threshold(20_000)
+
+
 def pytest_collection_finish() -> None:
     """The collector need not walk thousands of tests and their modules again and again."""
     gc.freeze()
-    gc.set_threshold(20_000)
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -131,7 +134,9 @@ def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SparkSession]:
         .config("spark.log.level", "OFF")
     )
     deployment = os.environ.get("PBIO_DEPLOYMENT")
-    session = getattr(deployments, deployment)(builder, scratch) if deployment else builder.getOrCreate()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PYTHONPATH", str(ROOT / "tests" / "startup"), prepend=os.pathsep)
+        session = getattr(deployments, deployment)(builder, scratch) if deployment else builder.getOrCreate()
     pbio_spark.register(session)
     yield session
     session.stop()

@@ -1,6 +1,6 @@
 # `make demo` and `make test` need nothing but Python 3.11 to 3.14 and make; the rest they set up by themselves.
 .DEFAULT_GOAL := help
-.PHONY: help demo check test test-more durations test-oldest test-against test-sparks test-lakehouse test-cluster test-arm lock fixtures kills soak lint bench profile docs notebooks clean
+.PHONY: help demo check test test-more durations coverage test-oldest test-against test-sparks test-lakehouse test-cluster test-arm lock fixtures kills soak lint bench profile docs notebooks clean
 MAKEFLAGS += --no-print-directory
 
 VENV := .venv
@@ -20,6 +20,10 @@ unexport PYTHONDONTWRITEBYTECODE
 
 PYTEST = $(if $(LONG),PBIO_LONG=1) $(BIN)/python -m pytest -n $(JOBS) --dist loadgroup
 
+# Runs a command while the linters run, and shows their findings after its output. It fails if either fails.
+beside_lint = mkdir -p build; $(MAKE) lint >build/lint.log 2>&1 & lint=$$!; status=0; \
+	$(1) || status=1; wait $$lint || status=1; cat build/lint.log; exit $$status
+
 help:  ## Show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 	@printf '\n  %s\n  %s\n' 'Missing system packages (Python, Java, the tools of tests) are named, and then installed.' \
@@ -29,13 +33,13 @@ demo: $(READY_FOR_DEMO)  ## Sample this machine through three generations of a s
 	@$(SPARK) $(BIN)/python demo/monitor.py
 
 check: $(READY)  ## Before a commit: lint, the fastest tests, and a seed of each model
-	@status=0; $(MAKE) lint || status=1; $(PYTEST) --tier check || status=1; exit $$status
+	@$(call beside_lint,$(PYTEST) --tier check)
 
 # Tests whose tool is missing are skipped. Without Python or Java, a later step fails.
 test:  ## Lint, and test each feature, in Spark too; JOBS=2 files at a time, LONG=1 for the thorough forms
 	@scripts/install-for-tests.sh $(BIN)/python g++ || true
 	@$(MAKE) --silent $(READY)
-	@status=0; $(MAKE) lint || status=1; $(SPARK) $(PYTEST) --tier test || status=1; exit $$status
+	@$(call beside_lint,$(SPARK) $(PYTEST) --tier test)
 
 test-more:  ## Run all other tests: servers, browsers, kills, notebooks, the oldest Spark; installs their tools
 	@scripts/install-for-tests.sh $(BIN)/python mvn npm go g++ clang zstd logrotate chromium gcc-m32 || true
@@ -45,6 +49,10 @@ test-more:  ## Run all other tests: servers, browsers, kills, notebooks, the old
 durations: $(READY)  ## Time all tests with an empty kernel cache, which decides their tiers
 	@rm -rf build/kernels
 	@$(SPARK) ECODE_CACHE_DIR="$(CURDIR)/build/kernels" $(PYTEST) --store-durations
+
+coverage: $(READY)  ## Report line and branch coverage, and choose the slow tests that `make test` needs for it
+	@$(SPARK) $(PYTEST) --cov=ecode --cov=morph --cov=pbio_spark --cov-branch --cov-context=test
+	@$(BIN)/python -m pytest --collect-only -p tests.covering -qq
 
 ifeq ($(VENV),.venv)
 test-oldest:  ## Run the tests with the oldest dependencies that pyproject.toml allows; ONLY=tests/cli picks some
@@ -103,7 +111,7 @@ notebooks: $(READY)  ## Run the notebooks, and store with them what they show
 	@$(SPARK) $(BIN)/python -m tests.test_notebooks
 
 clean:  ## Remove the environment and everything that can be made again
-	rm -rf $(VENV) .mypy_cache .pytest_cache .ruff_cache .hypothesis build dist spark-warehouse metastore_db derby.log
+	rm -rf $(VENV) .mypy_cache .pytest_cache .ruff_cache .hypothesis .coverage build dist spark-warehouse metastore_db derby.log
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 # The tools that build this package and pyspark are pinned, too.

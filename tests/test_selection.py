@@ -6,7 +6,7 @@ import re
 import pytest
 
 from tests.conftest import ROOT
-from tests.tiers import BUDGETS, DURATIONS, LONGEST
+from tests.tiers import BUDGET, COVERING, DURATIONS, LONGEST
 
 SUITE = """
 import pytest
@@ -39,8 +39,8 @@ def test_a_missing_broker_fails_in_ci(run, monkeypatch):
 
 TIMED = """
 import pytest, time
-from tests.tiers import BUDGETS, need
-def test_new(): time.sleep(BUDGETS["check"])
+from tests.tiers import BUDGET, need
+def test_new(): time.sleep(BUDGET)
 @pytest.mark.parametrize("seed", range(3))
 def test_campaign(seed): pass
 @pytest.mark.essential
@@ -57,11 +57,12 @@ def test_unmarked(): need("a server")
 def test_tiers_follow_durations_and_leave_no_test_out(run, pytester):
     pytester.makepyfile(test_timed=TIMED)
     pytester.mkdir("tests")
-    seconds = {"test_campaign": BUDGETS["test"] / 2, "test_model": 99, "test_query": LONGEST}
+    seconds = {"test_campaign": BUDGET, "test_model": 99, "test_query": LONGEST}
     (durations := pytester.path / DURATIONS).write_text(json.dumps({"test_timed.py": seconds}))
+    (pytester.path / COVERING).write_text("test_timed.py::test_campaign[1]\n")
     outputs = [str(run("test_timed.py", "-v", "--tier", tier).stdout) for tier in ("check", "test", "more")]
     assert [re.findall(r"::test_(\S+) PASSED", output) for output in outputs] == [
-        ["new", "model[0]"],
+        ["new", "campaign[0]", "model[0]"],
         ["new", "campaign[0]", "campaign[1]", "model[0]", "query"],
         ["campaign[2]", "model[1]", "server"],
     ]
@@ -70,3 +71,29 @@ def test_tiers_follow_durations_and_leave_no_test_out(run, pytester):
     assert "test_new" in json.loads(durations.read_text())["test_timed.py"]
     durations.write_text(json.dumps({"test_timed.py": {"test_query": LONGEST + 1}}))
     run("test_timed.py::test_query", "--tier", "more").assert_outcomes(passed=1)
+
+
+SIGNS = """
+def sign(x):
+    if x < 0:
+        return -1
+    return 1
+"""
+TESTS_OF_SIGNS = """
+from signs import sign
+def test_fast(): assert sign(1) == 1
+def test_same_branch(): assert sign(2) == 1
+def test_slowest(): assert sign(-2) == -1
+def test_new_branch(): assert sign(-1) == -1
+"""
+
+
+def test_the_cheapest_test_of_a_branch_that_fast_tests_miss_is_chosen(run, pytester, monkeypatch):
+    monkeypatch.setenv("COVERAGE_RCFILE", str(ROOT / "pyproject.toml"))
+    pytester.makepyfile(signs=SIGNS, test_signs=TESTS_OF_SIGNS)
+    pytester.mkdir("tests")
+    seconds = {"test_same_branch": 1, "test_slowest": 3, "test_new_branch": 2}
+    (pytester.path / DURATIONS).write_text(json.dumps({"test_signs.py": seconds}))
+    run("test_signs.py", "-n1", "--dist=loadgroup", "--cov=signs", "--cov-branch", "--cov-context=test")
+    run("test_signs.py", "--collect-only", "-ptests.covering")
+    assert (pytester.path / COVERING).read_text() == "test_signs.py::test_new_branch\n"

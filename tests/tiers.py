@@ -1,10 +1,14 @@
 """Which tests belong to `make check`, `make test` and `make test-more`.
 
-A test function has a budget of seconds in each of the first two. Its first cases that fit run there, by the times in
-durations.json, and `make test-more` runs the others. A function that is not in that file runs whole.
+A test function has a budget of seconds, by the times in durations.json; one that is not in that file counts as fast.
+
+    make check      the first cases of each function that fit the budget, but none in Spark
+    make test       those, the cases in Spark that fit, and the slower tests in covering.txt, which add coverage
+    make test-more  all others
 """
 
 import json
+import re
 from collections import Counter, defaultdict
 from pathlib import Path
 from statistics import mean
@@ -12,10 +16,12 @@ from statistics import mean
 import pytest
 
 CHECK, TEST, MORE = TIERS = ("check", "test", "more")
-BUDGETS = {CHECK: 0.25, TEST: 2.0}
+BUDGET = 0.25
+SPARK_BUDGET = 2.0
 LONGEST = 15.0
-"""A file's fastest test is in `make test` even beyond the budget, if it takes at most these seconds."""
+"""A test that takes more seconds is in `make test` only if it is marked `essential`."""
 DURATIONS = "tests/durations.json"
+COVERING = "tests/covering.txt"
 
 SERVERS = ("brokers", "azure", "minio", "gcs", "hdfs", "webhdfs", "browser")
 """A test that has one of these as a fixture or a parameter is marked `more`."""
@@ -39,9 +45,14 @@ def pytest_configure(config):
     _running.append(config.option.tier)
 
 
+def without_group(nodeid):
+    """xdist appends the group to an ID."""
+    return re.sub(r"@[^\]]*$", "", nodeid)
+
+
 def split_id(nodeid):
-    """The file and the function. xdist appends the group to an ID."""
-    return tuple(nodeid.partition("[")[0].partition("@")[0].split("::", 1))
+    """The file and the function."""
+    return tuple(without_group(nodeid).partition("[")[0].split("::", 1))
 
 
 def needs_more(item):
@@ -50,30 +61,39 @@ def needs_more(item):
     return has_server or any(map(item.get_closest_marker, ("more", "broker", "kills", "long")))
 
 
-def assign_tiers(items, durations):
-    """The first tier of each test. Each file's fastest test in Spark, and its fastest other one, are in `make test`
-    unless they take longer than `LONGEST`."""
-    tiers, cases, files = dict.fromkeys(items, MORE), Counter(), defaultdict(dict)
+def assign_tiers(items, durations, covering):
+    """The first tier of each test."""
+    tiers = dict.fromkeys(items, MORE)
+    cases = Counter()
+    spark_tests = defaultdict(dict)
     for item in items:
         if needs_more(item):
             continue
         file, function = split_id(item.nodeid)
         cases[file, function] += 1
         seconds = cases[file, function] * durations.get(file, {}).get(function, 0)
-        in_spark, pinned = bool(item.get_closest_marker("spark")), item.get_closest_marker("essential")
-        fitting = TIERS if pinned and cases[file, function] == 1 else [t for t in BUDGETS if seconds <= BUDGETS[t]]
-        tiers[item] = next((tier for tier in fitting if tier != CHECK or not in_spark), MORE)
-        files[file, in_spark][item] = seconds
-    for times in files.values():
+        is_essential = item.get_closest_marker("essential") and cases[file, function] == 1
+        if without_group(item.nodeid) in covering:
+            tiers[item] = TEST
+        if item.get_closest_marker("spark"):
+            spark_tests[file][item] = seconds
+            if is_essential or seconds <= SPARK_BUDGET:
+                tiers[item] = TEST
+        elif is_essential or seconds <= BUDGET:
+            tiers[item] = CHECK
+    # Coverage does not see Spark's workers, so each file runs at least its fastest test in Spark.
+    for times in spark_tests.values():
         fastest = min(times, key=times.get)
-        if tiers[fastest] == MORE and times[fastest] <= LONGEST:
+        if times[fastest] <= LONGEST:
             tiers[fastest] = TEST
     return tiers
 
 
 def pytest_collection_modifyitems(config, items):
     if tier := config.option.tier:
-        tiers = assign_tiers(items, json.loads((config.rootpath / DURATIONS).read_text()))
+        durations = json.loads((config.rootpath / DURATIONS).read_text())
+        covering = set((config.rootpath / COVERING).read_text().splitlines())
+        tiers = assign_tiers(items, durations, covering)
         wanted = (CHECK, TEST) if tier == TEST else (tier,)
         config.hook.pytest_deselected(items=[item for item in items if tiers[item] not in wanted])
         items[:] = [item for item in items if tiers[item] in wanted]
@@ -95,6 +115,6 @@ def store_durations(seconds, path: Path):
     for nodeid, duration in seconds.items():
         functions[split_id(nodeid)].append(duration)
     for (file, function), times in functions.items():
-        if sum(times) > BUDGETS[CHECK]:
+        if sum(times) > BUDGET:
             durations[file][function] = float(f"{mean(times):.2g}")
     path.write_text(json.dumps(durations, indent=0, sort_keys=True) + "\n")

@@ -17,7 +17,7 @@ EXTRAS = {
     "hdfs": ("hdfs-native>=0.14.7",),
     "viz": ("matplotlib>=3.9", "pandas>=2.2"),
     "polars": ("polars>=1.32.3", "cloudpickle>=3.1.2"),
-    "duckdb": ("duckdb>=1.2",),
+    "duckdb": ("duckdb>=2.0",),
     "bp5": ("blosc2>=2.5", "zfpy>=1.0.1"),
     "c": ("libclang>=18.1.1",),
     "kafka": ("confluent-kafka>=2.11",),

@@ -141,6 +141,9 @@ class LazyTable:
         if not isinstance(connection, duckdb.DuckDBPyConnection | None):
             reason = f"expected a connection of DuckDB, not {type(connection).__name__}"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="give the result of duckdb.connect(...), or nothing")
+        if tuple(map(int, duckdb.__version__.split(".")[:2])) < (1, 5):
+            reason = f"DuckDB {duckdb.__version__} can query a stream only once"
+            raise PbioError("PBIO_MISSING_EXTRA", reason, hint="upgrade DuckDB, or give it the scan as an Arrow table")
         source: object = self
         if duckdb.__version__.startswith(_TESTED_DUCKDB):
             with suppress(ImportError):  # even a patch may move what is private

@@ -121,3 +121,9 @@ def test_a_channel_is_queried_many_times_also_by_an_untested_duckdb(tmp_path, mo
 def test_a_path_is_no_connection(versions):
     with pytest.raises(pbio.PbioError, match="PBIO_BAD_OPTION"):
         versions.to_duckdb("trips.db")
+
+
+def test_a_duckdb_that_would_fail_in_the_second_query_is_refused(versions, monkeypatch):
+    monkeypatch.setattr(duckdb, "__version__", "1.4.1")
+    with pytest.raises(pbio.PbioError, match="PBIO_MISSING_EXTRA"):
+        versions.to_duckdb()

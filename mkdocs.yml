@@ -42,6 +42,7 @@ not_in_nav: |
 
 nav:
   - Start: index.md
+  - tutorial.md
   - concepts.md
   - Reading and writing: [python.md, spark.md, streams.md, lakehouse.md, c-logs.md, bp5.md]
   - Changing records: [versions.md, changes.md]
@@ -55,13 +56,27 @@ nav:
       - notebooks/05-over-the-network.md
       - notebooks/06-the-papers.md
   - Reference:
+      - reference/index.md
       - reference/options.md
       - reference/types.md
-      - reference/versions.md
-      - reference/streams.md
-      - reference/channels.md
-      - reference/python.md
       - Python API: reference/api.md
       - reference/cli.md
       - reference/limits.md
       - reference/errors.md
+      - reference/benchmarks.md
+      - Rules by topic:
+          - reference/python.md
+          - reference/spark.md
+          - reference/streams.md
+          - reference/lakehouse.md
+          - reference/c-logs.md
+          - reference/bp5.md
+          - reference/versions.md
+          - reference/changes.md
+          - reference/channels.md
+          - reference/code.md
+          - reference/kafka.md
+          - reference/gateways.md
+          - reference/operating.md
+          - reference/hdfs.md
+          - reference/upgrading.md

@@ -189,7 +189,7 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
             return []
     labels = history.label(copied), history.label(first)
     reason = (
-        f"{name} means {labels[1]}, which no record has. The rows were written as {labels[0]}, with other names or "
+        f"{name} means the first version, which no record has. The rows were written as {labels[0]}, with other names or "
         "meanings, perhaps as a copy that brought its history along"
     )
     own = labels[0] if copied in history.fixed_numbers else written[copied].id.hex()

@@ -1,7 +1,7 @@
 """Decides whether a field that has one name at both ends of a route also has one meaning there.
 
 1. Each step is reduced to its *links*: for a field before it, the field that has its values afterwards, with the factor
-   and the offset between the two.
+   and the offset between the two (`field_links`).
 2. The field is followed from link to link. If it arrives under its name, and the scalings cancel, it is the same. If it
    arrives elsewhere or in another scale, it is redefined.
 3. If a step has no link for it, the verdict depends on what else the steps do with its name.
@@ -25,17 +25,13 @@ note INTERRUPTED
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from enum import Enum, auto
-from functools import lru_cache
 from typing import NamedTuple
 
-import ecode
-from ecode.types import Field, Notes, Record
-from morph.effects import Computed, Effect, Linear, Unwritten, effect_to_assignment, parameter_type, programs_to_effects
-from morph.shortform.expressions import NotExpressibleError
-from morph.shortform.numbers import count_decimals, notes_to_scale
-from morph.transforms import Route, Transform, TransformGraph, Upgrade
+from morph.effects import Computed, Effect, Linear, programs_to_effects
+from morph.field_links import FieldLink, LinkedStep, link_step
+from morph.transforms import Route, Transform, TransformGraph
 from morph.units import Path, record_to_leaves, same_unit
 
 
@@ -43,60 +39,13 @@ class Equivalence(Enum):
     """What a route says of a field that both its ends have."""
 
     SAME = auto()
-    """It arrives under its name and in its scale; or would, had a program not forgotten it."""
+    """It arrives under its name and in its scale. A step that has it on both sides but ignores it changes neither."""
     INTERRUPTED = auto()
     """A version on the way lacks it, and no step does anything else to it."""
     REBUILT = auto()
     """Steps make other fields of it, and make it anew; they do not show whether it is the same."""
     REDEFINED = auto()
     """Its name stands for other values at the end of the route."""
-
-
-class FieldLink(NamedTuple):
-    """The field that has the values of another after a step.
-
-    Attributes:
-        factor, offset: the linear function between the two; NaN for a conversion of units that shows none.
-        units: the unit before and after the step, if it changes.
-    """
-
-    path: Path
-    factor: float = 1.0
-    offset: float = 0.0
-    units: tuple[str, str] = ("", "")
-
-    def reverse(self, origin: Path) -> FieldLink:
-        """Return the link back to the field at which this one starts."""
-        return FieldLink(origin, 1 / self.factor, -self.offset / self.factor, self.units[::-1])
-
-    def keeps(self, path: Path) -> bool:
-        """Whether it leaves a field under its name, and either copies it or converts between declared units."""
-        return self.path == path and (any(self.units) or (self.factor, self.offset) == (1, 0))
-
-
-class _LinkedStep(NamedTuple):
-    """The fields before and after a transform, its links, and the fields that it reads or writes."""
-
-    before: Mapping[Path, Field]
-    after: Mapping[Path, Field]
-    links: Mapping[Path, FieldLink]
-    used: frozenset[Path]
-
-    def changes(self, path: Path) -> bool:
-        """Whether a field is on both sides of the step, but does not keep its values."""
-        is_kept = path in self.links and self.links[path].keeps(path)
-        return path in self.before and path in self.after and not is_kept
-
-    def replaces(self, path: Path) -> bool:
-        """Whether a field is on one side only, and the step makes it of other fields, or other fields of it."""
-        return path in self.used and (path in self.before) != (path in self.after)
-
-
-class _Directions(NamedTuple):
-    """One written step, taken towards the older version and towards the newer one."""
-
-    down: _LinkedStep
-    up: _LinkedStep
 
 
 class _SimpleEffect(NamedTuple):
@@ -107,7 +56,7 @@ class _SimpleEffect(NamedTuple):
 
 def find_equivalence(graph: TransformGraph, route: Route, path: Path) -> Equivalence:
     """Classify one field, which is no structure. Raises what `TransformGraph.effects` raises."""
-    return _classify([_link_step(graph, step) for step in route], path)
+    return _classify([link_step(graph, step) for step in route], path)
 
 
 def find_equivalences(
@@ -118,7 +67,7 @@ def find_equivalences(
         return {}
     first = record_to_leaves(graph.known(route[0].source))
     last = record_to_leaves(graph.known(route[-1].target))
-    steps = [_link_step(graph, step) for step in route]
+    steps = [link_step(graph, step) for step in route]
     return {path: _classify(steps, path) for path in paths or last if path in first and path in last}
 
 
@@ -145,16 +94,11 @@ def have_same_effects(graph: TransformGraph, one: Transform, other: Transform) -
 
 def find_original(graph: TransformGraph, route: Route, path: Path, candidates: Iterable[Path]) -> Path | None:
     """Find the candidate that a route only renames or retypes to the field `path`."""
-    steps = [_link_step(graph, step) for step in route]
+    steps = [link_step(graph, step) for step in route]
     return next((origin for origin in sorted(candidates) if _arrives(steps, origin, path)), None)
 
 
-def find_links(graph: TransformGraph, step: Transform) -> Mapping[Path, FieldLink]:
-    """By the fields of a transform's source, the field that has their values after it. Raises MorphError."""
-    return _link_step(graph, step).links
-
-
-def _arrives(steps: Sequence[_LinkedStep], origin: Path, path: Path) -> bool | None:
+def _arrives(steps: Sequence[LinkedStep], origin: Path, path: Path) -> bool | None:
     """Whether the values of a field end up in another, in their scale; None if their trace is lost."""
     current = origin
     links = []
@@ -166,6 +110,7 @@ def _arrives(steps: Sequence[_LinkedStep], origin: Path, path: Path) -> bool | N
     conversions = [link for link in links if any(link.units)]
     if current != path or not _returns_to_unit(conversions):
         return False
+    # If the code of a conversion shows no factor, the stated units are the only evidence, and they have cancelled.
     is_trusted = any(math.isnan(link.factor) for link in conversions)
     others = [link for link in links if not any(link.units)]
     return _cancel(others, 1e-9) and (is_trusted or _cancel(conversions, 1e-2))  # people round a unit's constants
@@ -191,7 +136,7 @@ def _cancel(links: Iterable[FieldLink], tolerance: float) -> bool:
     return math.isclose(factor, 1, rel_tol=tolerance) and abs(offset) < tolerance
 
 
-def _classify(steps: Sequence[_LinkedStep], path: Path) -> Equivalence:
+def _classify(steps: Sequence[LinkedStep], path: Path) -> Equivalence:
     arrives = _arrives(steps, path, path)
     if arrives is not None:
         return Equivalence.SAME if arrives else Equivalence.REDEFINED
@@ -214,88 +159,3 @@ def _describe_simple(effect: Effect) -> _SimpleEffect | None:
     if isinstance(effect, Linear):
         return _SimpleEffect(effect.sources, effect.factor, effect.offset)
     return _SimpleEffect(effect.sources, factor=1, offset=0)
-
-
-def _link_step(graph: TransformGraph, step: Transform) -> _LinkedStep:
-    """The links of a derived step are those of the written one, reversed."""
-    if step.is_derived:
-        return _link_program(graph.program(step.invert()), step.upgrade).up
-    return _link_program(graph.program(step), step.upgrade).down
-
-
-@lru_cache(maxsize=1 << 10)
-def _link_program(program: ecode.Program, upgrade: Upgrade) -> _Directions:
-    source = parameter_type(program, ecode.Mode.IN)
-    new = record_to_leaves(source)
-    old = record_to_leaves(parameter_type(program, ecode.Mode.OUT))
-    effects = programs_to_effects([program])
-    read = frozenset(origin for path in old for origin in effects[path].sources)
-    used = read | {path for path in old if not isinstance(effects[path], Unwritten)}
-    inverses = dict(upgrade)
-
-    down: dict[Path, FieldLink] = {}
-    up: dict[Path, FieldLink] = {}
-    for path, field in old.items():
-        if path in new and path not in used and not _is_given_up(path, upgrade):
-            down[path] = up[path] = FieldLink(path)  # the program has only forgotten it
-            continue
-        origin = _find_origin(effects[path], source)
-        if origin is None:
-            continue
-        inverse = inverses.get(".".join(origin))
-        is_copied_back = None if inverse is None else inverse == ".".join(path)
-        link = _effect_to_link(path, effects[path], new[origin], field, is_copied_back)
-        if link is None:
-            continue
-        up[path] = link.reverse(origin)
-        if origin == path or origin not in down:  # of several copies, the one with the same name counts
-            down[origin] = link
-    return _Directions(down=_LinkedStep(new, old, down, used), up=_LinkedStep(old, new, up, used))
-
-
-def _is_given_up(path: Path, upgrade: Upgrade) -> bool:
-    """Whether an `upgrade` says that a field, or a structure around it, cannot be had from the old version."""
-    return any((".".join(path[: depth + 1]), None) in upgrade for depth in range(len(path)))
-
-
-def _find_origin(effect: Effect, source: Record) -> Path | None:
-    """The only field whose values an effect reads; conditions and the counts of arrays give no values."""
-    read = effect.sources & record_to_leaves(source).keys()
-    if isinstance(effect, Computed) and effect.is_in_place and effect.assigned and effect.assigned.source in read:
-        return effect.assigned.source
-    if len(read) > 1:
-        counts = {name for struct in source.structs for name in struct.controls}
-        read = frozenset(path for path in read if path[-1] not in counts)
-    return min(read) if len(read) == 1 else None
-
-
-def _effect_to_link(
-    path: Path, effect: Effect, new: Field, old: Field, is_copied_back: bool | None
-) -> FieldLink | None:
-    """Link a new field to the old field `path`, if that is a copy or a linear function of it.
-
-    Args:
-        is_copied_back: whether the step's `upgrade` simply copies the old field to the new one; None if it is silent.
-    """
-    assigned = effect_to_assignment(effect)
-    if new.notes.units and old.notes.units and not same_unit(new.notes.units, old.notes.units):
-        units = new.notes.units, old.notes.units
-        if not (isinstance(assigned, Linear) and assigned.factor):
-            return FieldLink(path, math.nan, math.nan, units)
-        new_scale = 10 ** count_decimals(new.notes)
-        old_scale = 10 ** count_decimals(old.notes)
-        return FieldLink(path, assigned.factor * new_scale / old_scale, assigned.offset / old_scale, units)
-
-    # Columns have the names of enumerated values and whole decimals, whatever numbers stand for them.
-    try:
-        storage_factor = notes_to_scale(Notes(new.notes.logical), Notes(old.notes.logical)).factor
-    except NotExpressibleError:
-        return None
-    is_opaque = isinstance(effect, Computed) and not (effect.is_in_place or effect.exact)
-    if is_opaque or assigned is None:
-        is_renumbered = storage_factor != 1 or bool(new.notes.symbols and old.notes.symbols)
-        is_copy = is_renumbered if is_copied_back is None else is_copied_back
-        return FieldLink(path) if is_copy else None
-    if not isinstance(assigned, Linear):
-        return FieldLink(path, 1.0 / storage_factor)
-    return FieldLink(path, assigned.factor / storage_factor, assigned.offset) if assigned.factor else None

@@ -16,10 +16,10 @@ from dataclasses import replace
 
 from ecode.types import Record
 from morph.effects import Effect, Unwritten, find_exact_source
-from morph.equivalence import FieldLink, find_links
 from morph.evolution.changes import OF_MEANING, ChangeKind, FieldChange, field_changes, value_changes
 from morph.evolution.formulas import line_to_formula, program_to_formulas
 from morph.evolution.renames import known_renames
+from morph.field_links import FieldLink, find_links
 from morph.transforms import Transform, TransformGraph
 from morph.units import Path, record_to_fields, record_to_leaves
 

@@ -37,7 +37,7 @@ def check_step(graph: TransformGraph, step: Transform, *, max_cost: float, known
     if max_cost < math.inf and (cost := nominal_cost(program)) > max_cost:
         reason = f"the transform may take {cost:g} operations, more than {max_cost:g}"
         raise FlawedStepError(step, Problem("MORPH_TOO_COSTLY", reason, str(step)), is_refused=True)
-    # State depends on the order of records, and those of a read have none.
+    # State depends on the order of records, and the tasks of a read run in any order.
     if program.checked.statics and step not in known:
         reason = f"it keeps state ({', '.join(program.statics)})"
         raise FlawedStepError(step, Problem("MORPH_BAD_TRANSFORM", reason, str(step)), is_refused=False)

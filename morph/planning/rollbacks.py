@@ -17,8 +17,8 @@ from morph.transforms import WAYPOINT, Route, Transform
 
 def crosses_rollback(history: History, route: Route) -> bool:
     """Whether a route has a step between a rollback and the version before it."""
-    carriers = (key for key in map(find_carrier, route) if not key.startswith(WAYPOINT))
-    return any(history.is_rollback(history.version_of(key)) for key in carriers)
+    newer_ends = (key for key in map(find_carrier, route) if not key.startswith(WAYPOINT))
+    return any(history.is_rollback(history.version_of(key)) for key in newer_ends)
 
 
 def cut_idle_loops(history: History, route: Route, check: Callable[[Transform], None]) -> Route:

@@ -44,7 +44,7 @@ class ComposedRoute:
 
     Attributes:
         is_detour: whether it goes both down and up in the history, crosses a rollback, or begins with an `entry`.
-            A version on such a route may lack a field that both ends have, so `sources` may copy that field by name.
+            A version on such a route may lack a field that both ends have, so planning may copy that field by name.
         can_run: whether none of its steps is flawed. Otherwise it gives only copies and linear functions, which the
             decoder applies without running a program.
         extensions: the routes that are one step longer, by the identity of that step.
@@ -67,7 +67,8 @@ class RouteFinder:
             version (see `joining`), with which every route begins.
         named: the formats that the reader names, with those that they evolved from. If several formats carry code for
             the same step, the code of these is preferred.
-        flaws: the steps that have turned out to be flawed so far.
+        flaws: the steps that must not run, as far as they are known. Those that are also *refused* may not even lie
+            on a route.
         max_cost: the number of operations that the reader allows a step.
 
     Attributes:

@@ -189,8 +189,8 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
             return []
     labels = history.label(copied), history.label(first)
     reason = (
-        f"{name} means the first version, which no record has. The rows were written as {labels[0]}, with other names or "
-        "meanings, perhaps as a copy that brought its history along"
+        f"{name} means the first version, which no record has. The rows were written as {labels[0]}, with other "
+        "names or meanings, perhaps as a copy that brought its history along"
     )
     own = labels[0] if copied in history.fixed_numbers else written[copied].id.hex()
     hint = f"for the rows as they were written, give readerFormat={own}; for {labels[1]}, give readerFormat={key}"

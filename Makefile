@@ -52,7 +52,7 @@ durations: $(READY)  ## Time all tests with an empty kernel cache, which decides
 
 coverage: $(READY)  ## Report line and branch coverage, and choose the slow tests that `make test` needs for it
 	@$(SPARK) $(PYTEST) --cov=ecode --cov=morph --cov=pbio_spark --cov-branch --cov-context=test
-	@$(BIN)/python -m pytest --collect-only -p tests.covering -qq
+	@$(BIN)/python -m pytest --collect-only -p tests.tiers -p tests.covering -qq
 
 ifeq ($(VENV),.venv)
 test-oldest:  ## Run the tests with the oldest dependencies that pyproject.toml allows; ONLY=tests/cli picks some

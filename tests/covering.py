@@ -15,11 +15,13 @@ from tests.tiers import COVERING, DURATIONS, LONGEST, MORE, assign_tiers, needs_
 def read_branches(path):
     """The jumps from line to line that each test has made. The API of coverage.py needs a query per test and file."""
     branches = defaultdict(set)
+    interned = {}  # There are tens of millions of rows, but few different jumps.
     with closing(sqlite3.connect(path)) as database:
         contexts = database.execute("SELECT id, context FROM context")
         tests = {number: without_group(context.rpartition("|")[0]) for number, context in contexts}
-        for number, *branch in database.execute("SELECT context_id, file_id, fromno, tono FROM arc"):
-            branches[tests[number]].add(tuple(branch))
+        for row in database.execute("SELECT context_id, file_id, fromno, tono FROM arc"):
+            branch = row[1:]
+            branches[tests[row[0]]].add(interned.setdefault(branch, branch))
     return branches
 
 

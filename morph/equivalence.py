@@ -8,7 +8,7 @@
 
 Here `size` is renamed and scaled, and then restored; `load` is scaled for good; and version 2 lacks `note`:
 
->>> from ecode.types import FLOAT64, record
+>>> from ecode.types import FLOAT64, Field, record
 >>> names = {"v1": "size load note", "v2": "half load", "v3": "size load note"}
 >>> types = {key: record("node", [Field(name, FLOAT64) for name in names[key].split()]) for key in names}
 >>> route = (

@@ -32,10 +32,11 @@ from typing import ClassVar, TypeAlias
 
 import pyarrow as pa
 
+from ecode.columns import BatchResult
 from pbio_spark.engine.columns.decode.compiled import CompiledPlan, SharedPlans
 from pbio_spark.engine.columns.decode.converter import Converter
-from pbio_spark.engine.columns.decode.decoded import AnyDecoder
-from pbio_spark.engine.columns.programs.decoders import FilterDecoder, ProgramDecoder
+from pbio_spark.engine.columns.decode.decoded import AnyDecoder, Decoded
+from pbio_spark.engine.columns.programs.decoders import FilterDecoder, ProgramDecoder, result_to_decoded
 from pbio_spark.engine.columns.programs.joining import JoiningDecoder
 from pbio_spark.engine.columns.programs.output import ProgramOutput
 from pbio_spark.engine.columns.programs.pipeline import Programs
@@ -151,3 +152,7 @@ class ProgramConverter:
             decoder = OptionalDecoder(decoder)
         others = [other.decoder(most_bytes) for other in self.beside]
         return JoiningDecoder([decoder, *others], self.schema) if others else decoder
+
+    def decoded(self, result: BatchResult) -> Decoded:
+        """Turn the pipeline's output into rows, for a caller that has run it without a decoder."""
+        return result_to_decoded(self, result)

@@ -19,7 +19,7 @@ from ecode.outcome import Statics
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.decode.decoded import Decoded, Int64s
 from pbio_spark.engine.columns.programs.converter import AnyConverter, FilterConverter, ProgramConverter
-from pbio_spark.engine.columns.programs.decoders import FilterDecoder, result_to_decoded
+from pbio_spark.engine.columns.programs.decoders import FilterDecoder
 from pbio_spark.engine.columns.programs.pipeline import Programs
 
 Selected: TypeAlias = "tuple[npt.NDArray[np.int64], Mapping[int, PbioError | None]]"
@@ -78,7 +78,7 @@ def decode_apart(
 ) -> Decoded:
     """Decode all records with a separate state for each producer. The arguments are those of `select_apart`."""
     assert isinstance(converter, ProgramConverter)
-    return result_to_decoded(converter, _run_apart(converter.programs, starts, ends, stops, states))
+    return converter.decoded(_run_apart(converter.programs, starts, ends, stops, states))
 
 
 def _filter_of(converter: AnyConverter) -> Programs:

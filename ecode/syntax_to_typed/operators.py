@@ -127,7 +127,8 @@ def _with_pointer(context: Context, op: str, left: Expression, right: Expression
         return step_pointer(context, left, op, right, at)
     elif op == "+" and isinstance(right.type, Pointer) and is_integer(left.type):
         return step_pointer(context, right, op, left, at)
-    raise context.wrong_type(at, f"{op!r} does not take a pointer here")
+    hint = "test it for null, and take its value with a star, as in `input.x && *input.x > 1`"
+    raise context.wrong_type(at, f"{op!r} does not take a pointer here", hint)
 
 
 def step_pointer(context: Context, pointer: Expression, op: str, offset: Expression, at: int) -> Expression:

@@ -117,7 +117,7 @@ def link_types(
         transforms += linker.link(history, f"// {_digest((entries, keys))}") if linker.fitting else ()
         fitting |= linker.fitting
         warnings += linker.warnings
-        suspects += linker.suspects
+        suspects += linker.list_suspects()
     unused = [".".join(r.path) for r in rules if not (r.is_upgrade or scopes[r.entry] or r in fitting)]
     return Links(transforms, unused, warnings, suspects)
 
@@ -131,7 +131,8 @@ class _Linker:
 
     def __init__(self, name: str, records: Mapping[Key, Record], rules: Sequence[EntryRule]) -> None:
         self._name, self._rules, self.warnings = name, rules, list[str]()
-        self.suspects: list[Suspect] = []
+        self._suspects: list[Suspect] = []
+        self._written: list[_Step] = []
         self._find_steps, self._make_step, self._to_transform = (
             cache(self._search),
             cache(self._apply),
@@ -204,6 +205,12 @@ class _Linker:
             old, new = min(pairs, key=lambda pair: (len(paths[pair[0]] ^ paths[pair[1]]), age[pair[1]] - age[pair[0]]))
             down, up = find_route(new, old, False), find_route(old, new, True)
             yield ComposedTransform(new, old, identity, is_own=True, hops=down, back=up, waypoints=waypoints)
+
+    def list_suspects(self) -> list[Suspect]:
+        """The suspects in the steps that `link` has written."""
+        ambiguous = list(_find_ambiguous_units(self._written))
+        # A conversion that mends one step of an ambiguous rule would spoil the others, so none is suggested.
+        return ambiguous + [suspect for suspect in self._suspects if not (ambiguous and suspect.is_about_units)]
 
     def _search(self, start: _Schema, end: _Schema) -> tuple[_Step, ...]:
         """The steps that give one schema as many fields of another as the rules can."""
@@ -307,7 +314,8 @@ class _Linker:
         except MorphError as error:
             reason = f"the step for {', '.join(map('.'.join, down)) or self._name} is wrong: {error.reason}"
             raise MorphError("MORPH_BAD_TRANSFORM", reason, self._name, error.hint) from error
-        self.suspects += check_step(old.record, new.record, changes, None, upgrade)
+        self._written.append(step)
+        self._suspects += check_step(old.record, new.record, changes, None, upgrade)
         return Transform(new.key, old.key, written.ecode, is_own=True, upgrade=written.upgrade)
 
     def _warn_of_guesses(self, step: _Step) -> Iterator[str]:
@@ -320,6 +328,23 @@ class _Linker:
                 if unit and not self._type_counts[path]:
                     remedy = "if it had another, give the entries `from` and `to`"
                     yield f"no file has the field {'.'.join(path)!r}, so its unit is taken to be {unit}; {remedy}"
+
+
+def _find_ambiguous_units(steps: Iterable[_Step]) -> Iterator[Suspect]:
+    """Find the expressions that meet a field in two units. They compute with stored numbers, which fit only one."""
+    units: dict[tuple[EntryRule, Path], set[str]] = {}
+    for step in steps:
+        fields = {**step.new.fields, **step.old.fields}
+        expressions = (rule for rule in step.rules if rule.reads and not rule.is_rename)
+        for rule in expressions:
+            for path in (rule.path, *rule.reads):
+                if path in fields and (unit := fields[path].notes.units):
+                    units.setdefault((rule, path), set()).add(unit)
+    for (rule, path), met in units.items():
+        if any(units_differ(*pair) for pair in combinations(met, 2)):
+            reason = f"`{rule.text}` is used for types that have {'.'.join(path)!r} in {' and in '.join(sorted(met))}"
+            hint = "give its entry the two types that it is written for, the newer as `from` and the older as `to`"
+            yield Suspect(reason, hint, is_about_units=True)
 
 
 def _has_side(rule: EntryRule, fields: Fields) -> bool:

@@ -320,3 +320,29 @@ def test_a_misspelt_entry_only_warns_and_its_hint_links(tmp_path: Path, caplog: 
 def test_one_layout_and_other_topics_are_quiet(tmp_path: Path, caplog: Log, files: str, name: str) -> None:
     read_gps(tmp_path, files, name, "alt", "altitude")
     assert "PBIO_UNUSED_TRANSFORM" not in caplog.text
+
+
+@pytest.mark.parametrize("expression", ["day + night", "(day + night) * 1000.0"])
+def test_an_expression_for_a_field_in_two_units_is_doubted_until_its_entry_names_the_types(tmp_path, expression):
+    wh, kwh = ({"type": "float64", "units": unit} for unit in ("Wh", "kWh"))
+    first, second, third = {"r": {"e": wh}}, {"r": {"e": kwh}}, {"r": {"day": kwh, "night": kwh}}
+    write(tmp_path / "1.ffs", first, [{"e": 1000.0}])
+    write(tmp_path / "2.ffs", second, [{"e": 2.0}])
+    write(tmp_path / "3.ffs", third, [{"day": 1.0, "night": 2.0}])
+
+    def read(*entries, strict="all"):
+        return pbio.read_arrow(tmp_path, readerFormat=second, transforms=list(entries), strict=strict)["e"].to_pylist()
+
+    entry = {"changes": {"e": expression}}
+    assert "`from`" in hint_of(UNITS, lambda: read(entry))
+    assert read(entry, strict=True)[:2] == [1.0, 2.0]
+    named = entry | {"from": third, "to": first if "1000" in expression else second}
+    assert read(named, {"from": second, "to": first, "changes": {}}) == [1.0, 2.0, 3.0]
+
+
+def test_a_filter_that_compares_a_nullable_number_is_told_how(tmp_path):
+    path = write(tmp_path / "a.ffs", {"r": {"x": "*float64"}}, [{"x": 2.0}, {"x": None}, {"x": 0.0}])
+    with pytest.raises(pbio.PbioError) as refused:
+        pbio.read_arrow(path, filter="{ return input.x > 1; }")
+    (example,) = re.findall("`(.*?)`", str(refused.value))
+    assert pbio.read_arrow(path, filter=f"{{ return {example}; }}")["x"].to_pylist() == [2.0]

@@ -55,7 +55,7 @@ def test_each_way_to_install_works_without_an_index(install: str, tmp_path: Path
     elif "URL" in install:
         if not (ROOT / ".git").exists():
             pytest.skip("the sources are not a git repository")
-        install = install.replace("URL", ROOT.as_uri())
+        install = install.replace("URL", ROOT.as_uri().replace("file://", "file://localhost"))
     site = tmp_path / "site"
     run(["sh", "-ec", install], ROOT, PIP_TARGET=str(site), **offline)
     show_places = "import ecode, morph, pbio_spark; print(*ecode.__path__, *morph.__path__, *pbio_spark.__path__)"

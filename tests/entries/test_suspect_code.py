@@ -340,9 +340,12 @@ def test_an_expression_for_a_field_in_two_units_is_doubted_until_its_entry_names
     assert read(named, {"from": second, "to": first, "changes": {}}) == [1.0, 2.0, 3.0]
 
 
-def test_a_filter_that_compares_a_nullable_number_is_told_how(tmp_path):
-    path = write(tmp_path / "a.ffs", {"r": {"x": "*float64"}}, [{"x": 2.0}, {"x": None}, {"x": 0.0}])
+def test_a_derived_channel_that_compares_a_nullable_number_is_told_how(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path)
+    parent = space.create_channel("all", {"r": {"x": "*float64"}})
     with pytest.raises(pbio.PbioError) as refused:
-        pbio.read_arrow(path, filter="{ return input.x > 1; }")
-    (example,) = re.findall("`(.*?)`", str(refused.value))
-    assert pbio.read_arrow(path, filter=f"{{ return {example}; }}")["x"].to_pylist() == [2.0]
+        space.derive_channel("high", parent, filter="{ return input.x > 1; }")
+    example = re.findall("`(.*?)`", str(refused.value))[0]
+    space.derive_channel("high", parent, filter=f"{{ return {example}; }}")
+    parent.submit([{"x": 2.0}, {"x": None}, {"x": 0.0}])
+    assert pbio.read_arrow(tmp_path, channel="high")["x"].to_pylist() == [2.0]

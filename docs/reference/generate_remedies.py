@@ -13,7 +13,7 @@ Run `pbio doctor [PATH]` first: it finds most faults of an installation. For slo
 | `ModuleNotFoundError` in a worker | Workers run another Python. Call `spark_session()`, set `PYSPARK_PYTHON` or \
 `spark.pyspark.python`, or [ship an environment](../operating.md#shipping-the-environment). |
 | `Python worker failed to connect back`, `CANNOT_OPEN_SOCKET` | The machine was too busy. Start the query again. |
-| `BrokenPipeError`, `EOFError` while a query stops | They are Spark's, and harmless. |
+| `BrokenPipeError`, `EOFError` while a query stops, or after an idle minute | They are Spark's, and harmless. |
 | `UNSUPPORTED_DATA_SOURCE_SAVE_MODE`, `The provided partitioning or clustering columns do not match` | Call \
 `register(spark)`, or [do without the adapter](spark.md#without-the-adapter). |
 | A DataFrame or view lacks new rows | It keeps its files. Load again, run `REFRESH TABLE`, or use a table or stream. |

@@ -23,6 +23,9 @@ LONGEST = 15.0
 DURATIONS = "tests/durations.json"
 COVERING = "tests/covering.txt"
 
+OF_TEXT = ("tests/pages/test_docs.py", "tests/test_layers.py", "tests/releases/test_surface.py")
+"""These check the text of the project, which coverage does not see. `make test` runs them whole."""
+
 SERVERS = ("brokers", "azure", "minio", "gcs", "hdfs", "webhdfs", "browser")
 """A test that has one of these as a fixture or a parameter is marked `more`."""
 
@@ -73,7 +76,7 @@ def assign_tiers(items, durations, covering):
         cases[file, function] += 1
         seconds = cases[file, function] * durations.get(file, {}).get(function, 0)
         is_essential = item.get_closest_marker("essential") and cases[file, function] == 1
-        if without_group(item.nodeid) in covering:
+        if file in OF_TEXT or without_group(item.nodeid) in covering:
             tiers[item] = TEST
         if item.get_closest_marker("spark"):
             spark_tests[file][item] = seconds

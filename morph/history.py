@@ -21,7 +21,7 @@ from itertools import permutations
 from ecode.types import Record
 from morph.equivalence import means_same
 from morph.errors import MorphError
-from morph.transforms import Key, Route, Transform, TransformGraph, find_priors, list_hops
+from morph.transforms import ComposedTransform, Key, Route, Transform, TransformGraph, find_priors, list_hops
 from morph.versions import Version, VersionFinder
 
 
@@ -195,6 +195,10 @@ class History:
             return not hop.is_own, carrier != key, carrier not in named, is_of_twin, hop.source != key, carrier
 
         return hops[0] if len(hops) == 1 else min(hops, key=rank)
+
+    def has_link(self, version: Version) -> bool:
+        """Whether entries without `from` and `to` lead from a version to another."""
+        return any(isinstance(hop, ComposedTransform) for hops in self._steps[version].values() for hop in hops)
 
     def find_circles(self, key: Key) -> list[Route]:
         """The written routes from a format back to its version, where bare parents hide the beginning of a history."""

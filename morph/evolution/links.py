@@ -13,7 +13,8 @@ which no file needs to have. (The package calls their keys waypoints.) For the t
    copies by name into the first schema, takes the steps, and copies by name out of the last.
 
 Each pair has its own link, so that no field is lost or rounded in a third type. Links share their steps, so the number
-of programs grows with the types, not with their pairs.
+of programs grows with the types, not with their pairs. Only for a field that a link leaves empty does planning try the
+declared steps of a third family.
 
 Here one file has the field `c` and another `a`. The link leads through a schema with `b`, and `x = y` fits no type:
 
@@ -210,7 +211,9 @@ class _Linker:
         """The suspects in the steps that `link` has written."""
         ambiguous = list(_find_ambiguous_units(self._written))
         # A conversion that mends one step of an ambiguous rule would spoil the others, so none is suggested.
-        return ambiguous + [suspect for suspect in self._suspects if not (ambiguous and suspect.is_about_units)]
+        places = tuple(f"{'upgrade' if r.is_upgrade else 'changes'}[{'.'.join(r.path)!r}]" for r, _ in ambiguous)
+        others = [one for one in self._suspects if not (one.is_about_units and one.reason.startswith(places))]
+        return [suspect for _, suspect in ambiguous] + others
 
     def _search(self, start: _Schema, end: _Schema) -> tuple[_Step, ...]:
         """The steps that give one schema as many fields of another as the rules can."""
@@ -330,7 +333,7 @@ class _Linker:
                     yield f"no file has the field {'.'.join(path)!r}, so its unit is taken to be {unit}; {remedy}"
 
 
-def _find_ambiguous_units(steps: Iterable[_Step]) -> Iterator[Suspect]:
+def _find_ambiguous_units(steps: Iterable[_Step]) -> Iterator[tuple[EntryRule, Suspect]]:
     """Find the expressions that meet a field in two units. They compute with stored numbers, which fit only one."""
     units: dict[tuple[EntryRule, Path], set[str]] = {}
     for step in steps:
@@ -344,7 +347,7 @@ def _find_ambiguous_units(steps: Iterable[_Step]) -> Iterator[Suspect]:
         if any(units_differ(*pair) for pair in combinations(met, 2)):
             reason = f"`{rule.text}` is used for types that have {'.'.join(path)!r} in {' and in '.join(sorted(met))}"
             hint = "give its entry the two types that it is written for, the newer as `from` and the older as `to`"
-            yield Suspect(reason, hint, is_about_units=True)
+            yield rule, Suspect(reason, hint, is_about_units=True)
 
 
 def _has_side(rule: EntryRule, fields: Fields) -> bool:

@@ -125,6 +125,25 @@ class RouteFinder:
     def _merged_routes(self) -> dict[Version, Route]:
         return self._history.find_routes(self._start, self._flaws, self._named, merges_equals=True)
 
+    def around_link(self, version: Version) -> Iterator[ComposedRoute]:
+        """If the route to a version takes a link (`evolution.links`), yield those through the steps that it skips.
+
+        Type 4 may be linked straight to type 1, although only the step from 3 to 2 computes one of the fields of 1.
+        """
+        if any(map(_is_in_link, self.routes[version])):
+            for head, tails in self._link_starts:
+                if (tail := tails.get(version)) and _is_in_link(tail[0]):
+                    yield self._compose((*head, *tail))
+
+    @cached_property
+    def _link_starts(self) -> list[tuple[Route, dict[Version, Route]]]:
+        """The routes whose last step is declared and ends where a link begins, each with the routes from there."""
+        return [
+            (route, self._history.find_routes(route[-1].target, self._flaws, self._named))
+            for version, route in self.routes.items()
+            if route and not _is_in_link(route[-1]) and self._history.has_link(version)
+        ]
+
     def find_conflicts(self) -> Iterator[Problem]:
         """Report the steps taken so far for which formats carry different code, and cycles that redefine a field."""
         yield from find_circle_conflicts(self._history, self._start)
@@ -170,3 +189,7 @@ class RouteFinder:
             is_detour=composed.is_detour or changes_direction,
             can_run=composed.can_run and not is_flawed,
         )
+
+
+def _is_in_link(step: Transform) -> bool:
+    return step.source.startswith(WAYPOINT) or step.target.startswith(WAYPOINT)

@@ -7,6 +7,7 @@ one. `SourceFinder.find_one` takes the first of these that applies:
 2. The stored field, if it keeps its meaning along the route, whatever the programs do with it (`_passes_by_name`).
 3. The effect of the route, such as `1.8 * temp + 32`. A mere copy bypasses narrower types on the way, so an int64
    that was an int16 in the bound version reaches an int64 column whole.
+4. If that route leaves the field empty, the effect of one that goes around a rollback or a link.
 """
 
 from __future__ import annotations
@@ -94,6 +95,10 @@ class SourceFinder:
                 effect = better
         if stored is None and not effect.sources and self._takes_other_spelling(path, composed):
             return ColumnSource(Unwritten(), ())
+        if stored is None and isinstance(effect, Unwritten):
+            filling = (other for other in self.route_finder.around_link(version) if _find_effect(other, path).sources)
+            composed = next(filling, composed)
+            effect = _find_effect(composed, path)
 
         is_optional = isinstance(effect, Computed) and self._is_optional(path, composed)
         route = composed.route if composed.can_run else None

@@ -73,11 +73,6 @@ class _Directions(NamedTuple):
     up: LinkedStep
 
 
-def find_links(graph: TransformGraph, step: Transform) -> Mapping[Path, FieldLink]:
-    """By the fields of a transform's source, the field that has their values after it. Raises MorphError."""
-    return link_step(graph, step).links
-
-
 def link_step(graph: TransformGraph, step: Transform) -> LinkedStep:
     """The links of a derived step are those of the written one, reversed."""
     if step.is_derived:

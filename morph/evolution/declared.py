@@ -19,7 +19,7 @@ from morph.effects import Effect, Unwritten, find_exact_source
 from morph.evolution.changes import OF_MEANING, ChangeKind, FieldChange, field_changes, value_changes
 from morph.evolution.formulas import line_to_formula, program_to_formulas
 from morph.evolution.renames import known_renames
-from morph.field_links import FieldLink, find_links
+from morph.field_links import FieldLink, link_step
 from morph.transforms import Transform, TransformGraph
 from morph.units import Path, record_to_fields, record_to_leaves
 
@@ -33,7 +33,7 @@ def declared_changes(graph: TransformGraph, transform: Transform) -> tuple[Field
     Raises what `TransformGraph.effects` raises.
     """
     old, new = graph.known(transform.target), graph.known(transform.source)
-    links, effects = find_links(graph, transform), graph.effects((transform,))
+    links, effects = link_step(graph, transform).links, graph.effects((transform,))
     origins = {link.path: origin for origin, link in links.items()}
     changes = field_changes(old, new, known_renames(graph, transform.target, transform.source))
     changes = tuple(_move(changes, origins, old, new))

@@ -28,7 +28,7 @@ class FlawedStepError(Exception):
     is_refused: bool
 
 
-def check_step(graph: TransformGraph, step: Transform, *, max_cost: float, known: Collection[Transform]) -> None:
+def raise_if_flawed(graph: TransformGraph, step: Transform, *, max_cost: float, known: Collection[Transform]) -> None:
     """Raise FlawedStepError if a step does not compile, costs too much, or keeps state and is not `known` as flawed."""
     try:
         program = graph.program(step)

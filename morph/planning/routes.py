@@ -32,7 +32,7 @@ from morph.effects import Effects, compose_effects, programs_to_effects
 from morph.errors import Problem
 from morph.history import History
 from morph.planning.conflicts import find_carrier, find_circle_conflicts, find_code_conflict
-from morph.planning.flaws import FlawedStepError, check_step
+from morph.planning.flaws import FlawedStepError, raise_if_flawed
 from morph.planning.rollbacks import crosses_rollback, cut_idle_loops
 from morph.transforms import WAYPOINT, Key, Route, Transform
 from morph.versions import Version
@@ -90,7 +90,7 @@ class RouteFinder:
         self.entry = entry
         self._named = named
         self._flaws = flaws
-        self._check = partial(check_step, history.graph, max_cost=max_cost, known=flaws)
+        self._check = partial(raise_if_flawed, history.graph, max_cost=max_cost, known=flaws)
         self._start = entry[-1].target if entry else key
         self.routes = history.find_routes(self._start, flaws, named)
         if flaws:  # where there is no way around it, a step that cannot run still says what its fields mean

@@ -116,6 +116,11 @@ class ComposedTransform(Transform):
         return replace(turned, hops=self.back, back=self.hops)
 
 
+def is_in_link(hop: Transform) -> bool:
+    """Whether a transform is one of the steps of a `ComposedTransform`."""
+    return hop.source.startswith(WAYPOINT) or hop.target.startswith(WAYPOINT)
+
+
 def list_hops(transform: Transform) -> Route:
     return transform.hops if isinstance(transform, ComposedTransform) else (transform,)
 

@@ -9,7 +9,8 @@ which no file needs to have. (The package calls their keys waypoints.) For the t
    second has, through the rules that fill them, until it meets rules whose inputs are there. Those that are furthest
    from the end make the next step. A rule that can be inverted may also be taken upwards.
 3. A type is the newer one if rules lead down from it. Of types that no rule orders, the one with more fields is.
-4. Each two families of versions, which stored steps do not connect, get one link, between their most similar types. It
+4. Each two families of versions, which stored steps do not connect, get one link, between their most similar types.
+   If the rules explain more between the last type of one and the first of the other, it is between these. A link
    copies by name into the first schema, takes the steps, and copies by name out of the last.
 
 Each pair has its own link, so that no field is lost or rounded in a third type. Links share their steps, so the number
@@ -186,8 +187,6 @@ class _Linker:
         families: dict[object, list[Key]] = {}
         for key in self._fields:
             families.setdefault(frozenset(history.find_family([history.version_of(key)])), []).append(key)
-        paths = {key: fields.keys() for key, fields in self._fields.items()}
-        age = {key: history.age_of(history.version_of(key))[0] for key in paths}
         waypoints = {waypoint.key: waypoint.record for waypoint in self._schemas.values()}
         by_name = cache(lambda source, target, is_up: Transform(source, target, BY_NAME, True, is_derived=is_up))
 
@@ -200,12 +199,30 @@ class _Linker:
             return by_name(source, start.key, is_up), *map(self._to_transform, steps), by_name(end.key, target, is_up)
 
         for first, second in combinations(families.values(), 2):
-            pairs = (
-                sorted(pair, key=lambda key: (self._newness[key], len(paths[key]))) for pair in product(first, second)
-            )
-            old, new = min(pairs, key=lambda pair: (len(paths[pair[0]] ^ paths[pair[1]]), age[pair[1]] - age[pair[0]]))
+            old, new = self._choose_ends(history, first, second)
             down, up = find_route(new, old, False), find_route(old, new, True)
             yield ComposedTransform(new, old, identity, is_own=True, hops=down, back=up, waypoints=waypoints)
+
+    def _choose_ends(self, history: History, first: Sequence[Key], second: Sequence[Key]) -> tuple[Key, Key]:
+        """The older and the newer type between which two families are linked."""
+        paths = {key: self._fields[key].keys() for key in (*first, *second)}
+        age = {key: history.age_of(history.version_of(key))[0] for key in paths}
+        pairs = (sorted(pair, key=lambda key: (self._newness[key], len(paths[key]))) for pair in product(first, second))
+        old, new = min(pairs, key=lambda pair: (len(paths[pair[0]] ^ paths[pair[1]]), age[pair[1]] - age[pair[0]]))
+        if len(paths) == 2:
+            return old, new
+        successions = (
+            (max(older, key=age.__getitem__), min(newer, key=age.__getitem__))
+            for older, newer in ((first, second), (second, first))
+        )
+        return min((old, new), *successions, key=lambda pair: self._count_unexplained(*pair))
+
+    def _count_unexplained(self, old: Key, new: Key) -> int:
+        """Count the fields that only one of two types has, and that no rule reads or fills on the way down."""
+        steps = self._find_steps(self._starts[new], self._starts[old])
+        explained = {path for step in steps if not step.is_up for r in step.rules for path in (r.path, *r.reads)}
+        differing = self._fields[old].keys() ^ self._fields[new].keys()
+        return sum(explained.isdisjoint(list_prefixes(path)) for path in differing)
 
     def list_suspects(self) -> list[Suspect]:
         """The suspects in the steps that `link` has written."""

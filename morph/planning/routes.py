@@ -24,17 +24,19 @@ v3 -> v2; v2 -> v1; 0.001 * mm
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 
 from ecode.types import Record
-from morph.effects import Effects, compose_effects, programs_to_effects
-from morph.errors import Problem
+from morph.effects import Effects, compose_effects, effect_at, programs_to_effects
+from morph.errors import MorphError, Problem
 from morph.history import History
 from morph.planning.conflicts import find_carrier, find_circle_conflicts, find_code_conflict
 from morph.planning.flaws import FlawedStepError, raise_if_flawed
 from morph.planning.rollbacks import crosses_rollback, cut_idle_loops
-from morph.transforms import WAYPOINT, Key, Route, Transform
+from morph.transforms import WAYPOINT, Key, Route, Transform, is_in_link
+from morph.units import Path, record_to_fields
 from morph.versions import Version
 
 
@@ -125,23 +127,36 @@ class RouteFinder:
     def _merged_routes(self) -> dict[Version, Route]:
         return self._history.find_routes(self._start, self._flaws, self._named, merges_equals=True)
 
-    def around_link(self, version: Version) -> Iterator[ComposedRoute]:
-        """If the route to a version takes a link (`evolution.links`), yield those through the steps that it skips.
+    def around_link(self, version: Version, path: Path) -> ComposedRoute | None:
+        """Return a route that fills a field of a version by means of the steps that its link skips, if there is one.
 
         Type 4 may be linked straight to type 1, although only the step from 3 to 2 computes one of the fields of 1.
         """
-        if any(map(_is_in_link, self.routes[version])):
+        for head, tail in self.list_skipped(version):
+            entered = self._graph.known(next(filter(is_in_link, reversed(head))).target)
+            with suppress(MorphError):  # the records of the types on that route report it
+                needs_steps = effect_at(self._graph.effects(tail), path).sources - record_to_fields(entered).keys()
+                if needs_steps and effect_at(self._graph.effects((*head, *tail)), path).sources:
+                    return self._compose((*head, *tail))
+        return None
+
+    def list_skipped(self, version: Version) -> Iterator[tuple[Route, Route]]:
+        """If the route to a version takes a link (`evolution.links`), list those through a third family of versions.
+
+        Each has two parts: up to the last declared step in that family, and the rest.
+        """
+        if any(map(is_in_link, self.routes.get(version, ()))):
             for head, tails in self._link_starts:
-                if (tail := tails.get(version)) and _is_in_link(tail[0]):
-                    yield self._compose((*head, *tail))
+                if (tail := tails.get(version)) and is_in_link(tail[0]):
+                    yield head, tail
 
     @cached_property
     def _link_starts(self) -> list[tuple[Route, dict[Version, Route]]]:
-        """The routes whose last step is declared and ends where a link begins, each with the routes from there."""
+        """The routes through a link and then declared steps to another link, each with the routes from there."""
         return [
             (route, self._history.find_routes(route[-1].target, self._flaws, self._named))
             for version, route in self.routes.items()
-            if route and not _is_in_link(route[-1]) and self._history.has_link(version)
+            if self._history.has_link(version) and any(map(is_in_link, route)) and not is_in_link(route[-1])
         ]
 
     def find_conflicts(self) -> Iterator[Problem]:
@@ -189,7 +204,3 @@ class RouteFinder:
             is_detour=composed.is_detour or changes_direction,
             can_run=composed.can_run and not is_flawed,
         )
-
-
-def _is_in_link(step: Transform) -> bool:
-    return step.source.startswith(WAYPOINT) or step.target.startswith(WAYPOINT)

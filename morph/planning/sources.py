@@ -96,8 +96,7 @@ class SourceFinder:
         if stored is None and not effect.sources and self._takes_other_spelling(path, composed):
             return ColumnSource(Unwritten(), ())
         if stored is None and isinstance(effect, Unwritten):
-            filling = (other for other in self.route_finder.around_link(version) if _find_effect(other, path).sources)
-            composed = next(filling, composed)
+            composed = self.route_finder.around_link(version, path) or composed
             effect = _find_effect(composed, path)
 
         is_optional = isinstance(effect, Computed) and self._is_optional(path, composed)

@@ -1,6 +1,7 @@
 """Entries of `transforms` without `from` and `to`, beside a step that is declared between two other types."""
 
 import json
+from functools import partial
 
 import pytest
 
@@ -67,3 +68,70 @@ def test_an_ambiguous_expression_hides_no_doubt_about_another(tmp_path, caplog):
     assert "have 'energy' in Wh and in kWh" in caplog.text
     assert "for `out + back`" in caplog.text
     assert "for `day + night`" not in caplog.text
+
+
+def land_all(folder, *forms, **columns):
+    """One record of each form. A column lists its value in each of them; other fields have the record's number."""
+    job = Job(folder)
+    for index, form in enumerate(forms):
+        names = form["sensor"] if isinstance(form, dict) else [field.name for field in form.record.fields]
+        job.land(form, {name: columns[name][index] if name in columns else index + 1 for name in names})
+
+
+def floats(names):
+    return typed(**dict.fromkeys(names, "float64"))
+
+
+def test_a_field_is_followed_through_all_three_kinds_of_step(tmp_path):
+    a, b, c, e, f = map(floats, "abcef")
+    land_all(tmp_path, a, b, c, pbio.evolve(c, e, changes={"c": "e"}), f)
+    entries = [{"from": b, "to": a, "changes": {"a": "b"}}, {"changes": {"b": "c"}}, {"changes": {"e": "f"}}]
+    values = [1, 2, 3, 4, 5]
+    assert pbio.read_arrow(tmp_path, transforms=entries, strict="all").to_pydict() == dict.fromkeys("abcef", values)
+    assert pbio.read_arrow(tmp_path, transforms=entries, readerFormat="oldest").to_pydict() == {"a": values}
+
+
+def test_a_rename_holds_after_a_stored_step_has_used_the_name_again(tmp_path):
+    land_all(tmp_path, floats("a"), floats("b"), pbio.evolve(floats("b"), floats("ba"), changes={}), a=[1, None, 93])
+    table = pbio.read_arrow(tmp_path, transforms=[{"changes": {"a": "b"}}], readerFormat=floats("a"))
+    assert table.to_pydict() == {"a": [1, 2, 3]}
+
+
+@pytest.mark.parametrize("wanted", ["a", "bax"])
+def test_a_link_past_that_step_is_a_doubt(tmp_path, wanted):
+    land_all(tmp_path, floats("a"), pbio.evolve(floats("b"), floats("ba"), changes={}), floats("bax"))
+    with pytest.raises(pbio.PbioError, match="changes the meaning of 'a'"):
+        pbio.read_arrow(tmp_path, transforms=[{"changes": {"a": "b"}}], readerFormat=floats(wanted), strict="all")
+
+
+def test_a_link_converts_stated_units_without_a_doubt(tmp_path):
+    first = typed(t="float64 s", c="int32")
+    third = pbio.evolve(typed(t="float64 s", e="int32"), typed(t="float64 ms", e="int32", x="int32"), changes={})
+    land_all(tmp_path, first, third, typed(t="float64 ms", e="int32", x="int32", y="int32"), t=[1, 2000, 3000])
+    table = pbio.read_arrow(tmp_path, transforms=[{"changes": {"c": "e"}}], readerFormat=first, strict="all")
+    assert table.to_pydict() == {"t": [1, 2, 3], "c": [1, 2, 3]}
+
+
+@pytest.mark.parametrize(("wanted", "right"), [("tc", [1, 2, 3, 4]), ("texy", [1000, 2000, 3000, 4000])])
+def test_a_link_past_a_change_of_meaning_is_a_doubt(tmp_path, caplog, wanted, right):
+    third = pbio.evolve(floats("te"), floats("tex"), changes={"t": "t / 1000"})
+    land_all(tmp_path, floats("tc"), floats("te"), third, floats("texy"), t=[1, 2, 3000, 4000])
+    entries = [{"changes": {"c": "e"}}]
+    read = partial(pbio.read_arrow, tmp_path, readerFormat=floats(wanted), transforms=entries)
+    read(strict=True)
+    assert "which changes the meaning of 't'" in caplog.text
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS"):
+        read(strict="all")
+    assert read(strict="all", columns=[wanted[1]])[0].to_pylist() == [1, 2, 3, 4]
+    entries.append({"from": floats("texy"), "to": floats("tex"), "changes": {}})
+    assert read(strict="all")["t"].to_pylist() == right
+
+
+def test_a_step_that_adds_nothing_to_a_field_is_no_way_to_fill_it(tmp_path):
+    """`a` became `e`. A later `a` became `h`, which the records before it lack."""
+    first = pbio.evolve(floats("ac"), floats("ag"), changes={"c": "g"})
+    later = pbio.evolve(floats("eg"), floats("efa"), changes={"g": "f"})
+    land_all(tmp_path, first, floats("eg"), later, floats("efh"))
+    entries = [{"changes": {"a": "e"}}, {"changes": {"a": "h"}}]
+    table = pbio.read_arrow(tmp_path, transforms=entries, readerFormat=floats("efh"))
+    assert table["h"].to_pylist()[1:] == [None, 3, 4]

@@ -4,6 +4,7 @@ query     `ReadQuery`: the columns that a query needs, the versions that they ar
 names     a number or `oldest` that may mean another version
 meanings  a column that has had two meanings, of which the reader has named neither
 steps     two programs for one step, and an entry of `transforms` that loses to a stored step
+links     an entry without `from` and `to` that copies a column past a change of its meaning
 code      the reader's own programs, and entries of `transforms` that a slip leaves idle
 entries   spells a step as an entry of `transforms`, for hints
 report    finds all of these for a plan, and reports each once

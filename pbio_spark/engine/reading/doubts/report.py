@@ -13,6 +13,7 @@ from morph import Rejection
 from morph.planning.conflicts import CIRCLE
 from morph.units import Path
 from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.engine.reading.doubts.links import find_link_doubts
 from pbio_spark.engine.reading.doubts.meanings import find_two_meanings
 from pbio_spark.engine.reading.doubts.names import NO_FILES, FileHistories
 from pbio_spark.engine.reading.doubts.query import ReadQuery, is_among, list_columns
@@ -50,6 +51,7 @@ def check_meanings(
         report_doubts(plan, _find_gaps(query))
         doubts, in_doubt = find_two_meanings(query)
         report_doubts(plan, _skip_repeated(plan, doubts), _of_source)
+        report_doubts(plan, _skip_repeated(plan, find_link_doubts(query)))
     if plan.wording.is_projection and not plan.wording.has_types:
         report_doubts(plan, _find_implied_units(plan, formats, needed, in_doubt), _of_source)
 

@@ -61,7 +61,7 @@ def _find_two_programs(
             continue
         for rival in history.find_rivals(hop):
             fields = find_differences(history.graph, (hop,), (rival,))
-            if (column := _find_reached(history.graph, fields, route[place + 1 :], columns)) is None:
+            if (column := find_reached(history.graph, fields, route[place + 1 :], columns)) is None:
                 continue
             first, second = sorted(_as_written((hop,)) + _as_written((rival,)), key=lambda step: step.source)
             labels = query.label(first.source), query.label(first.target)
@@ -91,7 +91,7 @@ def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry:
         steps = _as_written(route[start:end])
         changes, upgrade = _apply_rules(graph, steps, rules)
         fields = _find_changed(graph, route[start:end], rules, changes, upgrade)
-        if (column := _find_reached(graph, fields, route[end:], columns)) is None:
+        if (column := find_reached(graph, fields, route[end:], columns)) is None:
             continue
         labels = query.label(steps[0].source), query.label(steps[-1].target)
         reason = (
@@ -155,7 +155,7 @@ def _find_changed(
     return [field for field in differing if any(field[: len(path)] == path for path in concerned)]
 
 
-def _find_reached(graph: TransformGraph, fields: Collection[Path], rest: Route, columns: Sequence[Path]) -> str | None:
+def find_reached(graph: TransformGraph, fields: Collection[Path], rest: Route, columns: Sequence[Path]) -> str | None:
     """The first column whose value depends on some fields, which are those before the rest of its route."""
     effects = graph.effects(rest) if fields else {}
     for column in columns if fields else ():

@@ -215,7 +215,7 @@ class _Linker:
             (max(older, key=age.__getitem__), min(newer, key=age.__getitem__))
             for older, newer in ((first, second), (second, first))
         )
-        return min((old, new), *successions, key=lambda pair: self._count_unexplained(*pair))
+        return min([(old, new), *successions], key=lambda pair: self._count_unexplained(*pair))
 
     def _count_unexplained(self, old: Key, new: Key) -> int:
         """Count the fields that only one of two types has, and that no rule reads or fills on the way down."""

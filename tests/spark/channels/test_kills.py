@@ -30,7 +30,7 @@ from tests.selection import LONG
 pytestmark = [pytest.mark.spark, pytest.mark.kills]
 
 KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 2))
-EVENTS = 67 * KILLS if LONG else 40
+EVENTS = (67 if LONG else 20) * KILLS
 """Of each writer."""
 PER_FILE = 25 if LONG else 10
 WRITERS = ("spark-0", "spark-1") if LONG else ("spark-0",)

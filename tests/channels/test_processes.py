@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import random
 import time
 from multiprocessing.process import BaseProcess
@@ -19,8 +20,10 @@ from tests.selection import LONG
 
 pytestmark = pytest.mark.kills
 
-EVENTS, KILLS = (5_000, 100) if LONG else (120, 4)
-"""Of each of two producers on each of two channels; of the processes, by turns."""
+KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 4))
+"""Of the processes, by turns."""
+EVENTS = (50 if LONG else 30) * KILLS
+"""Of each of two producers on each of two channels."""
 
 
 def space_with_channels(root: str) -> ChannelSpace:

@@ -59,7 +59,8 @@ def test_a_relay_makes_what_it_needs(broker: str, topic: str, tmp_path: Any) -> 
         assert loses(Client(broker, {}), name) is None
 
 
-def test_a_misspelled_topic_is_an_error_and_is_not_made(broker: str, topic: str, tmp_path: Any) -> None:
+def test_a_misspelled_topic_is_an_error_and_is_not_made(broker: str, tmp_path: Any) -> None:
+    topic = "pressures"  # A random name may end in what looks like an abbreviation, which hints do not correct.
     make(broker, topic)
     space = ChannelSpace.create(str(tmp_path / "space"))
     loads, before = space.create_channel("loads", OLD), topics(broker)

@@ -209,7 +209,7 @@ class _Linker:
         age = {key: history.age_of(history.version_of(key))[0] for key in paths}
         pairs = (sorted(pair, key=lambda key: (self._newness[key], len(paths[key]))) for pair in product(first, second))
         old, new = min(pairs, key=lambda pair: (len(paths[pair[0]] ^ paths[pair[1]]), age[pair[1]] - age[pair[0]]))
-        if len(paths) == 2:
+        if len(paths) == 2:  # Two lone types keep the order that the rules give them among all types.
             return old, new
         successions = (
             (max(older, key=age.__getitem__), min(newer, key=age.__getitem__))

@@ -25,7 +25,7 @@ from morph.planning.columns import field_to_kind, fold, record_to_folded
 from morph.planning.format_plan import ColumnSource
 from morph.planning.routes import ComposedRoute, RouteFinder
 from morph.shortform.numbers import count_decimals
-from morph.transforms import WAYPOINT, Route, TransformGraph
+from morph.transforms import Route, TransformGraph, is_in_link
 from morph.units import Path, record_to_fields, record_to_leaves, units_differ, units_match
 from morph.versions import Version, record_to_shape
 
@@ -111,7 +111,7 @@ class SourceFinder:
         """Whether a column that the route leaves empty may take a stored field whose name differs only in case."""
         if fold(path) not in record_to_folded(self._record):
             return False
-        return composed.is_detour or any(step.target.startswith(WAYPOINT) for step in composed.route)
+        return composed.is_detour or any(map(is_in_link, composed.route))
 
     def _is_optional(self, path: Path, composed: ComposedRoute) -> bool:
         """Whether a column is null where it cannot be computed, since nobody has asked for it."""

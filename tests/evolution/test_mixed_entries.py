@@ -1,6 +1,7 @@
 """Entries of `transforms` without `from` and `to`, beside a step that is declared between two other types."""
 
 import json
+import re
 from functools import partial
 
 import pytest
@@ -42,6 +43,21 @@ def test_it_does_so_on_the_way_up(meters):
     job, entries = meters
     table = pbio.read_arrow(job.folder, transforms=entries, readerFormat=FOURTH)
     assert table.to_pylist()[0] == {"day": 0.75, "night": 250, "voltage": 231e3, "site": 1}
+
+
+def test_it_does_so_in_spark(meters, spark):
+    job, entries = meters
+    reader = spark.read.format("pbio").options(transforms=json.dumps(entries), readerFormat=json.dumps(FIRST))
+    rows = reader.load(str(job.folder)).where("energy > 2500").collect()
+    assert sorted(rows) == [(3000, 233, None), (4000, 234, 4)]
+
+
+def test_it_does_so_in_a_channel(tmp_path):
+    channel = pbio.ChannelSpace.create(tmp_path).create_channel("meters", FOURTH)
+    channel.submit({"day": 1.0, "night": 3000.0, "voltage": 234e3, "site": 4})
+    entries = [RENAME, {"from": THIRD, "to": SECOND, **SPLIT}]
+    table = pbio.read_arrow(tmp_path, channel="meters", transforms=entries, readerFormat=FIRST, strict="all")
+    assert table.to_pylist() == [{"energy": 4000, "volt": 234, "site": 4}]
 
 
 def test_an_ingest_fills_its_first_column_for_every_later_type(meters, tmp_path):
@@ -102,6 +118,17 @@ def test_a_link_past_that_step_is_a_doubt(tmp_path, wanted):
     land_all(tmp_path, floats("a"), pbio.evolve(floats("b"), floats("ba"), changes={}), floats("bax"))
     with pytest.raises(pbio.PbioError, match="changes the meaning of 'a'"):
         pbio.read_arrow(tmp_path, transforms=[{"changes": {"a": "b"}}], readerFormat=floats(wanted), strict="all")
+
+
+def test_that_doubt_stops_a_stream_until_its_hint_is_followed(tmp_path):
+    reused = pbio.evolve(floats("b"), floats("ba"), changes={})
+    land_all(tmp_path, floats("a"), reused, floats("bax"), a=[1, 92, 93])
+    job = Job(tmp_path, readerFormat=json.dumps(floats("a")), strict="all")
+    entries = [{"changes": {"a": "b"}}]
+    with pytest.raises(pbio.PbioError, match="changes the meaning of 'a'") as caught:
+        job.run(transforms=json.dumps(entries))
+    entries.append({"from": re.search(r"the ID (\w+)", caught.value.hint)[1], "to": floats("ba"), "changes": {}})
+    assert job.run(transforms=json.dumps(entries)) == [{"a": 1}, {"a": 2}, {"a": 3}]
 
 
 def test_a_link_converts_stated_units_without_a_doubt(tmp_path):

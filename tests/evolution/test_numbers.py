@@ -6,6 +6,7 @@ These doubts came after release 1.4.0, so they stop a job only under `strict=all
 import json
 import logging
 import re
+from ast import literal_eval
 
 import pandas as pd
 import pyarrow as pa
@@ -271,7 +272,8 @@ def test_a_session_that_is_strict_about_all_stops_a_job_that_has_converted_its_r
         with pytest.raises(Exception, match="PBIO_TAG_CONFLICT") as refusal:
             save(converted)
         as_read, as_converted = list_options(str(refusal.value))[:2]
-        save(converted.withMetadata("load", {}), **as_converted)
+        untagged = converted.withMetadata(*literal_eval(re.search(r"withMetadata(\(.*?\))", str(refusal.value))[1]))
+        save(untagged, **as_converted)
         read.write.format("pbio").mode("append").save(str(tmp_path / "new"), **as_read)
     finally:
         spark.conf.unset("spark.pbio.strict")

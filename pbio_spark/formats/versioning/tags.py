@@ -84,9 +84,10 @@ class TagConflict(NamedTuple):
             if_untouched: the remedy for values that are as they were read.
             target_option: the option that names the target's version.
         """
+        in_spark = f"withMetadata({self.path[0]!r}, {{'comment': ''}})"  # Spark 4.0 optimises empty metadata away.
         hint = (
             f"if the values are as they were read, {if_untouched}; or, if the job has converted them, drop the "
-            f"metadata of such columns, in Spark by withMetadata({self.path[0]!r}, {{}}), and give {target_option}"
+            f"metadata of such columns, in Spark by {in_spark}, and give {target_option}"
         )
         return replace(self.to_doubt(hint), is_new=True, outcome="Its values are converted")
 

@@ -37,11 +37,13 @@ def test_int96_keeps_times_of_any_year(pbio, tmp_path, times, store_schema):
     assert pb.read_arrow(tmp_path / "a.ffs").to_pylist() == table.to_pylist()
 
 
-def test_int96_before_1970_beside_a_distant_year_is_kept_or_refused(pbio, tmp_path):
+@pytest.mark.parametrize("store_schema", [False, True])
+def test_int96_before_1970_beside_a_distant_year_is_kept_or_refused(pbio, tmp_path, store_schema):
     """pyarrow 20 writes a negative time of day before 1970. It can then read only one of the two times in each unit."""
     table = nest(pa.array([datetime(1969, 7, 20, 20, 17), LAST]))
-    ran = convert(pbio, table, tmp_path / "a.ffs", use_deprecated_int96_timestamps=True)
+    ran = convert(pbio, table, tmp_path / "a.ffs", use_deprecated_int96_timestamps=True, store_schema=store_schema)
     if pq.read_table(tmp_path / "_in.parquet", coerce_int96_timestamp_unit="us").to_pylist() == table.to_pylist():
+        assert (ran.code, ran.err) == (0, "")
         assert pb.read_arrow(tmp_path / "a.ffs").to_pylist() == table.to_pylist()
     else:
         assert "PBIO_BAD_VALUE" in ran.err

@@ -23,8 +23,7 @@ From the smallest question to the largest:
     shortform      a program from what changes, and its inverse
     transforms     E-code between formats, as a graph
     suspects       what probably gives a wrong value in a user's code
-    field_links    which field has the values of which after one step
-    equivalence    whether a field keeps its meaning along a route
+    meanings       when two fields mean the same
     history        the versions in a graph (`versions`), their numbers and their steps
     resolution     an answer, as a value; `explain` shows it
     matcher        MaxMatch: the best pair of two sets of record types

@@ -16,7 +16,6 @@ from dataclasses import dataclass, replace
 from ecode.types import CHAR, Basic, Field, Record, references
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, effect_at, effect_to_assignment, unwritten_paths
-from morph.equivalence import find_original
 from morph.errors import Problem
 from morph.evolution.changes import NO_RENAMES, TOO_WIDE, ChangeKind, FieldChange, field_changes, value_changes
 from morph.evolution.renames import known_renames
@@ -59,22 +58,23 @@ def compatibilities(old: Key, news: Iterable[Key], history: History) -> Iterator
     """`compatibility` for each of many formats; no comparison is made twice."""
     reader = ReaderSpec(((old, history.graph.known(old)),), ((old, old),), chosen=(old,))
     planner = FormatPlanner(history, reader)
-    return (_compatibility(old, planner.plan(new), history.graph) for new in news)
+    return (_compatibility(old, planner.plan(new), history) for new in news)
 
 
-def _compatibility(old: Key, decision: Decision, graph: TransformGraph) -> Compatibility:
+def _compatibility(old: Key, decision: Decision, history: History) -> Compatibility:
+    graph = history.graph
     plan, _, problems, answer = decision
     assert answer is not None
     wanted, last = graph.known(old), plan.route[-1].target if plan.route else answer.incoming
     renames = NO_RENAMES if plan.route else known_renames(graph, old, last)
-    changes = [*field_changes(wanted, plan.reached, renames), *_of_plan(plan, wanted, graph)]
+    changes = [*field_changes(wanted, plan.reached, renames), *_of_plan(plan, wanted, history)]
     rejection = answer.reason if isinstance(answer, Rejection) else ""
     if not answer.considered:
         rejection = f"the record is called {plan.record.name}, not {wanted.name}"
     return Compatibility(plan.steps, tuple(changes), rejection, problems, answer)
 
 
-def _of_plan(plan: FormatPlan, wanted: Record, graph: TransformGraph) -> Iterator[FieldChange]:
+def _of_plan(plan: FormatPlan, wanted: Record, history: History) -> Iterator[FieldChange]:
     """The fields that transforms never write, may refuse, copy unconverted, or pass through too narrow a type."""
     empty = (
         unwritten_paths(plan.end.effects, plan.reached)
@@ -86,8 +86,9 @@ def _of_plan(plan: FormatPlan, wanted: Record, graph: TransformGraph) -> Iterato
             yield FieldChange(ChangeKind.UNWRITTEN, path, field, None, "the transform gives it no value")
     for path, source in plan.foreign.items():
         if (old := field_at(wanted, path)) is not None and source.number is None:
-            column = path, source, old, plan.record, graph
-            yield from list(_of_source(*column)) or list(_of_refusals(*column)) or _of_original(*column)
+            column = path, source, old, plan.record
+            changes = list(_of_source(*column, history.graph)) or list(_of_refusals(*column, history.graph))
+            yield from changes or _of_original(*column, history)
 
 
 def _of_source(
@@ -126,10 +127,10 @@ def _of_refusals(
 
 
 def _of_original(
-    path: Path, source: ColumnSource, old: Field, stored: Record, graph: TransformGraph
+    path: Path, source: ColumnSource, old: Field, stored: Record, history: History
 ) -> Iterator[FieldChange]:
     """What a change of type loses, if it takes more than an assignment, as between decimals or to characters."""
-    origin = find_original(graph, source.route, path, source.effect.sources) if source.route else None
+    origin = history.meanings.along(source.route).find_original(path, source.effect.sources) if source.route else None
     if origin and (new := field_at(stored, origin)) and units_match(old.notes.units, new.notes.units):
         yield from (change for change in value_changes(path, old, new) if change.loss == TOO_WIDE)
         have, want = shape(new.type), shape(old.type)

@@ -30,7 +30,7 @@ from ecode.types import Default, Field, Record
 from morph import linear
 from morph.analysis.assignments import Write, program_to_writes
 from morph.analysis.dependences import Dependences, slots_to_sources
-from morph.analysis.slots import list_fields, list_prefixes, slot_to_path
+from morph.analysis.slots import list_declared_empty, list_fields, list_prefixes, slot_to_path
 from morph.comparison.convertible import shape
 from morph.linear import Operations
 from morph.units import Path
@@ -369,7 +369,10 @@ class _Analysis:
             if not own.notes.hidden:
                 self.parts.setdefault(path[:-1], []).append(path)
         self.effects: dict[Path, Effect] = dict.fromkeys(self.outputs, Unwritten())
+        emptied = list_declared_empty(program.source)
         for path in reversed(self.outputs):
+            if any(path[: len(array)] == array for array in emptied):
+                continue
             parts = self.parts.get(path)
             self.effects[path] = self._of_structure(path, parts) if parts else self._of_value(path)
         for path, own in self.outputs.items():

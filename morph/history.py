@@ -19,8 +19,9 @@ from functools import cached_property
 from itertools import permutations
 
 from ecode.types import Record
-from morph.equivalence import means_same
 from morph.errors import MorphError
+from morph.meanings.frozen import seems_same
+from morph.meanings.table import MeaningTable
 from morph.transforms import ComposedTransform, Key, Route, Transform, TransformGraph, find_priors, list_hops
 from morph.versions import Version, VersionFinder
 
@@ -34,6 +35,7 @@ class History:
 
     Attributes:
         versions: each after its ancestors.
+        meanings: what each field of each version means.
     """
 
     def __init__(self, graph: TransformGraph, *, joins_results: bool = True) -> None:
@@ -43,6 +45,7 @@ class History:
         self._has_joined = self._finder is not apart
         by_key = self._finder.by_key
         self.versions = tuple(dict.fromkeys(by_key.values()))
+        self.meanings = MeaningTable(graph, by_key)
         self._steps: dict[Version, dict[tuple[bool, Version], list[Transform]]] = {v: {} for v in self.versions}
         """From each version: the transforms, by whether they are derived and where they lead."""
         for written in graph.transforms:
@@ -153,7 +156,8 @@ class History:
 
         Args:
             named: formats whose programs come first where those of one version carry several.
-            merges_equals: whether versions of one type count as one, if no step between them redefines a field.
+            merges_equals: whether versions of one type count as one, if no step between them seems to redefine a
+                field. `morph.planning.rollbacks` checks that for each field that takes such a route.
         """
         merged = self._equivalents if merges_equals else {}
         starts = merged.get(start := self.version_of(source), [start])
@@ -182,7 +186,7 @@ class History:
             routes, group = self.find_routes(version.key), list[Version]()
             earlier = (equal for equal in reversed(self._equals[version]) if equal in groups and equal in routes)
             with suppress(MorphError):  # a route that needs the program reports it
-                group = next((groups[equal] for equal in earlier if means_same(self.graph, routes[equal])), group)
+                group = next((groups[equal] for equal in earlier if seems_same(self.graph, routes[equal])), group)
             groups.setdefault(version, group).append(version)
         return groups
 

@@ -11,6 +11,7 @@ int16
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import lru_cache
@@ -41,9 +42,18 @@ Operations: TypeAlias = tuple[Operation, ...]
 
 def factor_and_offset(operations: Operations) -> tuple[float, float]:
     """The function without rounding and overflow; infinite if a float cannot hold the coefficients."""
+    factor, offset = to_coefficients(operations, Fraction)
+    try:
+        return float(factor), float(offset)
+    except OverflowError:
+        return math.inf, math.inf
+
+
+def to_coefficients(operations: Operations, to_fraction: Callable[[Number], Fraction]) -> tuple[Fraction, Fraction]:
+    """The exact factor and offset, with `to_fraction` for each constant."""
     factor, offset = Fraction(1), Fraction(0)
     for operation in operations:
-        constant = Fraction(operation.constant)
+        constant = to_fraction(operation.constant)
         match operation.op:
             case "+":
                 offset += constant
@@ -55,10 +65,13 @@ def factor_and_offset(operations: Operations) -> tuple[float, float]:
                 factor, offset = factor * constant, offset * constant
             case "/" | "nearest":
                 factor, offset = factor / constant, offset / constant
-    try:
-        return float(factor), float(offset)
-    except OverflowError:
-        return math.inf, math.inf
+    return factor, offset
+
+
+def constant_to_fraction(number: Number) -> Fraction:
+    """The number that a constant stands for: 1.8 is 9/5, and 0.5555555555555556 is 5/9."""
+    simple = Fraction(number).limit_denominator(10**6)
+    return simple if math.isclose(simple, number, rel_tol=4e-16) else Fraction(repr(number))
 
 
 def may_lose(operations: Operations) -> bool:

@@ -30,13 +30,14 @@ from typing import Any, TypeAlias
 import ecode
 from ecode.suggest import did_you_mean
 from ecode.types import INT32, Field, Record, Struct, references, referring_to
-from morph.analysis.slots import FOR_NULLABLE_TWINS
+from morph.analysis.slots import FOR_NULLABLE_TWINS, list_declared_empty
 from morph.deprecation import warn
-from morph.effects import Effects, Unwritten, can_trap, programs_to_effects, unwritten_paths
+from morph.effects import Effects, Unwritten, can_trap, parameter_type, programs_to_effects, unwritten_paths
 from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
 from morph.shortform.inverse import invert_transform
+from morph.shortform.shared_counts import mend_written
 from morph.shortform.writer import STEP_LIMITS, ProgramDraft
 from morph.twins import count_nullable, to_nullable_twin, with_masks, without_nulls
 from morph.units import Path
@@ -181,8 +182,7 @@ def compile_transform(text: str, new: Record, old: Record, *, is_own: bool = Fal
 
     Raises MORPH_BAD_TRANSFORM with all mistakes, and the original error as its cause.
     """
-    if not text.lstrip().startswith(("{", "#", "//", "/*")):
-        text = f"{{{text}\n}}"
+    text = _add_braces(text)
     if text.startswith(FOR_NULLABLE_TWINS):
         new, old = to_nullable_twin(new), to_nullable_twin(old)
     first: tuple[ecode.EcodeError, tuple[str, str]] | None = None
@@ -202,6 +202,20 @@ def compile_transform(text: str, new: Record, old: Record, *, is_own: bool = Fal
         or cause.hint
         or f"`{source}` is the record that arrives, `{target}` the record to fill",
     ) from cause
+
+
+def _add_braces(text: str) -> str:
+    return text if text.lstrip().startswith(("{", "#", "//", "/*")) else f"{{{text}\n}}"
+
+
+@lru_cache(maxsize=1 << 9)
+def _mend_program(program: ecode.Program, upgrade: Upgrade, *, is_own: bool) -> ecode.Program:
+    given_up = [tuple(name.split(".")) for name, text in upgrade if text is None]
+    new, old = parameter_type(program, ecode.Mode.IN), parameter_type(program, ecode.Mode.OUT)
+    with suppress(MorphError):  # the analysis of its effects reports it
+        if (text := mend_written(program, given_up)) != program.source:
+            return compile_transform(text, new, old, is_own=is_own)
+    return program
 
 
 def _write_by_name(new: Record, old: Record) -> str:
@@ -563,8 +577,10 @@ class TransformGraph:
             return compile_transform(_write_by_name(new, old), new, old)
         if transform.is_derived:
             written = self.program(transform.invert())
-            return invert_transform(written, new, old, dict(transform.upgrade), transform.lacking)
-        return compile_transform(transform.ecode, new, old, is_own=transform.is_own)
+            upgrade = complete_upgrade(written, transform.upgrade)
+            return invert_transform(written, new, old, dict(upgrade), transform.lacking)
+        stored = compile_transform(transform.ecode, new, old, is_own=transform.is_own)
+        return _mend_program(stored, transform.upgrade, is_own=transform.is_own)
 
     def settle(self, route: Route) -> Route:
         """A route with derived transforms as it may run: they make nothing of fields that earlier ones leave unwritten,
@@ -596,6 +612,20 @@ class TransformGraph:
         """Whether a route may end in a trap while it fills some fields of its last format. Raises what `effects`
         raises."""
         return can_trap([self.program(hop) for hop in route], paths)
+
+
+def find_stored_program(graph: TransformGraph, step: Transform) -> ecode.Program:
+    """The program of a written step as its text has it, without what `shared_counts` adds for readers."""
+    program = graph.program(step)
+    if step.ecode == BY_NAME or program.source == _add_braces(step.ecode):
+        return program
+    return compile_transform(step.ecode, graph.known(step.source), graph.known(step.target), is_own=step.is_own)
+
+
+def complete_upgrade(program: ecode.Program, upgrade: Upgrade) -> Upgrade:
+    """An array that a written program leaves empty has no inverse, unless its upgrade gives one."""
+    emptied = map(".".join, list_declared_empty(program.source))
+    return (*upgrade, *((name, None) for name in emptied if name not in dict(upgrade)))
 
 
 def add_extension(graph: TransformGraph, key: Key, base: Key) -> None:

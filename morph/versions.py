@@ -13,8 +13,8 @@ from functools import lru_cache
 from itertools import combinations
 
 from ecode.types import Record, Struct
-from morph.equivalence import have_same_effects, means_same
 from morph.errors import MorphError
+from morph.meanings.frozen import have_same_effects, seems_same
 from morph.transforms import (
     Key,
     Transform,
@@ -242,7 +242,7 @@ class VersionFinder:
         if parent is None or parent.shape != self._shapes[key] or parent is self.find(self._graph.known(key)):
             return False
         with suppress(MorphError):
-            return any(struct.null_marks for struct in self._graph.known(key).structs) and means_same(
+            return any(struct.null_marks for struct in self._graph.known(key).structs) and seems_same(
                 self._graph, steps
             )
         return False

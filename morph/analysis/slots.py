@@ -8,7 +8,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import TypeAlias
 
@@ -20,8 +21,25 @@ from morph.units import Path
 FOR_NULLABLE_TWINS = "// for the nullable twins of both types\n"
 """The first line of a program whose parameters have a mark for each slot: `to_nullable_twin` of its two types."""
 
+_EMPTY = "\n// without values: "
+_EMPTY_LINE = re.compile(rf"{_EMPTY}((?:[0-9a-f]{{2}}|\.)+)$", re.MULTILINE)
+
 Slot: TypeAlias = tuple[str, ...]
 """A path with `EACH` for the step from an array to its elements. Pointers add no step."""
+
+
+def declare_empty(text: str, paths: Iterable[Path]) -> str:
+    """Add a line to a program for each array that it only resizes, and that readers are to get as null.
+
+    No such program is stored. Names may contain any character, so the lines have them in hexadecimal.
+    """
+    names = (".".join(name.encode(errors="surrogateescape").hex() for name in path) for path in paths)
+    return text + "".join(f"{_EMPTY}{name}" for name in names)
+
+
+def list_declared_empty(text: str) -> list[Path]:
+    lines = (line.split(".") for line in _EMPTY_LINE.findall(text))
+    return [tuple(bytes.fromhex(name).decode(errors="surrogateescape") for name in line) for line in lines]
 
 
 def list_fields(record: Record) -> Iterator[tuple[Path, Field]]:

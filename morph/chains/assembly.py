@@ -20,8 +20,6 @@ from dataclasses import replace
 from functools import lru_cache
 
 import ecode
-from ecode.limits import Limits
-from ecode.syntax.lexer import Lexer
 from ecode.types import Kind, Record, Struct
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.chains.record_route import ColumnGapError, NamedProgram, RecordRoute
@@ -194,10 +192,7 @@ def _carry(program: ecode.Program, carried: tuple[tuple[Path, Donor], ...]) -> e
     names = program.params[0].name, program.params[1].name
     draft = ProgramDraft(source, target, fills, (), by_name=False, names=names)
     _check_gaps(draft, target, fills)
-    lexer = Lexer(program.source, (), Limits().nesting)
-    opening_brace = next(iter(lexer))
-    block = program.source[opening_brace.at :].rstrip()
-    return compile_transform(head + draft.render(f"{block}\n", lexer.includes), source, target, is_own=True)
+    return compile_transform(head + draft.render_before(program), source, target, is_own=True)
 
 
 def _check_gaps(draft: ProgramDraft, target: Record, among: Mapping[Path, object] | None = None) -> None:

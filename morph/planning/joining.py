@@ -15,10 +15,10 @@ from typing import NamedTuple
 
 from ecode.types import Record
 from morph.comparison.convertible import shape
-from morph.equivalence import Equivalence, find_equivalences
 from morph.errors import MorphError
 from morph.history import History
 from morph.matcher import Matcher
+from morph.meanings.table import Certainty
 from morph.planning.reader import ReaderSpec
 from morph.policy import PAPER, Policy
 from morph.resolution import Candidate, Verdict
@@ -49,6 +49,7 @@ class Joiner:
 
     Attributes:
         conflicts: the formats so far that join no version, since they fit two.
+        doubts: those that join the first of two, since release 1.5.0 saw no difference and let them.
     """
 
     def __init__(self, history: History, reader: ReaderSpec) -> None:
@@ -56,6 +57,7 @@ class Joiner:
         self._reader = reader
         self._entries: dict[Key, Route] = {}
         self.conflicts: dict[Key, Conflict] = {}
+        self.doubts: dict[Key, Conflict] = {}
 
     def find_entry(self, key: Key) -> Route:
         """Return the entry step of a format as a route, which is empty if the format joins no version."""
@@ -78,9 +80,11 @@ class Joiner:
         nearest = self._list_nearest(graph.known(key))
         if not nearest:
             return ()
-        if conflict := self._find_conflict(graph.known(key), nearest):
+        if conflict := self._find_conflict(graph.known(key), nearest, Certainty.ESTABLISHED):
             self.conflicts[key] = conflict
             return ()
+        if conflict := self._find_conflict(graph.known(key), nearest, Certainty.POSSIBLE):
+            self.doubts[key] = conflict
         entry = copy_by_name(graph, key, nearest[0].key)
         graph.program(entry)  # raises if the step does not compile
         return (entry,)
@@ -101,16 +105,15 @@ class Joiner:
         parents = {parent for version in linked if version.base is None for parent in version.parents}
         return [version for version in linked if version.base is None or version in parents]
 
-    def _find_conflict(self, record: Record, versions: Sequence[Version]) -> Conflict | None:
+    def _find_conflict(self, record: Record, versions: Sequence[Version], certainty: Certainty) -> Conflict | None:
         """How versions that fit a type equally well differ in the meaning of its fields, if they do."""
         history = self._history
         first, *others = versions
         routes = history.find_routes(first.key) if others else {}
         for other in others:
-            with suppress(MorphError):  # the route reports it
-                equivalences = find_equivalences(history.graph, routes.get(other, ()), record_to_leaves(record))
-                if fields := tuple(path for path in equivalences if equivalences[path] is Equivalence.REDEFINED):
-                    return Conflict(first, other, fields)
+            changes = history.meanings.find_changes(routes.get(other, ()), record_to_leaves(record))
+            if fields := tuple(path for path in changes if changes[path] >= certainty):
+                return Conflict(first, other, fields)
         return None
 
 

@@ -2,17 +2,23 @@
 
 Say that version 3 drops the field `note`, and version 4 returns to the type of version 2. The route 4, 3, 2, 1 would
 lose `note` at version 3. Its part 4, 3, 2 is an *idle loop*: it ends at the type at which it began, and each field
-either comes back unchanged or is lost. Without the loop, records of version 4 take only the step from 2 to 1.
+seems to come back unchanged or to be lost. Without the loop, records of version 4 take only the step from 2 to 1.
+
+Such a shortcut *jumps* from version 4 to version 2. A column takes it only if the table of meanings shows that the
+fields which it needs are the same in both.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from morph.equivalence import Equivalence, find_equivalences
+from morph.effects import effect_at
 from morph.history import History
+from morph.meanings.frozen import Equivalence, guess_equivalences
+from morph.meanings.trials import TrialResult
 from morph.planning.conflicts import find_carrier
-from morph.transforms import WAYPOINT, Route, Transform
+from morph.transforms import WAYPOINT, Key, Route, Transform
+from morph.units import Path, record_to_leaves
 
 
 def crosses_rollback(history: History, route: Route) -> bool:
@@ -39,4 +45,36 @@ def _is_idle_loop(history: History, steps: Route, check: Callable[[Transform], N
         return False
     for step in steps:
         check(step)
-    return set(find_equivalences(history.graph, steps).values()) <= {Equivalence.SAME, Equivalence.INTERRUPTED}
+    return guess_equivalences(history.graph, steps) <= {Equivalence.SAME, Equivalence.INTERRUPTED}
+
+
+def judge_jumps(history: History, start: Key, shortcut: Route, end: Key, column: Path) -> TrialResult:
+    """Check that the steps which a shortcut skips would change no value that a column needs.
+
+    The empty path stands for all columns. Raises what `TransformGraph.effects` raises.
+    """
+    worst = TrialResult.HOLDS
+    needed = {path for path in record_to_leaves(history.graph.known(end)) if path[: len(column)] == column}
+    for step in reversed(shortcut):
+        worst = max(worst, _judge_jump(history, step.target, end, needed))
+        effects = history.graph.effects((step,))
+        # A field that a step leaves empty may yet pass by name.
+        needed = {source for path in needed for source in effect_at(effects, path).sources or [path]}
+        end = step.source
+    return max(worst, _judge_jump(history, start, end, needed))
+
+
+def _judge_jump(history: History, start: Key, end: Key, needed: set[Path]) -> TrialResult:
+    if start.startswith(WAYPOINT) or end.startswith(WAYPOINT) or history.version_of(start) is history.version_of(end):
+        return TrialResult.HOLDS
+    meanings = history.meanings.along(history.find_routes(start)[history.version_of(end)])
+    worst = TrialResult.HOLDS
+    for path in needed & meanings.start.keys() & meanings.end.keys():
+        verdict = meanings.compare(path)
+        if verdict.equivalence is Equivalence.REDEFINED:
+            return TrialResult.FAILS
+        if verdict.is_partial:
+            worst = TrialResult.PARTIAL
+        elif verdict.equivalence is Equivalence.SAME and meanings.limits(path):
+            worst = max(worst, TrialResult.REPLACES)
+    return worst

@@ -32,9 +32,10 @@ from ecode.types import Record
 from morph.effects import Effects, compose_effects, effect_at, programs_to_effects
 from morph.errors import MorphError, Problem
 from morph.history import History
+from morph.meanings.trials import TrialResult
 from morph.planning.conflicts import find_carrier, find_circle_conflicts, find_code_conflict
 from morph.planning.flaws import FlawedStepError, raise_if_flawed
-from morph.planning.rollbacks import crosses_rollback, cut_idle_loops
+from morph.planning.rollbacks import crosses_rollback, cut_idle_loops, judge_jumps
 from morph.transforms import WAYPOINT, Key, Route, Transform, is_in_link
 from morph.units import Path, record_to_fields
 from morph.versions import Version
@@ -89,6 +90,7 @@ class RouteFinder:
     ) -> None:
         self._history = history
         self._graph = history.graph
+        self.meanings = history.meanings
         self.entry = entry
         self._named = named
         self._flaws = flaws
@@ -100,19 +102,40 @@ class RouteFinder:
             self.routes = history.find_routes(self._start, refused, named) | self.routes
         self.direct = ComposedRoute((), self._graph.known(key), {}, is_detour=bool(entry))
         self._by_version: dict[Version, ComposedRoute] = {}
+        self._shortcuts: dict[Version, ComposedRoute] = {}
+        """The routes without their idle loops, where only some columns may take them."""
 
     def to(self, version: Version) -> ComposedRoute:
         """Return the composed route to a related version. Raises FlawedStepError, MORPH_TOO_COMPLEX."""
         if version not in self._by_version:
-            route = self.routes[version]
-            if self._history.has_rollbacks:
-                composed = self._compose(cut_idle_loops(self._history, route, self._check))
-                if crosses_rollback(self._history, route):
-                    composed = replace(composed, is_detour=True)
-            else:
-                composed = self._compose(route)
+            has_rollbacks = self._history.has_rollbacks
+            composed = self._around_loops(version) if has_rollbacks else self._compose(self.routes[version])
             self._by_version[version] = composed
         return self._by_version[version]
+
+    def to_field(self, version: Version, path: Path) -> ComposedRoute:
+        """Return the route to one field of a version. It skips the loops that change only other fields."""
+        composed = self.to(version)
+        shortcut = self._shortcuts.get(version)
+        return shortcut if shortcut and self.judge(shortcut, version, path) is TrialResult.HOLDS else composed
+
+    def judge(self, shortcut: ComposedRoute, version: Version, path: Path) -> TrialResult:
+        """Check the jumps of a shortcut to a version for one field, or with the empty path for all."""
+        return judge_jumps(self._history, self._start, shortcut.route[len(self.entry) :], version.key, path)
+
+    def _around_loops(self, version: Version) -> ComposedRoute:
+        route = self.routes[version]
+        is_detour = crosses_rollback(self._history, route)
+
+        def compose(steps: Route) -> ComposedRoute:
+            return replace(self._compose(steps), is_detour=True) if is_detour else self._compose(steps)
+
+        shorter = cut_idle_loops(self._history, route, self._check)
+        shortcut = compose(shorter)
+        if len(shorter) == len(route) or self.judge(shortcut, version, ()) is TrialResult.HOLDS:
+            return shortcut
+        self._shortcuts[version] = shortcut
+        return compose(route)
 
     def between_equals(self, version: Version) -> ComposedRoute | None:
         """Return a shortcut to a version, on which a rollback counts as the version that it restores.

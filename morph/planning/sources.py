@@ -4,7 +4,7 @@ The *bound* field is the one that the column shows; the *stored* field is the fo
 one. `SourceFinder.find_one` takes the first of these that applies:
 
 1. The stored field, if the route to the bound version copies it unchanged.
-2. The stored field, if it keeps its meaning along the route, whatever the programs do with it (`_passes_by_name`).
+2. The stored field, if the table of meanings says that it is the same at both ends of the route (`_pass_by_name`).
 3. The effect of the route, such as `1.8 * temp + 32`. A mere copy bypasses narrower types on the way, so an int64
    that was an int16 in the bound version reaches an int64 column whole.
 4. If that route leaves the field empty, the effect of one that goes around a rollback or a link.
@@ -18,9 +18,11 @@ from dataclasses import dataclass
 from ecode.types import Basic, Field, Kind, Record, references
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Effect, Linear, Unwritten, effect_at, effect_to_assignment, find_exact_source
-from morph.equivalence import Equivalence, find_equivalence, find_original
 from morph.grafts import Donor, graft
 from morph.linear import Operation, may_lose
+from morph.meanings.frozen import Equivalence
+from morph.meanings.links import is_dropped
+from morph.meanings.trials import TrialResult
 from morph.planning.columns import field_to_kind, fold, record_to_folded
 from morph.planning.format_plan import ColumnSource
 from morph.planning.routes import ComposedRoute, RouteFinder
@@ -75,7 +77,7 @@ class SourceFinder:
 
     def find_one(self, path: Path, version: Version, column: Path) -> ColumnSource:
         """Find the source of a column that shows the field `path` of a version as a whole."""
-        composed = self.route_finder.to(version)
+        composed = self.route_finder.to_field(version, path)
         if not composed.route:
             return ColumnSource(Copy(path), ())
         stored = self._stored.get(path)
@@ -84,15 +86,18 @@ class SourceFinder:
         if stored is not None:
             if isinstance(effect, Copy) and effect.source == path and _is_kept(effect, stored, bound):
                 return ColumnSource(effect, composed.route if composed.can_run else ())
-            if self._passes_by_name(path, composed, effect, stored, bound):
-                return ColumnSource(Copy(path), ())
+            if by_name := self._pass_by_name(path, composed, effect, stored, bound):
+                return by_name
 
         # After a rollback, another version of the same type may have a route that does not lose the field.
+        is_assumed = False
         if not effect.sources and (shortcut := self.route_finder.between_equals(version)):
             better = _find_effect(shortcut, path)
-            if better.sources or (isinstance(effect, Unwritten) and isinstance(better, Computed)):
+            fills_more = better.sources or (isinstance(effect, Unwritten) and isinstance(better, Computed))
+            if fills_more and (result := self.route_finder.judge(shortcut, version, path)) is not TrialResult.FAILS:
                 composed = shortcut
                 effect = better
+                is_assumed = result is TrialResult.PARTIAL
         if stored is None and not effect.sources and self._takes_other_spelling(path, composed):
             return ColumnSource(Unwritten(), ())
         if stored is None and isinstance(effect, Unwritten):
@@ -101,11 +106,13 @@ class SourceFinder:
 
         is_optional = isinstance(effect, Computed) and self._is_optional(path, composed)
         route = composed.route if composed.can_run else None
-        source = ColumnSource(effect, route, composed.record, is_optional=is_optional)
+        source = ColumnSource(effect, route, composed.record, is_optional=is_optional, is_assumed=is_assumed)
         wanted = None if self.columns is None else record_to_folded(self.columns).get(fold(column))
         if wanted is None:
             return source
-        return self._copy_decimal(path, source, bound, wanted) or self._copy_number(source, bound, wanted) or source
+        return (
+            self._copy_decimal(path, source, bound, wanted) or self._copy_number(path, source, bound, wanted) or source
+        )
 
     def _takes_other_spelling(self, path: Path, composed: ComposedRoute) -> bool:
         """Whether a column that the route leaves empty may take a stored field whose name differs only in case."""
@@ -119,28 +126,38 @@ class SourceFinder:
             return False
         return path not in self._stored or self.fits(self._record, composed.record, path)
 
-    def _passes_by_name(self, path: Path, composed: ComposedRoute, effect: Effect, stored: Field, bound: Field) -> bool:
-        """Whether the stored field fills the column, in place of the effect of the route."""
+    def _pass_by_name(
+        self, path: Path, composed: ComposedRoute, effect: Effect, stored: Field, bound: Field
+    ) -> ColumnSource | None:
+        """Return the stored field as the source, if it fills the column in place of the effect of the route."""
         if not (self.prefers_stored or composed.is_detour):
-            return False
+            return None
+        by_name = ColumnSource(Copy(path), ())
         is_table = self.asked is not None
         if not self.fits(self._record, composed.record, path):
             # Where no step converts it, the conflict of units or shapes stays, and is an error.
             is_unconverted = effect == Copy(path) and units_differ(stored.notes.units, bound.notes.units)
-            return is_table and (is_unconverted or self._is_forgotten(path, composed.route))
+            return by_name if is_table and (is_unconverted or self._is_forgotten(path, composed.route)) else None
         if not self._exists_along(path, self.route_finder.entry):
-            return True  # no step speaks of this field of an unlinked type
+            return by_name  # no step speaks of this field of an unlinked type
 
-        is_empty = not effect.sources
-        match find_equivalence(self.graph, composed.route, path):
+        is_empty = is_dropped(effect, self._record, bound)
+        meanings = self.route_finder.meanings.along(composed.route)
+        equivalence, is_partial = meanings.compare(path)
+        if is_partial and not is_empty:
+            return None
+        match equivalence:
             case Equivalence.SAME:
-                return is_table or composed.is_detour or not _may_replace_values(effect, stored)
+                # A table shows all values of such a field. A reader's type gets only those that its steps let through.
+                passes = is_table or composed.is_detour or not _may_replace_values(effect, stored)
+                passes = passes and (is_table or is_empty or not meanings.limits(path))
             case Equivalence.INTERRUPTED:
-                return composed.is_detour and (is_empty or units_match(stored.notes.units, bound.notes.units))
+                passes = composed.is_detour and (is_empty or units_match(stored.notes.units, bound.notes.units))
             case Equivalence.REBUILT:
-                return is_empty and record_to_shape(self._record) == record_to_shape(composed.record)
+                passes = is_empty and record_to_shape(self._record) == record_to_shape(composed.record)
             case Equivalence.REDEFINED:
-                return False
+                passes = False
+        return by_name._replace(is_assumed=is_partial) if passes else None
 
     def _is_forgotten(self, path: Path, route: Route) -> bool:
         """Whether a written step leaves a field empty, although every version on the route has it."""
@@ -150,16 +167,19 @@ class SourceFinder:
     def _exists_along(self, path: Path, route: Route) -> bool:
         return all(path in record_to_fields(self.graph.known(step.target)) for step in route)
 
+    def _find_original(self, path: Path, source: ColumnSource) -> Path | None:
+        return self.route_finder.meanings.along(source.route or ()).find_original(path, source.effect.sources)
+
     def _copy_decimal(self, path: Path, source: ColumnSource, bound: Field, column: Field) -> ColumnSource | None:
         """Return a direct copy of a stored decimal, if the route would round off digits that the column can hold."""
         if not (source.route and source.reference) or count_decimals(column.notes) <= count_decimals(bound.notes):
             return None
-        origin = find_original(self.graph, source.route, path, source.effect.sources) or ()
+        origin = self._find_original(path, source) or ()
         if len(origin) != len(path) or self._stored[origin].notes.logical != column.notes.logical:
             return None
         return ColumnSource(Copy(origin), None, graft(source.reference, {path: Donor(self._record, origin)}))
 
-    def _copy_number(self, source: ColumnSource, bound: Field, column: Field) -> ColumnSource | None:
+    def _copy_number(self, path: Path, source: ColumnSource, bound: Field, column: Field) -> ColumnSource | None:
         """Return a direct copy of a stored number, if the route would copy it through a narrower type."""
         assigned = effect_to_assignment(source.effect)
         if not isinstance(assigned, Copy):
@@ -172,6 +192,8 @@ class SourceFinder:
         if stored is None or wanted is None or _to_number(bound) is None:
             return None
         if all(_holds(type_, stored) or _holds(type_, wanted) for type_ in types):
+            return None
+        if source.route and self._find_original(path, source) is None:  # a cast in a step narrows it on purpose
             return None
         number = wanted if wanted.kind is Kind.FLOAT else stored  # the column checks whole numbers
         if source.is_optional and not _holds(wanted, number):

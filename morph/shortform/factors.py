@@ -27,6 +27,9 @@ class Scale(NamedTuple):
     def invert(self) -> Scale:
         return Scale(1 / self.factor, -self.offset / self.factor)
 
+    def then(self, other: Scale) -> Scale:
+        return Scale(self.factor * other.factor, self.offset * other.factor + other.offset)
+
 
 SAME = Scale()
 

@@ -18,11 +18,11 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
-from fractions import Fraction
 
 import ecode
 from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Record, Struct, references
 from morph.analysis.assignments import program_to_writes
+from morph.analysis.slots import declare_empty
 from morph.comparison.convertible import shape
 from morph.effects import (
     Computed,
@@ -37,10 +37,11 @@ from morph.effects import (
 )
 from morph.errors import MorphError
 from morph.field_map import fills_by_name
-from morph.linear import narrowest
+from morph.linear import constant_to_fraction, narrowest
 from morph.shortform.expressions import Mention, parse_formula, path_to_text, struct_of
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes, parse_fills
+from morph.shortform.shared_counts import list_unfilled
 from morph.shortform.writer import NO_SOURCE, STEP_LIMITS, ElementList, Fill, ProgramDraft, Take, fill_to_mentions
 from morph.twins import to_nullable_twin
 from morph.units import Path, field_at, units_differ
@@ -73,7 +74,11 @@ def invert_transform(
             raise MorphError("MORPH_BAD_TRANSFORM", reason, new.name, "write a transform to the newer type")
     inverse = compile_upgrade(draft, source, new)
     strict = draft.find_lost_nulls(inverse)
-    return compile_upgrade(*draft_upgrade(old, new, fills, strict), new) if strict else inverse
+    if strict:
+        draft, source = draft_upgrade(old, new, fills, strict)
+        inverse = compile_upgrade(draft, source, new)
+    lost = list_unfilled(inverse)  # they share a count with other arrays, and would get that many zeros
+    return compile_upgrade(draft, source, new, lost) if lost else inverse
 
 
 def draft_upgrade(
@@ -96,13 +101,13 @@ def draft_upgrade(
     return ProgramDraft(source, new, fills, by_name=False, names=_NAMES, strict=strict), source
 
 
-def compile_upgrade(draft: ProgramDraft, source: Record, new: Record) -> ecode.Program:
-    """Raises MORPH_BAD_TRANSFORM."""
+def compile_upgrade(draft: ProgramDraft, source: Record, new: Record, empty: Collection[Path] = ()) -> ecode.Program:
+    """Readers get null for the arrays that are `empty`. Raises MORPH_BAD_TRANSFORM."""
     if draft.uses_twins:
         source, new = to_nullable_twin(source), to_nullable_twin(new)
     params = [ecode.Param(_NAMES[0], source), ecode.Param(_NAMES[1], new, ecode.Mode.OUT)]
     try:
-        return ecode.compile(draft.render(), params, None, limits=STEP_LIMITS)
+        return ecode.compile(declare_empty(draft.render(), empty), params, None, limits=STEP_LIMITS)
     except ecode.EcodeError as error:
         hint = error.hint or "`from` is the old record, `to` the new one"
         reason = f"the upgrade does not compile: {error.summary}"
@@ -199,13 +204,7 @@ def _invert(effect: Copy | Linear, old: Field, new: Field | None) -> Scale | Non
         return None if units_differ(old.notes.units, new.notes.units) else SAME
     if want.kind is not Kind.FLOAT or not effect.factor or not math.isfinite(effect.factor + effect.offset):
         return None
-    return Scale(_to_fraction(effect.factor), _to_fraction(effect.offset)).invert()
-
-
-def _to_fraction(number: float) -> Fraction:
-    """The number that a constant stands for: 1.8 is 9/5, and 0.5555555555555556 is 5/9."""
-    simple = Fraction(number).limit_denominator(10**6)
-    return simple if math.isclose(simple, number, rel_tol=4e-16) else Fraction(repr(number))
+    return Scale(constant_to_fraction(effect.factor), constant_to_fraction(effect.offset)).invert()
 
 
 def _leave_out(lacking: Collection[Path], fills: Mapping[Path, Fill], old: Record, new: Record) -> dict[Path, Fill]:

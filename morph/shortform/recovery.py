@@ -126,6 +126,11 @@ def find_outermost(program: Program, *, enters_blocks: bool = False) -> dict[Pat
     return assignments
 
 
+def ends_in_block(program: Program) -> bool:
+    """Whether its last statement is a block, as that which holds a user's code in a generated program."""
+    return any(isinstance(last, syntax.Block) for last in _parse(program).items[-1:])
+
+
 def count_writes(program: Program) -> Counter[Path]:
     """Count the places that write each field, apart from those that only pass on a null."""
     return Counter(write.path for write in program_to_writes(program.checked) if write.null_with is None)

@@ -19,6 +19,7 @@ from itertools import count
 from typing import TypeAlias
 
 from ecode import Limits, Program
+from ecode.syntax.lexer import Lexer
 from ecode.syntax_to_typed.record_types import qualify_struct
 from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, references
 from morph.analysis.slots import FOR_NULLABLE_TWINS
@@ -149,6 +150,12 @@ class ProgramDraft:
         declarations = list(self._variables.values())
         body = [_INDENT + line for line in (*declarations, *self._lines, *[block] * bool(block))]
         return FOR_NULLABLE_TWINS * self.uses_twins + "\n".join([*head, "{", *body, "}"])
+
+    def render_before(self, program: Program) -> str:
+        """The text of a program that runs this draft, and then another program between the same records."""
+        lexer = Lexer(program.source, (), Limits().nesting)
+        opening_brace = next(iter(lexer))
+        return self.render(f"{program.source[opening_brace.at :].rstrip()}\n", lexer.includes)
 
     def find_lost_nulls(self, program: Program) -> set[Path]:
         """The numbers in which a null would become zero, given the compiled draft. Readers keep the nulls of copies and

@@ -30,8 +30,10 @@ import logging
 from collections.abc import Mapping
 from copy import copy
 from dataclasses import replace
+from itertools import product
 from typing import TYPE_CHECKING
 
+from morph.meanings.table import Certainty
 from morph.versions import record_to_shape
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
@@ -235,7 +237,10 @@ def warn_if_superseded(channel: Channel, seen: ChannelInfo, handlers: Handlers |
             f"{before} of its handle"
         )
         hint = f"to keep {before}, give the handler its type, or subscribe on {spell_handle(seen, named)}"
-        report_doubt(Doubt("PBIO_VERSION_MOVED", reason, hint, fields[0], versions), channel.space.strict, log=log)
+        is_new = not find_redefined(seen, named, store, Certainty.ESTABLISHED)
+        report_doubt(
+            Doubt("PBIO_VERSION_MOVED", reason, hint, fields[0], versions, is_new=is_new), channel.space.strict, log=log
+        )
 
 
 def warn_if_moved(channel: Channel, seen: ChannelInfo, handlers: Handlers | None, subscriber: str | None) -> None:
@@ -254,7 +259,8 @@ def warn_if_moved(channel: Channel, seen: ChannelInfo, handlers: Handlers | None
     own = channel.info.as_of(seen.format)
     if stored is None or stored.format is None or stored.format not in own.earlier:
         return
-    if fields := [*find_redefined(own, stored.format, space.formats), *list_lost(own, stored.format, space.formats)]:
+    lost = list_lost(own, stored.format, space.formats)
+    if fields := [*find_redefined(own, stored.format, space.formats), *lost]:
         before, now = versions = name_versions(own, space.formats, stored.format, own.format)
         reason = (
             f"the handle of evolve_channel moves the subscriber {subscriber!r} from {before} to {now}, in which "
@@ -264,7 +270,10 @@ def warn_if_moved(channel: Channel, seen: ChannelInfo, handlers: Handlers | None
             f"give the handler its type, or subscribe on {spell_handle(own, stored.format)} for {before}, "
             f"or on {spell_handle(own, own.format)} for {now}"
         )
-        report_doubt(Doubt("PBIO_VERSION_MOVED", reason, hint, fields[0], versions), space.strict, log=log)
+        is_new = not (lost or find_redefined(own, stored.format, space.formats, Certainty.ESTABLISHED))
+        report_doubt(
+            Doubt("PBIO_VERSION_MOVED", reason, hint, fields[0], versions, is_new=is_new), space.strict, log=log
+        )
 
 
 def doubt_plain_type(info: ChannelInfo, type_: AnyType, store: FormatStore) -> Doubt | None:
@@ -278,9 +287,9 @@ def doubt_plain_type(info: ChannelInfo, type_: AnyType, store: FormatStore) -> D
     if version is None or version.id.hex() not in info.types:
         return None
     first = version.id.hex()
-    for other in reversed(info.as_of(first).later):
+    for certainty, other in product((Certainty.ESTABLISHED, Certainty.POSSIBLE), reversed(info.as_of(first).later)):
         has_type = record_to_shape(stored_format(other, store).record) == record_to_shape(version.record)
-        if has_type and (fields := find_redefined(info.as_of(other), first, store)):
+        if has_type and (fields := find_redefined(info.as_of(other), first, store, certainty)):
             earlier, later = versions = name_versions(info, store, first, other)
             reason = (
                 f"the type fits both {earlier} and {later} of {info.name!r}, in which {', '.join(fields)} has "
@@ -290,7 +299,8 @@ def doubt_plain_type(info: ChannelInfo, type_: AnyType, store: FormatStore) -> D
                 f"leave the type out to change only keep, and take the handle from {spell_handle(info, other)} for "
                 f"{later}, or from {spell_handle(info, first)} for {earlier}"
             )
-            return Doubt("PBIO_VERSION_MOVED", reason, hint, fields[0], versions)
+            is_new = certainty is not Certainty.ESTABLISHED
+            return Doubt("PBIO_VERSION_MOVED", reason, hint, fields[0], versions, is_new=is_new)
     return None
 
 

@@ -11,6 +11,7 @@ from functools import cache, cached_property, lru_cache
 
 from morph import Route
 from morph.matcher import Matcher
+from morph.meanings.table import Certainty
 from morph.resolution import Verdict
 from morph.units import NO_UNITS, Path, record_to_leaves
 from pbio_spark.channels.log.state import ChannelInfo
@@ -99,7 +100,13 @@ class ChannelVersions:
         """Whether events take the steps to each version, or need none."""
         return self.only_adds(self.formats[0], self.formats[-1]) or bool(self.find_relative(form) or self._join(form))
 
-    def list_redefined(self, first: Format, second: Format, paths: Collection[Path] | None = None) -> list[Path]:
+    def list_redefined(
+        self,
+        first: Format,
+        second: Format,
+        paths: Collection[Path] | None = None,
+        certainty: Certainty = Certainty.POSSIBLE,
+    ) -> list[Path]:
         """The fields, of all or of some, that have one name and two meanings in two versions, such as two units.
 
         Subscribers get no value across a version that lacks a field, so such a gap changes its meaning too.
@@ -107,7 +114,7 @@ class ChannelVersions:
         if self.only_adds(*sorted((first, second), key=self.number)):
             return []
         compared = record_to_leaves(first.record) if paths is None else paths
-        return sorted(self.known.list_redefined(second, first, compared, counts_gaps=True))
+        return sorted(self.known.list_redefined(second, first, compared, certainty, counts_gaps=True))
 
     def only_adds(self, old: Format, new: Format) -> bool:
         """Whether the evolutions from one version to a later one do nothing but add empty fields."""
@@ -131,7 +138,9 @@ class ChannelVersions:
         """The step of an unlinked type to the fullest version that it fills, in the meaning of the earliest."""
         if self.find_relative(form) or not (filled := self.find_filled(root := self.find_root(form))):
             return None
-        alike = (version for version in reversed(filled) if not self.list_redefined(filled[0], version))
+        alike = (
+            other for other in reversed(filled) if not self.list_redefined(filled[0], other, None, Certainty.SHOWN)
+        )
         return imply_step(max(alike, key=lambda version: len(record_to_leaves(version.record))), root)
 
     def _find_routes(self, form: Format) -> dict[Format, Route]:
@@ -207,10 +216,12 @@ def describe_event(
     return load_versions(lineage, store).describe([form], has_steps=has_steps)
 
 
-def find_redefined(info: ChannelInfo, earlier: str, store: FormatStore) -> list[str]:
+def find_redefined(
+    info: ChannelInfo, earlier: str, store: FormatStore, certainty: Certainty = Certainty.POSSIBLE
+) -> list[str]:
     """The fields that have another meaning in a channel's type than in its version with the ID `earlier`."""
     pair = stored_format(earlier, store), stored_format(info.format, store)
-    return [".".join(path) for path in load_versions(info.lineage, store).list_redefined(*pair)]
+    return [".".join(path) for path in load_versions(info.lineage, store).list_redefined(*pair, None, certainty)]
 
 
 def needs_step(old: Format, new: Format, store: FormatStore) -> bool:

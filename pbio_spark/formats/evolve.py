@@ -25,8 +25,8 @@ from ecode.syntax_to_typed.record_types import qualify_struct
 from ecode.types import Notes
 from morph import MorphError, compile_transform
 from morph.analysis.slots import FOR_NULLABLE_TWINS
-from morph.equivalence import means_same
 from morph.evolution.complete import complete_transform
+from morph.meanings.frozen import seems_same
 from morph.shortform.exact import ScaleDoubt
 from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.inverse import draft_upgrade, find_field
@@ -169,7 +169,7 @@ def _redefines_ancestor(form: Format, ancestors: Sequence[Format]) -> bool:
     history = formats_to_history((form, *ancestors))
     routes = history.find_routes(form.id.hex())
     try:
-        return not all(means_same(history.graph, route) for version, route in routes.items() if version.shape == shape)
+        return not all(seems_same(history.graph, route) for version, route in routes.items() if version.shape == shape)
     except MorphError:  # a program on the way cannot be analysed, which its readers report
         return False
 

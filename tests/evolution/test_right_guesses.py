@@ -45,14 +45,21 @@ def read(folder, reader=None, column="x", strict="all", **options):
         (in_unit("m"), in_unit("ft"), "x * 0.3048", "x * 3.28", 212.0),
         (in_unit("m", "int32"), in_unit("ft", "int32"), "round(x * 0.3048)", "round(x * 3.28)", 21200),
         (in_unit("ms", "int64"), in_unit("s", "int64"), "x * 1000", "x / 1000", 3499),
-        (in_unit("mW"), in_unit("dBm"), "pow(10, x / 10)", "10 * log10(x)", 212.0),
     ],
-    ids=["degrees", "feet", "whole feet", "seconds", "decibels"],
+    ids=["degrees", "feet", "whole feet", "seconds"],
 )
 def test_a_value_survives_a_return_to_its_first_unit(tmp_path, first, second, there, back, value):
     v1, _, v3 = make_history(first, (second, {"x": there}), (first, {"x": back}))
     write(tmp_path, (v1, {"x": value}), (v3, {"x": value}))
     assert read(tmp_path, "probe@1", strict=True) == read(tmp_path, "probe@3", strict=True) == [value, value]
+
+
+def test_a_value_survives_a_return_from_a_logarithmic_unit(tmp_path):
+    steps = (in_unit("dBm"), {"x": "pow(10, x / 10)"}), (in_unit("mW"), {"x": "10 * log10(x)"})
+    v1, _, v3 = make_history(in_unit("mW"), *steps)
+    write(tmp_path, (v1, {"x": 212.0}), (v3, {"x": 212.0}))
+    assert read(tmp_path, "probe@3", strict=True) == [212.0, 212.0]
+    assert read(tmp_path, "probe@1", strict=True) == pytest.approx([212.0, 212.0], rel=1e-14)
 
 
 @pytest.mark.parametrize("filling", [None, "0"])

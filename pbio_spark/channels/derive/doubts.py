@@ -12,8 +12,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from morph.equivalence import find_original
-from morph.units import record_to_leaves
+from morph.meanings.frozen import seems_to_arrive
+from morph.meanings.table import Certainty
+from morph.units import Path, record_to_leaves
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.log.state import ChannelInfo
@@ -54,7 +55,9 @@ def doubt_new_code(
         f"derive a channel under a new name, from a handle that names the version: {spell_handle(seen, used)} for "
         f"{before}, or {spell_handle(seen, seen.format)} for {now}"
     )
-    return Doubt("PBIO_TWO_MEANINGS", reason, hint, fields[0], versions)
+    return Doubt(
+        "PBIO_TWO_MEANINGS", reason, hint, fields[0], versions, is_new=not reads_redefined(seen, used, code, store)
+    )
 
 
 def doubt_old_handle(name: str, seen: ChannelInfo, held: str, code: Derivation, store: FormatStore) -> Doubt | None:
@@ -73,7 +76,9 @@ def doubt_kept_code(name: str, seen: ChannelInfo, named: str, code: Derivation, 
         f"this program's {own}"
     )
     hint = f"if the code is meant for {own}, give it a new name; else use {spell_handle(seen, seen.format)}"
-    return Doubt("PBIO_TWO_MEANINGS", reason, hint, fields[0], versions)
+    return Doubt(
+        "PBIO_TWO_MEANINGS", reason, hint, fields[0], versions, is_new=not reads_redefined(seen, named, code, store)
+    )
 
 
 def doubt_state(
@@ -88,9 +93,12 @@ def doubt_state(
     old, new = codes
     if used == seen.format or used not in seen.lineage:
         return None
-    fields = [field for field in _list_redefined(seen, used, old, store) if _mentions(new, field)]
-    fields += [field for field in _list_converted(seen, used, store) if _mentions(old, field)]
-    if not fields:
+
+    def list_stale(certainty: Certainty) -> list[str]:
+        redefined = [field for field in _list_redefined(seen, used, old, store, certainty) if _mentions(new, field)]
+        return redefined + [field for field in _list_converted(seen, used, store, certainty) if _mentions(old, field)]
+
+    if not (fields := list_stale(Certainty.POSSIBLE)):
         return None
     before, now = versions = name_versions(seen, store, used, seen.format)
     reason = (
@@ -98,28 +106,38 @@ def doubt_state(
         f"and reads other meanings in {now}"
     )
     hint = "declare other state, which starts anew, or derive a channel under a new name"
-    return Doubt("PBIO_STALE_STATE", reason, hint, fields[0], versions)
+    return Doubt("PBIO_STALE_STATE", reason, hint, fields[0], versions, is_new=not list_stale(Certainty.ESTABLISHED))
 
 
 def reads_redefined(seen: ChannelInfo, other: str, code: Derivation, store: FormatStore) -> bool:
-    """Whether code mentions a field that has another meaning in another version of its parent."""
-    return bool(_list_redefined(seen, other, code, store))
+    """Whether code mentions a field that has, by an established change, another meaning in another version."""
+    return bool(_list_redefined(seen, other, code, store, Certainty.ESTABLISHED))
 
 
-def _list_redefined(seen: ChannelInfo, other: str, code: Derivation, store: FormatStore) -> list[str]:
+def _list_redefined(
+    seen: ChannelInfo, other: str, code: Derivation, store: FormatStore, certainty: Certainty = Certainty.POSSIBLE
+) -> list[str]:
     if other == seen.format or other not in seen.lineage:
         return []
-    return [field for field in find_redefined(seen, other, store) if _mentions(code, field)]
+    return [field for field in find_redefined(seen, other, store, certainty) if _mentions(code, field)]
 
 
-def _list_converted(seen: ChannelInfo, earlier: str, store: FormatStore) -> list[str]:
+def _list_converted(seen: ChannelInfo, earlier: str, store: FormatStore, certainty: Certainty) -> list[str]:
     """The fields of an earlier version that the seen one lacks, and has not merely renamed."""
     if not (lost := list_lost(seen, earlier, store)):
         return []
     history = load_versions(seen.lineage, store).known.history
     route = history.find_routes(seen.format).get(history.version_of(earlier), ())
     fields = record_to_leaves(history.graph.known(seen.format))
-    return [field for field in lost if find_original(history.graph, route, tuple(field.split(".")), fields) is None]
+
+    def is_renamed(path: Path) -> bool:
+        if not route:
+            return path in fields
+        if certainty is Certainty.ESTABLISHED:
+            return any(seems_to_arrive(history.graph, route, origin, path) for origin in fields)
+        return history.meanings.along(route).find_original(path, fields) is not None
+
+    return [field for field in lost if not is_renamed(tuple(field.split(".")))]
 
 
 def _mentions(code: Derivation, field: str) -> bool:

@@ -15,6 +15,7 @@ from ecode.types import Field, Record, references
 from morph import Rejection, field_fits
 from morph.evolution.edits import Insert, Move, Update, edit_script
 from morph.explain import FIELDS_SHOWN
+from morph.meanings.table import Certainty
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
@@ -136,7 +137,7 @@ class Admission:
             filled = versions.find_filled(versions.find_root(form)) or versions.find_filled(form)
             version, *others = filled or versions.formats[-1:]
             for other in others:
-                if paths := versions.list_redefined(version, other):
+                if paths := versions.list_redefined(version, other, None, Certainty.ESTABLISHED):
                     raise ambiguity_to_error(channel, versions, Ambiguity(tuple(paths), version, other), _LINK)
         catalogue = Catalogue([form, version, *versions.describe([form])], self.formats)
         wanted = find_alias(version, with_history(form, self.formats.get))

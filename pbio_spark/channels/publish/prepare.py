@@ -137,7 +137,7 @@ class Preparer:
         key = info.id, info.types, binding or self.bind(info)
         if key not in self._row_versions:
             versions = load_versions(info.types, self._formats)
-            self._row_versions[key] = RowVersions(info, versions, key[-1], self._writer_of)
+            self._row_versions[key] = RowVersions(info, versions, key[-1], self._writer_of, self.report)
         return self._row_versions[key]
 
     def _writer_of(self, form: Format) -> RowWriter:

@@ -19,7 +19,9 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
+from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.admission import ambiguity_to_error
@@ -76,10 +78,12 @@ class RowVersions:
         versions: ChannelVersions,
         binding: HandleVersion,
         writer_of: Callable[[Format], RowWriter],
+        report: Callable[[Doubt, str], None],
     ) -> None:
         by_id = {version.id.hex(): version for version in versions.formats}
         self.own = by_id.get(binding.version, versions.formats[-1])
         self._channel, self._versions, self._writer_of = info.name, versions, writer_of
+        self._report = report
         is_open = binding.knows_earlier or not binding.is_named
         earlier = versions.formats[: versions.number(self.own) - 1] if is_open else ()
         likely = (*(version for version in earlier if version.id.hex() not in info.skipped), self.own)
@@ -156,14 +160,15 @@ class RowVersions:
         fitting = sorted(
             choice.fitting, key=lambda form: (form not in tagged, _count_other_types(schema, form), form != self.own)
         )
-        if self._means_own(rows, fitting):
+        if is_settled := self._means_own(rows, fitting):
             meant = self.own
         elif choice.ambiguity is None:
             meant = next(form for form in fitting if form in choice.versions)
         else:
             meant = self._decide_by_tags(schema, fitting, choice.ambiguity)
         for form in fitting:
-            if not (redefined := self._versions.list_redefined(meant, form)):
+            if not (redefined := self._versions.list_redefined(meant, form, None, Certainty.ESTABLISHED)):
+                self._doubt_rivals(rows.untagged, () if is_settled else (form, *choice.versions))
                 return form
         hint = f"give all columns of the version that you mean, or {self._suggest_name(form)}"
         raise ambiguity_to_error(self._channel, self._versions, Ambiguity(tuple(redefined), meant, form), hint)
@@ -214,10 +219,24 @@ class RowVersions:
         choice = choose_version(RowEvidence(paths, units, is_partial=True), self._latest_first, self._preferred)
         if choice.ambiguity is not None or not choice.versions:
             return choice._replace(versions=choice.versions or (self.own,))
+        self._doubt_rivals(paths, choice.versions)
         best = choice.versions[0]
         complete = [form for form in dict.fromkeys((best, *choice.fitting)) if is_complete(paths, form)]
-        alike = tuple(form for form in complete if not self._versions.list_redefined(best, form, paths))
+        alike = tuple(
+            form for form in complete if not self._versions.list_redefined(best, form, paths, Certainty.SHOWN)
+        )
         return choice._replace(versions=alike or (best,))
+
+    def _doubt_rivals(self, paths: Collection[Path], versions: Sequence[Format]) -> None:
+        """Rows become the first of some versions, between which no change of meaning is established."""
+        if ambiguity := find_ambiguity(paths, self._latest_first, versions, Certainty.POSSIBLE):
+            error = self._refuse(ambiguity)
+            column = ".".join(ambiguity.paths[0])
+            outcome = f"They are stored as {self._versions.label(versions[0])}"
+            doubt = Doubt(
+                "PBIO_AMBIGUOUS_VERSION", error.reason, error.hint or "", column, is_new=True, outcome=outcome
+            )
+            self._report(doubt, self._channel)
 
     def _decide(self, versions: Sequence[Format], paths: Collection[Path]) -> Format:
         """The first of some versions, if they agree in meaning. Raises PBIO_REJECTED."""

@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
+from morph.meanings.table import Certainty
 from morph.units import record_to_leaves
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.channels.versions import ChannelVersions
@@ -43,10 +44,12 @@ def heed_tags(columns: pa.Schema, chosen: Format, versions: ChannelVersions) -> 
     if not tags.formats or set(tags.formats.values()) == {chosen}:
         return TagVerdict()
     conflict = tags.find_conflict(chosen, versions.known.formats)
-    if conflict is None:
+    if conflict is None or conflict.change is Certainty.POSSIBLE:
         # A step may have renamed a field, which the columns then lack.
         is_renamed = tags.are_believed and bool(list_missing(chosen, columns))
-        return TagVerdict(_find_source(tags, columns, chosen, versions) if is_renamed else None)
+        source = _find_source(tags, columns, chosen, versions) if is_renamed else None
+        if conflict is None or source is not None:
+            return TagVerdict(source)
     hint = _suggest(tags, conflict, chosen, versions)
     if not conflict.trust.is_believed or not conflict.is_certain:
         return TagVerdict(None, conflict, conflict.to_doubt(hint))
@@ -72,7 +75,7 @@ def judge_named(columns: pa.Schema, named: Format, versions: ChannelVersions) ->
     """For columns whose version the writer has named. That is a doubt only if their values cannot have changed."""
     tags = ColumnTags(columns)
     conflict = tags.find_conflict(named, versions.known.formats) if tags.formats and tags.are_believed else None
-    if conflict is None or not conflict.is_certain:
+    if conflict is None or not (conflict.is_certain or conflict.change is Certainty.POSSIBLE):
         return TagVerdict()
     return TagVerdict(None, conflict, conflict.to_doubt(NAME_ONE_VERSION))
 
@@ -95,7 +98,7 @@ def _find_source(tags: ColumnTags, columns: pa.Schema, chosen: Format, versions:
         return None
     leaves = record_to_leaves(source.record)
     computed = [path for path in leaves if path[0] in columns.names and path[:1] not in tags.formats]
-    return None if known.list_redefined(source, chosen, computed) else source
+    return None if known.list_redefined(source, chosen, computed, Certainty.ESTABLISHED) else source
 
 
 def _is_converted(source: Format, chosen: Format, conflict: TagConflict, versions: ChannelVersions) -> bool:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
+from morph.meanings.table import Certainty
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError, path_to_text
@@ -118,7 +119,9 @@ class ChannelColumns:
         """Raise PBIO_CANNOT_MERGE if a query with code uses a field in conflict, in the code or as a column."""
         if code := _join_code(request):
             columns = set(list_columns(_find_needed(request)))
-            for path, version, _ in conflicts:
+            for path, version, other in conflicts:
+                if not self.known.list_redefined(version, other, [path], Certainty.ESTABLISHED):
+                    continue  # `find_doubt` has it
                 is_column = path[0] in request.selection.schema.names
                 may_be_read = request.transform is not None or is_among(path, columns)
                 if is_mentioned(code, path[-1]) or (is_column and may_be_read):

@@ -10,6 +10,7 @@ from typing import Annotated, Any, TypeAlias
 import msgspec
 import pyarrow as pa
 
+from morph.meanings.table import Certainty
 from morph.units import Units, record_to_leaves
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
@@ -93,7 +94,9 @@ def keep_types(log: ChannelLog, types: KeptTypes, *, is_projection: bool) -> boo
     has_returned = False
     for info in list(log.infos.values()):
         kept = types.as_read(info)
-        if paths := find_redefined(info, kept.format, log.space.formats):
+        # With inferred columns, a change that is not established lets the stream go on, with a doubt.
+        certainty = Certainty.SHOWN if is_projection else Certainty.ESTABLISHED
+        if paths := find_redefined(info, kept.format, log.space.formats, certainty):
             if not is_projection:
                 reason = (
                     f"the type of the channel {info.name!r} has evolved since this stream last ran, and gives a column "
@@ -124,7 +127,8 @@ def keep_bound(log: ChannelLog, types: KeptTypes, *, is_projection: bool) -> dic
     if kept and not is_projection:
         columns = ChannelColumns(log.infos.values(), log.space.formats, set(kept.values()))
         inferred = StreamMeanings.of(bound=columns.bind())
-        for change in StreamMeanings.of(bound=kept).compare(inferred, columns.known.formats):
+        changes = StreamMeanings.of(bound=kept).compare(inferred, columns.known.formats)
+        for change in (change for change in changes if not change.is_new):
             reason = "the channels of this stream now give a column another unit or meaning than when it last ran"
             raise _refuse_restart(reason, change.path[0], change.old.id.hex(), change.new.id.hex())
     return kept
@@ -143,7 +147,8 @@ def find_outdated_tag(kept: Format, inferred: Format, catalogue: Catalogue) -> D
     if inferred == kept:
         return None
     known = link_aliases(catalogue.with_stored())
-    for change in StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), known):
+    changes = StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), known)
+    for change in sorted(changes, key=lambda change: change.is_new):
         return change.doubt_tag("PBIO_TAG_CONFLICT", f"give readerFormat={KnownVersions(known).name(kept)}")
     return None
 

@@ -27,9 +27,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
+from itertools import product
 from typing import NamedTuple
 
 from ecode.types import Basic, Kind, Record
+from morph.meanings.table import Certainty
 from morph.twins import is_nullable
 from morph.units import Path, record_to_fields, record_to_leaves, units_match
 from pbio_spark.formats import Format
@@ -46,7 +48,7 @@ class VersionList(NamedTuple):
     """
 
     formats: tuple[Format, ...]
-    list_redefined: Callable[[Format, Format, Collection[Path]], list[Path]]
+    list_redefined: Callable[[Format, Format, Collection[Path], Certainty], list[Path]]
     extensions: Collection[Format] = ()
 
 
@@ -72,6 +74,11 @@ class Ambiguity(NamedTuple):
     paths: tuple[Path, ...]
     first: Format
     second: Format
+    certainty: Certainty = Certainty.ESTABLISHED
+
+    @property
+    def is_new(self) -> bool:
+        return self.certainty is not Certainty.ESTABLISHED
 
 
 class VersionChoice(NamedTuple):
@@ -110,7 +117,7 @@ def nothing_contradicts(formats: Sequence[Format], question: _Question) -> Seque
     """A column in km is no version in metres, and `load` that was read as version 2 is not version 1."""
     rows, versions = question.rows, question.versions
     allowed = (form for form in formats if not rows.has_other_unit(form.record))
-    return [form for form in allowed if find_tag_conflict(rows, versions, form) is None]
+    return [form for form in allowed if find_tag_conflict(rows, versions, form, Certainty.SHOWN) is None]
 
 
 def names_decide(formats: Sequence[Format], question: _Question) -> Sequence[Format]:
@@ -180,23 +187,39 @@ def _apply(
     return tuple(formats), reason
 
 
-def find_ambiguity(paths: Collection[Path], versions: VersionList, formats: Sequence[Format]) -> Ambiguity | None:
-    """Two of some formats that disagree on some fields. Each field is compared with the first format that has it."""
+def find_ambiguity(
+    paths: Collection[Path],
+    versions: VersionList,
+    formats: Sequence[Format],
+    certainty: Certainty = Certainty.ESTABLISHED,
+) -> Ambiguity | None:
+    """Two of some formats that disagree on some fields. Each field is compared with the first format that has it.
+
+    Only an established ambiguity has a say in the choice of a version. Any other is a new doubt.
+    """
     for place, first in enumerate(formats):
         for second in formats[place + 1 :] if paths else ():
-            if redefined := versions.list_redefined(first, second, paths):
-                return Ambiguity(tuple(redefined), first, second)
+            if redefined := versions.list_redefined(first, second, paths, certainty):
+                return Ambiguity(tuple(redefined), first, second, certainty)
         paths = [path for path in paths if path not in record_to_fields(first.record)]
     return None
 
 
-def find_tag_conflict(rows: RowEvidence, versions: VersionList, form: Format) -> Ambiguity | None:
-    """Columns that mean something else in a format than in the version that they were read as, which comes first."""
+def find_tag_conflict(
+    rows: RowEvidence, versions: VersionList, form: Format, least: Certainty = Certainty.POSSIBLE
+) -> Ambiguity | None:
+    """Columns that mean something else in a format than in the version that they were read as, which comes first.
+
+    The most certain conflict is the one that counts.
+    """
     tags = dict(rows.tags)
+    changed = {}
     for tag in dict.fromkeys(tags.values()):
         paths = [path for path in record_to_leaves(tag.record) if tags.get(path[:1]) == tag]
-        if redefined := versions.list_redefined(tag, form, paths):
-            return Ambiguity(tuple(redefined), tag, form)
+        changed[tag] = versions.list_redefined(tag, form, paths, least)
+    for certainty, tag in product(reversed(Certainty), changed):
+        if redefined := versions.list_redefined(tag, form, changed[tag], certainty):
+            return Ambiguity(tuple(redefined), tag, form, certainty)
     return None
 
 

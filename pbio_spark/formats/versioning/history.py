@@ -12,15 +12,15 @@ True
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 
 from ecode.types import Record
 from morph import MorphError, compile_transform
 from morph.effects import Computed, programs_to_effects
-from morph.equivalence import Equivalence, find_equivalences, means_same
 from morph.history import History
+from morph.meanings.frozen import Equivalence, seems_same
+from morph.meanings.table import Certainty
 from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.transforms import Route, record_to_meaning
@@ -129,21 +129,30 @@ class KnownVersions:
         return Binder(self.history, ReaderSpec()).find_joined(key)
 
     def list_redefined(
-        self, first: Format, second: Format, paths: Iterable[Path], *, counts_gaps: bool = False
+        self,
+        first: Format,
+        second: Format,
+        paths: Iterable[Path],
+        certainty: Certainty = Certainty.POSSIBLE,
+        *,
+        counts_gaps: bool = False,
     ) -> list[Path]:
         """Those of some fields that have one name and two meanings in two formats, by their units or by a step.
 
         Args:
+            certainty: the least that counts. A doubt is new unless it has an established change.
             counts_gaps: whether a field that was dropped and added again has another meaning, too.
         """
-        return self._list_redefined(self.locate(first), self.locate(second), paths, counts_gaps=counts_gaps)
+        return self._list_redefined(self.locate(first), self.locate(second), paths, certainty, counts_gaps=counts_gaps)
 
-    def find_redefined(self, version: Version, other: Version, paths: Iterable[Path]) -> Path | None:
+    def find_redefined(
+        self, version: Version, other: Version, paths: Iterable[Path], certainty: Certainty = Certainty.POSSIBLE
+    ) -> Path | None:
         """The first field that `list_redefined` gives for two versions."""
-        return next(iter(self._list_redefined(version, other, paths, counts_gaps=False)), None)
+        return next(iter(self._list_redefined(version, other, paths, certainty, counts_gaps=False)), None)
 
     def _list_redefined(
-        self, version: Version, other: Version, paths: Iterable[Path], *, counts_gaps: bool
+        self, version: Version, other: Version, paths: Iterable[Path], certainty: Certainty, *, counts_gaps: bool
     ) -> list[Path]:
         ours = record_to_leaves(version.shape)
         theirs = record_to_leaves(other.shape)
@@ -152,15 +161,12 @@ class KnownVersions:
             return []
         if version not in self._routes:
             self._routes[version] = self.history.find_routes(version.key)
-        equivalences = {}
-        with suppress(MorphError):  # readers report the program
-            equivalences = find_equivalences(self.history.graph, self._routes[version].get(other, ()), shared)
         unchanged = (Equivalence.SAME,) if counts_gaps else (Equivalence.SAME, Equivalence.INTERRUPTED)
+        changes = self.history.meanings.find_changes(self._routes[version].get(other, ()), shared, unchanged)
         return [
             path
             for path in shared
-            if equivalences.get(path, Equivalence.SAME) not in unchanged
-            or units_differ(ours[path].notes.units, theirs[path].notes.units)
+            if changes.get(path, 0) >= certainty or units_differ(ours[path].notes.units, theirs[path].notes.units)
         ]
 
     def rename(self, name: str, root: Version | None = None) -> dict[bytes, Format]:
@@ -195,7 +201,7 @@ class KnownVersions:
         if is_implied and not carries_implied_step(form):
             return None
         route = self.history.find_routes(form.id.hex()).get(self.locate(parent), ())
-        return parent if means_same(self.history.graph, route) else None
+        return parent if seems_same(self.history.graph, route) else None
 
     def _is_told_by(self, record: Record, version: Version | None) -> bool:
         """Whether a bare type means a version, in whichever order readers meet the files."""

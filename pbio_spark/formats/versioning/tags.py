@@ -21,6 +21,7 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
+from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
@@ -53,8 +54,9 @@ class TagConflict(NamedTuple):
         tag: a format of the version that it was read as.
         read_as, stored_as: the two versions, as `name@N`.
         trust: whether its values can have changed since the read.
-        is_certain: False if the column was computed beside others of that version, or if the histories have
-            different record names, so that only their fields link them.
+        is_certain: False if the column was computed beside others of that version, if the histories have different
+            record names, so that only their fields link them, or if the change of meaning is only possible.
+        change: how certain it is that the two versions differ.
     """
 
     path: Path
@@ -63,6 +65,7 @@ class TagConflict(NamedTuple):
     stored_as: str
     trust: Trust
     is_certain: bool = True
+    change: Certainty = Certainty.ESTABLISHED
 
     @property
     def column(self) -> str:
@@ -75,7 +78,8 @@ class TagConflict(NamedTuple):
         return f"the rows were read as {self.read_as}, and {self.column!r} may have another meaning in {self.stored_as}"
 
     def to_doubt(self, hint: str) -> Doubt:
-        return Doubt("PBIO_TAG_CONFLICT", self.reason, hint, self.column, (self.read_as, self.stored_as))
+        is_new = self.change is not Certainty.ESTABLISHED
+        return Doubt("PBIO_TAG_CONFLICT", self.reason, hint, self.column, (self.read_as, self.stored_as), is_new=is_new)
 
     def doubt_conversion(self, if_untouched: str, target_option: str) -> Doubt:
         """The doubt about converting the column by its tag, although the job may have converted it already.
@@ -152,7 +156,8 @@ class ColumnTags:
         versions = VersionList((), known.list_redefined)
         tagged = RowEvidence((), tags=tuple(pair for pair in related if pair[0] in self.formats))
         computed = RowEvidence((), tags=tuple(pair for pair in related if pair[0] not in self.formats))
-        conflict = find_tag_conflict(tagged, versions, target) or find_tag_conflict(computed, versions, target)
+        conflicts = (find_tag_conflict(rows, versions, target) for rows in (tagged, computed))
+        conflict = max(filter(None, conflicts), key=lambda found: found.certainty, default=None)
         if conflict is None:
             return None
         path = conflict.paths[0]
@@ -160,11 +165,11 @@ class ColumnTags:
         held = KnownVersions((*described, form))
         names = {one.name for one in held.select_relatives([form]).formats}
         has_same_name = any(are_one_name(own.name, name) for own in self.known.formats for name in names)
-        is_certain = has_same_name and path[:1] in self.formats
+        is_certain = has_same_name and path[:1] in self.formats and conflict.certainty > Certainty.POSSIBLE
         if form.id in self.known.by_id:  # the target may not know the beginning of its own history
             held = self.known
         trust = find_trust(self._schema.field(path[0]))
-        return TagConflict(path, tag, self.known.label(tag), held.label(form), trust, is_certain)
+        return TagConflict(path, tag, self.known.label(tag), held.label(form), trust, is_certain, conflict.certainty)
 
     def find_difference(self, other: ColumnTags) -> TagConflict | None:
         """A column that other rows have with another meaning."""

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from morph.meanings.table import Certainty
 from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, Units, record_to_leaves, units_differ
 from pbio_spark.base.doubts import Doubt
@@ -27,6 +28,7 @@ class Redefinition(NamedTuple):
     old: Format
     new: Format
     labels: tuple[str, str]
+    is_new: bool
 
     def doubt_tag(self, code: str, hint: str) -> Doubt:
         """Spark infers columns without the checkpoint, so their tags may name `new` while the rows keep `old`."""
@@ -35,7 +37,7 @@ class Redefinition(NamedTuple):
             f"the column {column!r} keeps the meaning of {self.labels[0]} in this stream, but its metadata names "
             f"another version, {self.labels[1]}, which a write may believe"
         )
-        return Doubt(code, reason, hint, column, self.labels)
+        return Doubt(code, reason, hint, column, self.labels, is_new=self.is_new)
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +72,8 @@ class StreamMeanings:
             new = later.versions.get(path, old)
             if new != old and among(old, new).list_redefined(new, old, [path]):
                 labels = among(old, new).history.labels
-                yield Redefinition(path, old, new, (labels[old.id.hex()], labels[new.id.hex()]))
+                is_new = not among(old, new).list_redefined(new, old, [path], Certainty.ESTABLISHED)
+                yield Redefinition(path, old, new, (labels[old.id.hex()], labels[new.id.hex()]), is_new)
 
 
 def paths_to_json(values: Iterable[tuple[Path, str]]) -> list[list[str]]:
@@ -95,7 +98,7 @@ def find_changes(
     converted = [path for path, unit in new_units.items() if units_differ(old_units.get(path), unit)]
     read = with_parents(columns)
     kept = {path: form for path, form in before.versions.items() if fold(path) in read}
-    redefined = {change.path: change.labels for change in StreamMeanings(kept).compare(after, known)}
+    redefined = {change.path: change for change in StreamMeanings(kept).compare(after, known)}
     for path in dict.fromkeys((*converted, *redefined)):
         column = ".".join(path)
         if path in converted:
@@ -105,7 +108,7 @@ def find_changes(
                 f"changes it to {new_units[path]!r}"
             )
         else:
-            labels = redefined[path]
+            labels = redefined[path].labels
             reason = (
                 f"the column {column!r} has meant the field of {labels[0]} in this stream; that of {labels[1]} has "
                 "another scale or meaning"
@@ -113,7 +116,8 @@ def find_changes(
         old = before.versions.get(path)
         keep = "state it in the schema" if old is None else f"give readerFormat={old.id.hex()}"
         hint = f"to keep the meaning, {keep}; to change it, use a new checkpoint, or run one batch with strict=false"
-        yield Doubt("PBIO_MEANING_CHANGED", reason, hint, column, labels)
+        is_new = path not in converted and redefined[path].is_new
+        yield Doubt("PBIO_MEANING_CHANGED", reason, hint, column, labels, is_new=is_new)
 
 
 def with_parents(columns: Iterable[Path]) -> set[Path]:

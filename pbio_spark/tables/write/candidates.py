@@ -13,6 +13,7 @@ from dataclasses import replace
 import pyarrow as pa
 
 from ecode.types import Record
+from morph.meanings.table import Certainty
 from morph.twins import count_nullable, without_nulls
 from morph.units import NO_UNITS, Path, record_to_fields
 from morph.versions import Version
@@ -93,11 +94,13 @@ class Candidates:
         """Columns that were read as a version in which they mean something else."""
         return find_tag_conflict(self._evidence, self._choices, self._format_of(version))
 
-    def find_ambiguity(self, versions: Iterable[Version]) -> Ambiguity | None:
+    def find_ambiguity(
+        self, versions: Iterable[Version], certainty: Certainty = Certainty.ESTABLISHED
+    ) -> Ambiguity | None:
         """Untagged columns on whose meaning some versions disagree, apart from those that a unit contradicts."""
         formats = (self._format_of(version) for version in dict.fromkeys(versions))
         allowed = [form for form in formats if not self._evidence.has_other_unit(form.record)]
-        return find_ambiguity(self._evidence.untagged, self._choices, allowed)
+        return find_ambiguity(self._evidence.untagged, self._choices, allowed, certainty)
 
     def has_types(self, version: Version) -> bool:
         """Whether the columns that are fields of a version have the types that a read of it gives."""

@@ -10,9 +10,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from contextlib import suppress
+from itertools import product
 
 import pyarrow as pa
 
+from morph.meanings.table import Certainty
 from morph.units import record_to_leaves
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import LimitError, PbioError
@@ -101,13 +103,13 @@ def find_unknown_origin(tags: ColumnTags, form: Format, target: WriteTarget) -> 
     settled = target.origin.columns.keys() if target.origin else ()
     stored = (record_to_leaves(other.record) for other in target.stored if other.name == form.name)
     unstated = {path for leaves in stored for path in leaves if path[0] not in settled and not leaves[path].notes.units}
-    for tag in dict.fromkeys(tags.formats.values()):
+    for certainty, tag in product((Certainty.ESTABLISHED, Certainty.POSSIBLE), dict.fromkeys(tags.formats.values())):
         paths = sorted(path for path in unstated if tags.meanings.get(path[:1]) == tag)
         earlier = (
             other for other in tags.known.formats if tags.known.locate(other) in tags.known.locate(tag).ancestors
         )
         for other in earlier if paths else ():
-            for path in tags.known.list_redefined(tag, other, paths)[:1]:
+            for path in tags.known.list_redefined(tag, other, paths, certainty)[:1]:
                 column, versions = ".".join(path), (tags.known.label(other), tags.known.label(tag))
                 reason = (
                     f"the column {column!r} has one meaning in {versions[0]} and another in {versions[1]}, and the "
@@ -118,5 +120,6 @@ def find_unknown_origin(tags: ColumnTags, form: Format, target: WriteTarget) -> 
                     f"read as the version that they have, such as readerFormat={tags.known.name(other)}; if that is "
                     f"{versions[1]}, confirm it once with writeFormat={confirmed}"
                 )
-                return Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, column, versions)
+                is_new = certainty is not Certainty.ESTABLISHED
+                return Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, column, versions, is_new=is_new)
     return None

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from morph.effects import Copy
+from morph.meanings.table import Certainty
 from morph.planning.columns import field_to_kind
 from morph.planning.planner import FormatPlanner
 from morph.planning.reader import ReaderSpec
@@ -40,7 +41,9 @@ def ambiguity_to_doubt(
         "wrong one"
     )
     remedies = " or ".join(suggest_version(columns.known.locate(form), columns) for form in formats)
-    return Doubt(code, reason, f"say which the rows have, with {remedies}", column, (first, second))
+    return Doubt(
+        code, reason, f"say which the rows have, with {remedies}", column, (first, second), is_new=ambiguity.is_new
+    )
 
 
 def suggest_version(version: Version, columns: Candidates) -> str:
@@ -170,7 +173,7 @@ def check_stored_variants(form: Format, target: WriteTarget) -> None:
     before, after = KnownVersions(target.remaining), KnownVersions((*target.remaining, form))
     for stored in (stored for stored in target.stored if not prior_ids(stored)):
         for carrier in before.find_carriers(stored)[:1]:
-            for path in after.list_redefined(carrier, stored, record_to_leaves(stored.record))[:1]:
+            for path in after.list_redefined(carrier, stored, record_to_leaves(stored.record), Certainty.SHOWN)[:1]:
                 reason = f"readers would take the stored rows of {before.label(stored)} for the new version"
                 hint = "read the rows as the version that the folder holds, or write them to a new folder"
                 raise PbioError("PBIO_HISTORY_CHANGED", reason, file=target.path, field=path_to_text(path), hint=hint)
@@ -193,7 +196,10 @@ def _keeps_meaning(
     for path in record_to_leaves(stored.shape):
         origin = origins.get(path[0])
         pairs = [(origin, joined)] if origin else [(meant, other) for other in known.history.equals_of(joined)]
-        if any(known.find_redefined(first, second, [path]) for first, second in pairs):
+        certainty = (
+            Certainty.SHOWN if origin else Certainty.ESTABLISHED
+        )  # without an origin, no value is known to change
+        if any(known.find_redefined(first, second, [path], certainty) for first, second in pairs):
             return False
     return True
 

@@ -55,6 +55,7 @@ class Placement:
         exact: the format itself, if the writer gave its file, ID or type.
         doubt: what the caller must hear, if anything.
         unless_restarted: that doubt, if it must be an error unless the rows come from a stream that may have restarted.
+        new_doubt: one that has no say in the placement or its origin, and counts only if there is no other.
         origin: what each file notes for later writes.
         strict: whether a doubt about the expressions of `steps` is an error.
     """
@@ -67,6 +68,7 @@ class Placement:
     steps: tuple[tuple[Format, TransformText], ...] = ()
     exact: Format | None = None
     doubt: Doubt | None = None
+    new_doubt: Doubt | None = None
     unless_restarted: Doubt | None = None
     origin: CopyOrigin | None = None
     strict: Strict | None = False

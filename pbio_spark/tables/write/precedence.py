@@ -15,12 +15,13 @@ versions, so rule 4 finds an ambiguity, and rule 5 stores them with the doubt PB
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 
 import pyarrow as pa
 
+from morph.meanings.table import Certainty
 from morph.units import NO_UNITS
 from morph.versions import Version
 from pbio_spark.base.doubts import Doubt
@@ -136,7 +137,7 @@ class _Write:
             raise error
         form, doubt = self._look_up(label, name, lasting, columns.known)
         version = columns.known.history.version_of(form.id.hex())
-        if conflict := columns.find_tag_conflict(version):
+        if (conflict := columns.find_tag_conflict(version)) and not conflict.is_new:
             read_as = columns.known.label(conflict.first)
             reason = f"the column was read as {read_as}, and has another meaning in {label}"
             field = path_to_text(conflict.paths[0])
@@ -151,9 +152,13 @@ class _Write:
         if form.id not in lasting.by_id and (change := find_disturbance(self._to_format(placement), self._target)):
             reason = f"the target does not have {label}, and with its history {change}"
             raise PbioError("PBIO_CANNOT_MERGE", reason, file=self._target.path, hint=_suggest_step(name, self._target))
-        if label.lower() == LATEST:
-            doubt = ambiguity_to_doubt(columns.find_ambiguity([*columns.list_fitting(), version]), columns)
-        return replace(placement, doubt=doubt)
+        if label.lower() != LATEST:
+            return replace(placement, doubt=doubt)
+        rivals = [*columns.list_fitting(), version]
+        ambiguity = columns.find_ambiguity(rivals)
+        return replace(
+            placement, doubt=ambiguity_to_doubt(ambiguity, columns), new_doubt=_doubt_rivals(columns, rivals)
+        )
 
     def _find_labelled_name(self, label: str) -> str:
         options = self._options
@@ -284,7 +289,9 @@ class _Write:
         family = history.find_family(columns.tagged_versions.values())
         tagged = [version for version in fitting if version in family and self._follows_tags(columns, version, held)]
         placement = columns.place_in([version for version in fitting if version in appendable or version in tagged])
-        return (None, None) if placement is None else self._bring_history(placement)
+        if placement is None:
+            return None, None
+        return self._bring_history(replace(placement, new_doubt=_doubt_rivals(columns, [*fitting, *rivals])))
 
     def _bring_history(self, placement: Placement) -> tuple[Placement | None, Doubt | None]:
         """A history that would disturb the stored rows goes along only if the options describe it, as for a scan."""
@@ -329,6 +336,11 @@ class _Write:
         """A type without a history does not say what its columns were read as."""
         plain = Candidates(self._schema, name, KnownVersions(self._target.remaining), {})
         return ambiguity_to_doubt(plain.find_ambiguity(plain.list_exact(plain.versions) or plain.versions), plain)
+
+
+def _doubt_rivals(columns: Candidates, versions: Iterable[Version]) -> Doubt | None:
+    """The doubt about versions that rows fit, and between which no change of meaning is established."""
+    return ambiguity_to_doubt(columns.find_ambiguity(versions, Certainty.POSSIBLE), columns)
 
 
 def _suggest_step(name: str, target: WriteTarget) -> str:

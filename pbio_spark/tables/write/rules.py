@@ -21,6 +21,7 @@ from dataclasses import replace
 
 import pyarrow as pa
 
+from morph.meanings.table import Certainty
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.version_names import is_end
@@ -179,7 +180,17 @@ class _TaggedWrite:
         """A doubt that has no say in the placement or its origin."""
         format_ = self._to_format(placement)
         conversion = None if is_named else self._doubt_conversion(format_)
-        return conversion or find_number_doubt(self._options, self._schema, placement, format_, self._target)
+        doubt = conversion or find_number_doubt(self._options, self._schema, placement, format_, self._target)
+        return doubt or placement.new_doubt or self._doubt_tags(placement, is_named=is_named)
+
+    def _doubt_tags(self, placement: Placement, *, is_named: bool) -> Doubt | None:
+        """The rows may have another meaning where they are stored, by a change that the rules have let pass."""
+        if self._options.transforms or (is_named and not self._tags.are_believed):
+            return None
+        conflict = self._find_conflict(placement)
+        if conflict is None or conflict.change is Certainty.ESTABLISHED or conflict.path[:1] not in self._tags.formats:
+            return None
+        return conflict.to_doubt(NAME_ONE_VERSION)
 
     def _doubt_conversion(self, format_: Format) -> Doubt | None:
         """Readers of the stored rows will convert the new ones, only because of their tags."""

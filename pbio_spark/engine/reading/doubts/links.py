@@ -12,11 +12,13 @@ from contextlib import suppress
 
 from morph.effects import effect_at
 from morph.errors import MorphError
-from morph.field_links import link_step
+from morph.meanings.frozen import guess_links
+from morph.meanings.table import check_step
+from morph.meanings.trials import TrialResult
 from morph.planning.flaws import FlawedStepError
 from morph.planning.routes import ComposedRoute, RouteFinder
-from morph.transforms import Route, Transform, is_in_link
-from morph.units import Path
+from morph.transforms import Route, Transform, TransformGraph, is_in_link
+from morph.units import Path, record_to_leaves
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.doubts.steps import find_reached
@@ -40,8 +42,7 @@ def _find_skipped(query: ReadQuery, taken: ComposedRoute, other: Route, columns:
     for place, step in enumerate(other):
         if is_in_link(step) or step in taken.route:
             continue
-        linked = link_step(graph, step)
-        changed = list(filter(linked.changes, linked.after))
+        changed = _list_changed(graph, step)
         if column := find_reached(graph, changed, other[place + 1 :], filled) or _find_reused(query, step, filled):
             source = next(filter(is_in_link, taken.route)).source
             labels = query.label(source), query.label(taken.route[-1].target)
@@ -53,9 +54,19 @@ def _find_skipped(query: ReadQuery, taken: ComposedRoute, other: Route, columns:
             yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels, is_new=True)
 
 
+def _list_changed(graph: TransformGraph, step: Transform) -> list[Path]:
+    """The fields that are on both sides of a step, and of which it changes more than the storage or the unit."""
+    guess = guess_links(graph, step)
+    shared = (path for path in guess.after if path in guess.before)
+    return [
+        path for path in shared if guess.changes(path) or check_step(graph, step, path, path) > TrialResult.REPLACES
+    ]
+
+
 def _find_reused(query: ReadQuery, step: Transform, columns: Sequence[Path]) -> str | None:
     """The first column that an entry replaces, and whose name a step gives to a new field."""
-    down = link_step(query.planner.history.graph, step.invert() if step.is_derived else step)
+    written = step.invert() if step.is_derived else step
+    new, old = (record_to_leaves(query.planner.history.graph.known(key)) for key in (written.source, written.target))
     replaced = {name for text in query.plan.wording.transforms if not text.target for name in text.changes or ()}
-    added = (".".join(path) for path in columns if path in down.before and path not in down.after)
+    added = (".".join(path) for path in columns if path in new and path not in old)
     return next((name for name in added if name in replaced), None)

@@ -14,11 +14,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from typing import NamedTuple
 
-from morph.equivalence import Equivalence, find_equivalences
-from morph.errors import MorphError
+from morph.meanings.frozen import Equivalence
+from morph.meanings.table import Certainty
 from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ, units_match
 from morph.versions import Version
@@ -39,10 +38,11 @@ class _Change(NamedTuple):
     bound: Version
     before: Version
     after: Version
+    is_new: bool
 
 
 def find_two_meanings(query: ReadQuery) -> tuple[list[Doubt], list[Path]]:
-    """One doubt for all such columns, or none; and these columns."""
+    """One doubt for all such columns, or none; and the columns whose change is established."""
     reader, history = query.request.reader, query.planner.history
     if reader.pins or not history.linked:
         return [], []
@@ -53,10 +53,12 @@ def find_two_meanings(query: ReadQuery) -> tuple[list[Doubt], list[Path]]:
     changes = [change for version, paths in bound.items() for change in _find_changes(query, version, list(paths))]
     if not changes:
         return [], []
+    established = [change for change in changes if not change.is_new]
+    changes = established or changes
     # `latest` has moved with the last change. Other reads still have the meanings from before the first one.
     changes.sort(key=lambda change: history.age_of(change.before), reverse=bool(reader.named))
     columns = list(dict.fromkeys(change.column for change in changes))
-    return [_to_doubt(query, changes[0], columns[1:])], columns
+    return [_to_doubt(query, changes[0], columns[1:])], columns if established else []
 
 
 def _list_candidates(query: ReadQuery, version: Version) -> list[Version]:
@@ -87,25 +89,26 @@ def _find_changes(query: ReadQuery, version: Version, paths: Sequence[Path]) -> 
         return
     routes, stated = history.find_routes(version.key), _find_stated(query)
     paths = [path for path in paths if not _is_kept(query, path)]
-    rivals: dict[Path, list[Version]] = {}
+    rivals: dict[tuple[Path, bool], list[Version]] = {}
     for other in others if paths else ():
-        with suppress(MorphError):  # a route that needs the program reports it
-            for path, equivalence in find_equivalences(history.graph, routes.get(other, ()), paths).items():
-                unit, other_unit = _unit_of(version, path), _unit_of(other, path)
-                is_redefined = equivalence in (Equivalence.REDEFINED, Equivalence.REBUILT) or units_differ(
-                    unit, other_unit
-                )
-                is_told_apart = fold(path) in stated and unit is not None and not units_match(unit, other_unit)
-                if is_redefined and not is_told_apart:
-                    rivals.setdefault(path, []).append(other)
-    for path, of_path in rivals.items():
+        route = routes.get(other, ())
+        changes = history.meanings.find_changes(route, paths, (Equivalence.SAME, Equivalence.INTERRUPTED))
+        for path in paths if route else ():
+            unit, other_unit = _unit_of(version, path), _unit_of(other, path)
+            certainty = changes.get(path)
+            if units_differ(unit, other_unit) and certainty is not Certainty.POSSIBLE:
+                certainty = Certainty.ESTABLISHED
+            is_told_apart = fold(path) in stated and unit is not None and not units_match(unit, other_unit)
+            if certainty is not None and not is_told_apart:
+                rivals.setdefault((path, certainty is not Certainty.ESTABLISHED), []).append(other)
+    for (path, is_new), of_path in rivals.items():
         newer = [rival for rival in of_path if history.age_of(rival) > history.age_of(version)]
         if newer:
             same = [other for other in others if other not in of_path and other in newer[0].ancestors]
             same = [other for other in same if version in other.ancestors and path in record_to_leaves(other.shape)]
-            yield _Change(path, version, (version, *same)[-1], newer[0])
+            yield _Change(path, version, (version, *same)[-1], newer[0], is_new)
         else:
-            yield _Change(path, version, of_path[-1], version)
+            yield _Change(path, version, of_path[-1], version, is_new)
 
 
 def _find_stated(query: ReadQuery) -> set[Path]:
@@ -149,4 +152,4 @@ def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path]) -> Doubt:
     if units_differ(unit, later_unit) and query.plan.wording.is_projection and not query.request.reader.types:
         hint += f"; or put {json.dumps({'units': unit})} in the column's metadata"
     outcome = f"It is read as {query.label(change.bound.key)}"
-    return Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels, outcome=outcome)
+    return Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels, is_new=change.is_new, outcome=outcome)

@@ -10,9 +10,10 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from morph.equivalence import means_same
 from morph.errors import MorphError
 from morph.history import History
+from morph.meanings.frozen import seems_same
+from morph.transforms import Route
 from morph.units import record_to_leaves
 from morph.versions import Version
 from pbio_spark.base.doubts import Doubt
@@ -132,14 +133,13 @@ def _doubt_implied(name: str, key: str, catalogue: Catalogue) -> list[Doubt]:
     if key not in history.labels or not adopted:
         return []
     route = history.find_routes(key).get(adopted[0], ())
-    with suppress(MorphError):  # the route reports it
-        if means_same(history.graph, route):
-            return []
+    if not history.meanings.find_changes(route):
+        return []
     implied = {form.id.hex() for form in catalogue.formats if carries_implied_step(form)}
     earlier = min(adopted[0].keys, key=implied.__contains__)
     reason = f"{name} counts only declared steps, and has had another meaning before the channel evolved"
     hint = f"to keep that, give readerFormat={earlier}; for the later one, give readerFormat={key}"
-    return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(name,))]
+    return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(name,), is_new=_is_new(history, route))]
 
 
 def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, files: FileHistories) -> list[Doubt]:
@@ -183,10 +183,10 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
     if not written or not all(first in version.stem.ancestors for version in written):
         return []
     copied = min(written, key=history.age_of)
-    with suppress(MorphError):  # the route reports it
-        has_same_names = record_to_leaves(first.shape).keys() == record_to_leaves(copied.shape).keys()
-        if has_same_names and means_same(history.graph, history.find_routes(copied.key)[first]):
-            return []
+    route = history.find_routes(copied.key)[first]
+    has_same_names = record_to_leaves(first.shape).keys() == record_to_leaves(copied.shape).keys()
+    if has_same_names and not history.meanings.find_changes(route):
+        return []
     labels = history.label(copied), history.label(first)
     reason = (
         f"{name} means the first version, which no record has. The rows were written as {labels[0]}, with other "
@@ -194,4 +194,12 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
     )
     own = labels[0] if copied in history.fixed_numbers else written[copied].id.hex()
     hint = f"for the rows as they were written, give readerFormat={own}; for {labels[1]}, give readerFormat={key}"
-    return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels)]
+    is_new = has_same_names and _is_new(history, route)
+    return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels, is_new=is_new)]
+
+
+def _is_new(history: History, route: Route) -> bool:
+    """Whether release 1.5.0 had no doubt about the meanings along a route."""
+    with suppress(MorphError):
+        return seems_same(history.graph, route)
+    return False

@@ -13,6 +13,7 @@ from morph import Rejection
 from morph.planning.conflicts import CIRCLE
 from morph.units import Path
 from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.engine.reading.doubts.assumed import find_assumed
 from pbio_spark.engine.reading.doubts.links import find_link_doubts
 from pbio_spark.engine.reading.doubts.meanings import find_two_meanings
 from pbio_spark.engine.reading.doubts.names import NO_FILES, FileHistories
@@ -52,6 +53,7 @@ def check_meanings(
         doubts, in_doubt = find_two_meanings(query)
         report_doubts(plan, _skip_repeated(plan, doubts), _of_source)
         report_doubts(plan, _skip_repeated(plan, find_link_doubts(query)))
+        report_doubts(plan, find_assumed(query))
     if plan.wording.is_projection and not plan.wording.has_types:
         report_doubts(plan, _find_implied_units(plan, formats, needed, in_doubt), _of_source)
 
@@ -79,24 +81,30 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
     for form in query.formats:
         key = form.id.hex()
         problems = query.planner.plan(key).problems
-        conflict = query.planner.binder.conflicts.get(key)
+        joiner = query.planner.binder.joiner
+        conflict = joiner.conflicts.get(key) or joiner.doubts.get(key)
         if conflict is not None and (column := next(filter(query.needs, conflict.fields), None)):
             labels = query.label(conflict.first.key), query.label(conflict.second.key)
+            is_new = key in joiner.doubts
+            outcome = f"it counts as {labels[0]}" if is_new else "its fields match by name"
             reason = (
                 f"the format {form.name} ({key}) fits both {' and '.join(labels)}, in which {'.'.join(column)!r} has "
-                "different meanings, so its fields match by name"
+                f"different meanings, so {outcome}"
             )
             entry = {"from": key, "to": conflict.first.key, "changes": {}}
             hint = f"link it to one of them; for {labels[0]}, give transforms={json.dumps([entry])}"
             if not query.plan.wording.has_options:
                 hint = "let its sender make it with pbio.evolve from one of them"
-            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, ".".join(column), labels)
+            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, ".".join(column), labels, is_new=is_new)
+        history = query.planner.history
+        is_established = any(problem.reason == CIRCLE for problem in problems)
+        if is_established or any(map(history.meanings.find_changes, history.find_circles(key))):
+            label = query.label(key)
+            reason = f"{label}: {CIRCLE} (MORPH_TRANSFORMS_DISAGREE)"
+            hint = "evolve each format from the one before it, not from a bare type"
+            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, versions=(label,), is_new=not is_established)
         for problem in problems:
-            if problem.reason == CIRCLE:
-                label = query.label(key)
-                hint = "evolve each format from the one before it, not from a bare type"
-                yield Doubt("PBIO_TWO_MEANINGS", f"{label}: {CIRCLE} ({problem.code})", hint, versions=(label,))
-            elif problem.code == "MORPH_MISSING_BODY" and len(query.needed):
+            if problem.code == "MORPH_MISSING_BODY" and len(query.needed):
                 reason = f"no file describes the older format {problem.at}, so fields match by name ({problem.code})"
                 has_options = query.plan.wording.has_options
                 hint = "give a file or a formatStore that has it" if has_options else "put it into the format store"

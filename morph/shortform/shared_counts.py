@@ -1,0 +1,94 @@
+"""Mends the programs that set the count of an array, and never fill the array.
+
+Two arrays may share a count. A program that fills one of them sets the count, and so gives the other that many zeros.
+`evolve` takes this for a write, and generates no copy of the second array. Stored programs decide IDs, so they stay as
+they are, and readers add what is missing:
+
+>>> from ecode.types import INT32, Array, Field, record
+>>> from morph.transforms import Transform, TransformGraph
+>>> both = record("r", [Field("n", INT32), Field("a", Array(INT32, ("n",))), Field("b", Array(INT32, ("n",)))])
+>>> step = Transform("v2", "v1", "{\\n    { old.n = new.n; old.a[0] = 7; }\\n}")
+>>> TransformGraph({"v1": both, "v2": both}, [step]).program(step).run({"new": {"a": [1], "b": [2]}}).outputs
+{'old': {'n': 1, 'a': [7], 'b': [2]}}
+
+An array that cannot be copied, since it gets another count or no inverse fills it, is declared empty: readers get null.
+An old array that the newer version lacks keeps its zeros.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+
+from ecode import Mode, Program
+from ecode.passes.fold_constants import fold_constants
+from ecode.passes.written_fields import field_path
+from ecode.typed import Assign, CompoundAssign, Constant, walk
+from ecode.types import Record, Struct
+from morph.analysis.assignments import Write, program_to_writes
+from morph.analysis.slots import declare_empty
+from morph.effects import parameter_type
+from morph.linear import is_exact
+from morph.shortform.recovery import ends_in_block
+from morph.shortform.writer import NO_SOURCE, ProgramDraft, Take
+from morph.units import Path, field_at, record_to_fields
+
+_BLOCK = "\n    {"
+"""How a user's program begins behind the statements that `evolve` generates for `changes`."""
+
+
+def list_unfilled(program: Program) -> list[Path]:
+    """List the visible arrays that a program gives a length and no elements. Raises MORPH_TOO_COMPLEX."""
+    target = parameter_type(program, Mode.OUT)
+    if not any(struct.controls for struct in target.structs):
+        return []
+    writes = program_to_writes(program.checked)
+    filled = {write.path for write in writes if not write.is_resize and write.null_with is None and not write.marks}
+    visible = (path for path in dict.fromkeys(_list_resized(program)) if path in record_to_fields(target))
+    return [path for path in visible if not any(path[: len(other)] == other[: len(path)] for other in filled)]
+
+
+def _list_resized(program: Program) -> Iterator[Path]:
+    """A count of zero makes an empty array on purpose, which lacks no element."""
+    for node in walk(fold_constants(program.checked).body):
+        if isinstance(node, Assign | CompoundAssign) and node.resizes:
+            is_zero = isinstance(node.value, Constant) and node.value.value == 0
+            yield from () if is_zero else ((*field_path(node.place)[:-1], name) for name in node.resizes)
+
+
+def mend_written(program: Program, given_up: Collection[Path]) -> str:
+    """Return the text of a written step, with the copies that `changes` was to make. Raises MORPH_TOO_COMPLEX.
+
+    Args:
+        given_up: the fields that `changes` leaves null, although both versions have them.
+    """
+    new = parameter_type(program, Mode.IN)
+    old = parameter_type(program, Mode.OUT)
+    has_block = _BLOCK in program.source
+    unfilled = [path for path in list_unfilled(program) if field_at(new, path)] if has_block or given_up else []
+    lost = [path for path in unfilled if path in given_up or (has_block and ends_in_block(program))]
+    if not lost:
+        return program.source
+    writes = program_to_writes(program.checked)
+    fills = {path: Take(path) for path in lost if path not in given_up and _copies_counts(writes, new, old, path)}
+    gaps = ProgramDraft(new, old, fills, (), by_name=False).gaps
+    fills = {path: fill for path, fill in fills.items() if gaps.get(path, NO_SOURCE) is NO_SOURCE}
+    text = ProgramDraft(new, old, fills, (), by_name=False).render_before(program) if fills else program.source
+    return declare_empty(text, [path for path in lost if path not in fills])
+
+
+def _copies_counts(writes: Sequence[Write], new: Record, old: Record, path: Path) -> bool:
+    """Whether a program always gives an array the length that it has in the new record, and never another."""
+    counts = [_list_counts(record, path) for record in (new, old)]
+    if len(counts[0]) != len(counts[1]):
+        return False
+    for source, count in zip(*counts, strict=True):
+        own = [write for write in writes if write.path == count]
+        are_copies = all(write.source == source and is_exact(write.operations) for write in own)
+        if not are_copies or not any(write.is_whole for write in own):
+            return False
+    return True
+
+
+def _list_counts(record: Record, path: Path) -> list[Path]:
+    array = field_at(record, path)
+    return [] if array is None else [(*path[:-1], name) for name in sorted(Struct("", (array,)).controls)]

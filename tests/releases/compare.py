@@ -2,6 +2,9 @@
 
 Both play the same seeds of `tests.evolution.branches`, with and without `strict=true`. A run is compared up to its
 first step that was wrong on the release, or that the release refused and this code does not.
+
+Both also draw the histories of `tests.evolution.hard_steps`. These must get the same IDs and numbers, and each value
+that the release gives under `strict=true`, and that the oracle accepts, must stay.
 """
 
 import json
@@ -10,6 +13,7 @@ import os
 import subprocess
 import sys
 import tempfile
+from dataclasses import replace
 from itertools import product
 from pathlib import Path
 
@@ -28,6 +32,26 @@ def print_runs(seeds):
         with tempfile.TemporaryDirectory() as folder:
             steps = list(Fleet(Path(folder), seed, strict).play(STEPS))
         print(json.dumps([f"seed {seed}, strict={strict}", steps]), flush=True)
+    for seed in range(seeds):
+        with tempfile.TemporaryDirectory() as folder:
+            for name, step in list_hard_steps(Path(folder), seed):
+                print(json.dumps([f"hard history {seed}, {name}", [step]], default=str), flush=True)
+
+
+def list_hard_steps(folder, seed):
+    """Give the IDs and numbers of a history, and then each column of each read as one step."""
+    from pbio_spark.formats.formats_to_graph import formats_to_history
+    from tests.evolution.hard_jobs import HardJobs
+
+    jobs = HardJobs(folder, seed, strict=True)
+    yield "numbers", {"is_right": True, "labels": formats_to_history(tuple(jobs.history.formats)).labels}
+    for result in (*jobs.read_versions(), *jobs.read_table()):
+        for name, binding in result.columns.items():
+            is_right = not (
+                result.is_doubted or result.error or jobs.list_wrong(replace(result, columns={name: binding}))
+            )
+            values = {id_: row.get(name) for id_, row in sorted(result.rows.items())}
+            yield f"{result.label}, {name}", {"is_right": is_right, "is_refused": result.is_doubted, "values": values}
 
 
 def start_runs(code, seeds):

@@ -1,5 +1,6 @@
 """What the text of a transform shows; `morph.effects` sums it up for each field.
 
+samples      values on which a program can be tried, and the records that hold them
 slots        the places of a record type that may hold a null
 marks        how a program asks for nulls, and writes them
 pointees     variables that stand for what a pointer of the output leads to

@@ -20,7 +20,7 @@ from morph.evolution.changes import OF_MEANING, ChangeKind, FieldChange, field_c
 from morph.evolution.formulas import line_to_formula, program_to_formulas
 from morph.evolution.renames import known_renames
 from morph.meanings.frozen import GuessedLink, guess_links
-from morph.meanings.table import check_step
+from morph.meanings.table import MeaningTable
 from morph.meanings.trials import TrialResult
 from morph.transforms import Transform, TransformGraph
 from morph.units import Path, record_to_fields, record_to_leaves
@@ -36,6 +36,7 @@ def declared_changes(graph: TransformGraph, transform: Transform) -> tuple[Field
     """
     old, new = graph.known(transform.target), graph.known(transform.source)
     links, effects = guess_links(graph, transform).links, graph.effects((transform,))
+    table = MeaningTable(graph, {})
     origins = {link.path: origin for origin, link in links.items()}
     changes = field_changes(old, new, known_renames(graph, transform.target, transform.source))
     changes = tuple(_move(changes, origins, old, new))
@@ -44,7 +45,7 @@ def declared_changes(graph: TransformGraph, transform: Transform) -> tuple[Field
     meanings: list[FieldChange] = []
     written: Mapping[Path, str] | None = None
     for path in record_to_leaves(old):
-        if path in origins and _is_line(graph, transform, origins[path], link := links[origins[path]]):
+        if path in origins and _is_line(table, transform, origins[path], link := links[origins[path]]):
             kind, formulas[path] = _link_to_kind(link), line_to_formula(origins[path], link.factor, link.offset)
         elif isinstance(effects[path], Unwritten):
             kind = ChangeKind.UNWRITTEN if path in successors else None
@@ -77,11 +78,11 @@ def find_successors(changes: Iterable[FieldChange], old: Record, new: Record) ->
     return successors
 
 
-def _is_line(graph: TransformGraph, transform: Transform, origin: Path, link: GuessedLink) -> bool:
+def _is_line(table: MeaningTable, transform: Transform, origin: Path, link: GuessedLink) -> bool:
     """Whether the factor and the offset of a link say what the step does. A seeming copy must be shown to be one."""
     if math.isnan(link.factor):
         return False
-    return _link_to_kind(link) is not None or check_step(graph, transform, origin, link.path) <= TrialResult.UNTRIED
+    return _link_to_kind(link) is not None or table.check_step(transform, origin, link.path) <= TrialResult.UNTRIED
 
 
 def _link_to_kind(link: GuessedLink) -> ChangeKind | None:

@@ -26,10 +26,10 @@ from typing import NamedTuple
 from ecode import Mode, ParameterError, Program, Trap
 from ecode.typed import Constant, walk
 from ecode.types import FLOAT32, Field
+from morph.analysis.samples import Values, build_record, find_range, is_amount, list_values
 from morph.comparison.convertible import shape
 from morph.effects import effect_at, list_changed, parameter_type, programs_to_effects
 from morph.meanings.links import MAX_ROUNDING, is_rounding
-from morph.meanings.samples import Values, build_record, find_range, is_amount, list_values
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import units_to_scale
 from morph.units import Path, record_to_leaves, units_differ

@@ -73,11 +73,6 @@ class FieldLink(NamedTuple):
         return exact if has_factor and has_offset else None
 
 
-class _Directions(NamedTuple):
-    down: Mapping[Path, FieldLink]
-    up: Mapping[Path, FieldLink]
-
-
 def is_rounding(written: Fraction, exact: Fraction) -> bool:
     """Whether a constant is an exact number, rounded to the constant's digits.
 
@@ -100,13 +95,12 @@ def is_dropped(effect: Effect, source: Record, target: Field) -> bool:
 
 
 def link_step(graph: TransformGraph, step: Transform) -> Mapping[Path, FieldLink]:
-    """Return the links of a step, by the fields before it. Raises what `TransformGraph.effects` raises."""
-    links = _link_program(graph.program(step.invert() if step.is_derived else step), step.upgrade)
-    return links.up if step.is_derived else links.down
+    """Return the links of a written step, by its new fields. Raises what `TransformGraph.effects` raises."""
+    return _link_program(graph.program(step), step.upgrade)
 
 
 @lru_cache(maxsize=1 << 10)
-def _link_program(program: ecode.Program, upgrade: Upgrade) -> _Directions:
+def _link_program(program: ecode.Program, upgrade: Upgrade) -> Mapping[Path, FieldLink]:
     source = parameter_type(program, ecode.Mode.IN)
     new = record_to_leaves(source)
     old = record_to_leaves(parameter_type(program, ecode.Mode.OUT))
@@ -130,7 +124,7 @@ def _link_program(program: ecode.Program, upgrade: Upgrade) -> _Directions:
             link = FieldLink(path, may_limit=True)
         if link is not None:
             down[origin] = link
-    return _Directions(down, {link.path: link.reverse(origin) for origin, link in down.items()})
+    return down
 
 
 def _link_assignment(path: Path, effect: Effect, new: Field, old: Field) -> FieldLink | None:

@@ -97,14 +97,15 @@ class MeaningTable:
     """
 
     def __init__(self, graph: TransformGraph, versions: Mapping[Key, Hashable]) -> None:
-        self._graph = graph
+        self.graph = graph
         self._versions = versions
         self._rows: dict[Hashable, _Row] = {}
+        self._links: dict[Transform, Mapping[Path, FieldLink]] = {}
         self._numbers = count(1)
 
     def __reduce__(self) -> tuple[object, ...]:
         """The rows are made again, since their chain may be longer than pickle can follow."""
-        return MeaningTable, (self._graph, self._versions)
+        return MeaningTable, (self.graph, self._versions)
 
     def along(self, route: Route) -> RouteMeanings:
         """Look up both ends of a route that has a step. Raises what `TransformGraph.effects` raises."""
@@ -112,7 +113,7 @@ class MeaningTable:
             start, end = self._walk(route)
         else:  # many routes end at the reader's version, so the table grows from there
             end, start = self._walk(tuple(step.invert() for step in reversed(route)))
-        return RouteMeanings(self._graph, route, start.meanings, end.meanings)
+        return RouteMeanings(self, route, start.meanings, end.meanings)
 
     def find_changes(
         self, route: Route, paths: Iterable[Path] | None = None, unchanged: Collection[Equivalence] = UNREFUTED
@@ -124,8 +125,8 @@ class MeaningTable:
         """
         if not route:
             return {}
-        first = record_to_leaves(self._graph.known(route[0].source))
-        last = record_to_leaves(self._graph.known(route[-1].target))
+        first = record_to_leaves(self.graph.known(route[0].source))
+        last = record_to_leaves(self.graph.known(route[-1].target))
         shared = [path for path in (last if paths is None else paths) if path in first and path in last]
         changes = {}
         try:
@@ -133,13 +134,31 @@ class MeaningTable:
             for path in shared:
                 equivalence, is_partial = meanings.compare(path)
                 if equivalence not in unchanged:
-                    was_known = guess_equivalence(self._graph, route, path) not in unchanged
+                    was_known = guess_equivalence(self.graph, route, path) not in unchanged
                     changes[path] = Certainty.ESTABLISHED if was_known else Certainty.SHOWN
                 elif is_partial:
                     changes[path] = Certainty.POSSIBLE
         except MorphError:
             return dict.fromkeys(shared, Certainty.POSSIBLE)
         return changes
+
+    def find_links(self, step: Transform) -> Mapping[Path, FieldLink]:
+        """Return the proven links of a step, and the seeming changes of storage that a trial confirms."""
+        if step not in self._links:
+            if step.is_derived:
+                down = self.find_links(step.invert())
+                self._links[step] = {link.path: link.reverse(origin) for origin, link in down.items()}
+            else:
+                self._links[step] = _confirm_links(self.graph, step)
+        return self._links[step]
+
+    def check_step(self, step: Transform, origin: Path, path: Path) -> TrialResult:
+        """Check that one step changes only the name, the storage or the unit of a field."""
+        link = self.find_links(step).get(origin)
+        if link is None or link.path != path:
+            return try_route(self.graph, (step,), origin, path) or TrialResult.HOLDS
+        is_kept = link.find_conversion() is not None if link.units else link.scale == SAME
+        return TrialResult.HOLDS if is_kept else TrialResult.FAILS
 
     def _locate(self, key: Key) -> Hashable:
         """An intermediate schema belongs to no version."""
@@ -154,7 +173,7 @@ class MeaningTable:
         return start, row
 
     def _take_step(self, row: _Row, step: Transform) -> _Row:
-        links = link_step(self._graph, step)
+        links = self.find_links(step)
         carried = ((link, row.meanings[path]) for path, link in links.items() if path in row.meanings)
         following = self._add_row(step.target, {link.path: self._follow(meaning, link) for link, meaning in carried})
         following.neighbours[step.invert()] = row
@@ -168,17 +187,29 @@ class MeaningTable:
         return FieldMeaning(meaning.root, meaning.scale.then(link.scale), limit)
 
     def _add_row(self, key: Key, linked: Mapping[Path, FieldMeaning]) -> _Row:
-        fields = record_to_leaves(self._graph.known(key))
+        fields = record_to_leaves(self.graph.known(key))
         row = _Row({path: linked.get(path) or FieldMeaning(next(self._numbers)) for path in fields})
         self._rows.setdefault(self._locate(key), row)
         return row
+
+
+def _confirm_links(graph: TransformGraph, step: Transform) -> dict[Path, FieldLink]:
+    links = dict(link_step(graph, step))
+    linked = {link.path for link in links.values()}
+    for origin, guess in guess_links(graph, step).links.items():
+        seems_copy = (guess.factor, guess.offset) == (1, 0) and not any(guess.units)
+        if seems_copy and origin not in links and guess.path not in linked:
+            result = try_route(graph, (step,), origin, guess.path)
+            if result in (TrialResult.HOLDS, TrialResult.REPLACES):
+                links[origin] = FieldLink(guess.path, may_limit=result is TrialResult.REPLACES)
+    return links
 
 
 @dataclass(frozen=True, slots=True)
 class RouteMeanings:
     """The entries at both ends of a route. Its methods raise what `TransformGraph.effects` raises."""
 
-    graph: TransformGraph
+    table: MeaningTable
     route: Route
     start: Mapping[Path, FieldMeaning]
     end: Mapping[Path, FieldMeaning]
@@ -187,7 +218,7 @@ class RouteMeanings:
         """Say whether a name has one meaning at both ends."""
         if self._share_root(path, path):
             return _SAME if self._share_scale(path, path) else _REDEFINED
-        guess = guess_equivalence(self.graph, self.route, path)
+        guess = guess_equivalence(self.table.graph, self.route, path)
         if guess is Equivalence.REDEFINED:
             return _REDEFINED
         result = self._try(path, path) if self._claims_sameness(guess) else None
@@ -212,7 +243,7 @@ class RouteMeanings:
     def _arrives(self, origin: Path, path: Path) -> bool:
         if self._share_root(origin, path):
             return self._share_scale(origin, path)
-        if not seems_to_arrive(self.graph, self.route, origin, path):
+        if not seems_to_arrive(self.table.graph, self.route, origin, path):
             return False
         return (self._try(origin, path) or self._check_steps(origin)) <= TrialResult.REPLACES
 
@@ -228,7 +259,7 @@ class RouteMeanings:
             return False
         exact = SAME
         for step in self.route:
-            link = link_step(self.graph, step)[origin]
+            link = self.table.find_links(step)[origin]
             exact = exact.then(link.find_conversion() or link.scale)
             origin = link.path
         return exact == SAME
@@ -240,24 +271,17 @@ class RouteMeanings:
         return guess is Equivalence.SAME
 
     def _try(self, origin: Path, path: Path) -> TrialResult | None:
-        return try_route(self.graph, self.route, origin, path) if origin in self.start and path in self.end else None
+        return (
+            try_route(self.table.graph, self.route, origin, path) if origin in self.start and path in self.end else None
+        )
 
     def _check_steps(self, origin: Path) -> TrialResult:
         """Where the whole route shows nothing, as across a gap, check each step that seems to keep the field."""
         worst = TrialResult.HOLDS
         current = origin
         for step in self.route:
-            link = guess_links(self.graph, step).links.get(current)
+            link = guess_links(self.table.graph, step).links.get(current)
             if link is not None and link.keeps(link.path):
-                worst = max(worst, check_step(self.graph, step, current, link.path))
+                worst = max(worst, self.table.check_step(step, current, link.path))
             current = origin if link is None else link.path
         return worst
-
-
-def check_step(graph: TransformGraph, step: Transform, origin: Path, path: Path) -> TrialResult:
-    """Check that one step changes only the name, the storage or the unit of a field."""
-    link = link_step(graph, step).get(origin)
-    if link is None or link.path != path:
-        return try_route(graph, (step,), origin, path) or TrialResult.HOLDS
-    is_kept = link.find_conversion() is not None if link.units else link.scale == SAME
-    return TrialResult.HOLDS if is_kept else TrialResult.FAILS

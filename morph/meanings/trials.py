@@ -30,10 +30,10 @@ from typing import Any, NamedTuple
 
 from ecode import Mode, Program
 from ecode.types import Field, Record
+from morph.analysis.samples import Values, count_elements, find_range, is_amount, is_text, list_samples
 from morph.effects import effect_at, parameter_type, programs_to_effects
 from morph.meanings.descents import Descent, find_last_digit
 from morph.meanings.links import MAX_ROUNDING, is_dropped
-from morph.meanings.samples import Values, find_range, is_amount, is_text, list_samples
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import Scale
 from morph.shortform.numbers import count_decimals, notes_to_scale
@@ -160,19 +160,20 @@ class _Trial:
         return TrialResult.PARTIAL if _has_range(positive) or _has_range(negative) else TrialResult.FAILS
 
     def _list_inputs(self) -> Iterator[Values]:
-        """Give each sample, with the next one for a second element, and with values for the further fields."""
+        """Give each sample, with the next ones for further elements, and with values for the further fields."""
         own = list_samples(self._first.record, self._first.path, self._constants)
+        elements = count_elements(self._first.record, self._first.path)
         further: dict[Path, list[Any]] = {}
         for end, descent in ((self._second, self._theirs), (self._first, self._ours)):
             read = descent.steps[0].inputs.keys() - {end.path} if descent.steps else set()
             further |= {path: list_samples(end.record, path, self._constants) for path in sorted(read)}
         for turn in range(_ROUNDS if further else 1):
-            for index, sample in enumerate(own):
+            for index in range(len(own)):
                 values = {}
                 for place, (path, choices) in enumerate(further.items(), start=1):
                     position = (index + place) * (turn + 1) + turn * len(own)
                     values[path] = [choices[position % len(choices)]] if choices else []
-                yield {**values, self._first.path: [sample, own[(index + 1) % len(own)]]}
+                yield {**values, self._first.path: [own[(index + place) % len(own)] for place in range(elements)]}
 
     def _observe(self, values: Values, scale: Scale) -> Iterator[_Observation]:
         """Take one record down from both ends. Values that overflow, or that a version cannot hold, say nothing."""
@@ -184,14 +185,16 @@ class _Trial:
         if ours is None or theirs is None or (None in equals and self._theirs.steps):
             return
         expected = theirs[-1][self._compared] if self._theirs.steps else equals
+        spreads: set[float] | None = None
         for sample, wanted, found in zip(samples, expected, ours[-1][self._compared], strict=False):
             if wanted is None or found is None:
                 self._has_replaced |= found is not None
                 continue
             seen = _Observation(sample, wanted, found, self._find_tolerance(wanted, set()))
             if not seen.holds and seen.tolerance:
-                spreads = set(self._ours.list_spreads(ours, start=1))
-                spreads.update(self._theirs.list_spreads(theirs, start=1 if stored == equals else 0))
+                if spreads is None:
+                    spreads = set(self._ours.list_spreads(ours, start=1))
+                    spreads.update(self._theirs.list_spreads(theirs, start=1 if stored == equals else 0))
                 seen = seen._replace(tolerance=self._find_tolerance(wanted, spreads))
             if seen.holds or not self._is_beyond_storage(sample, ours[1:]):
                 yield seen

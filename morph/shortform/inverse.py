@@ -22,6 +22,7 @@ from dataclasses import replace
 import ecode
 from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Record, Struct, references
 from morph.analysis.assignments import program_to_writes
+from morph.analysis.samples import build_record, list_samples, list_values
 from morph.analysis.slots import declare_empty
 from morph.comparison.convertible import shape
 from morph.effects import (
@@ -33,6 +34,7 @@ from morph.effects import (
     Unwritten,
     effect_at,
     effect_to_assignment,
+    parameter_type,
     programs_to_effects,
 )
 from morph.errors import MorphError
@@ -63,6 +65,7 @@ def invert_transform(
     given = parse_fills(upgrade, "upgrade", old, new)
     effects = programs_to_effects([program])
     takes = invert_effects({path: _without_guard(path, effect) for path, effect in effects.items()}, old, new)
+    takes = {path: take for path, take in takes.items() if not _reorders(program, take.path, effects[take.path])}
     fills: dict[Path, Fill] = {**dict(_gather_elements(program, old, new)), **takes}
     fills = {path: fill for path, fill in fills.items() if not any(path[:n] in given for n in range(len(path)))}
     fills = add_structures(_leave_out(lacking, fills | given, old, new), old, new)
@@ -179,6 +182,22 @@ def _without_guard(path: Path, effect: Effect) -> Effect:
     if isinstance(effect, Computed) and isinstance(effect.assigned, Linear) and effect.is_in_place:
         return effect.assigned if effect.sources == {effect.assigned.source, path[:-1]} else effect
     return effect
+
+
+def _reorders(program: ecode.Program, path: Path, effect: Effect) -> bool:
+    """Whether a program that copies the elements of an array moves them, as a reversal does. One sample decides."""
+    if not isinstance(effect, Computed) or effect.is_in_place or effect.assigned != Copy(path):
+        return False
+    new = parameter_type(program, ecode.Mode.IN)
+    elements = list(filter(None, list_samples(new, path)))  # an element that is left out is zero
+    source, target = (param.name for param in program.params)
+    record = build_record(new, {path: elements})
+    try:
+        output = program.writing(path[:1]).run({source: record}).outputs[target]
+    except (ecode.Trap, ecode.ParameterError):
+        return False
+    given = list_values(record, path)
+    return any(value != own and value in elements for own, value in zip(given, list_values(output, path), strict=False))
 
 
 def _rank(path: Path, effect: Effect) -> tuple[bool, bool, bool, bool]:

@@ -86,6 +86,9 @@ OF_FLOATS = {
     "rounding": ("round(@)", "(double) (long) @", "(double) (float) @", "floor(@ * 4) / 4"),
     "power": ("@ * @", "sqrt(fabs(@))", "pow(@, 1.0)"),
     "other field": ("@ + bias", "@ - bias"),
+    "condition": ("bias > 8 ? @ : @ * 2", "bias % 2 ? @ : 0.0", "bias > 0 || bias <= 0 ? @ : 0.0"),
+    "function": ("sin(@)", "log(fabs(@) + 1)", "exp(@ / 1000)", "atan2(@, 1.0)"),
+    "product": ("@ * bias", "@ / (bias + 0.5)", "@ * (1 + @ / 1e6)"),
     "range": ("fabs(@)", "@ > 100 ? 100.0 : @", "@ < 0 ? 0.0 : @"),
 }
 OF_INTEGERS = {
@@ -94,11 +97,14 @@ OF_INTEGERS = {
     "rounding": ("@ / 10 * 10", "@ | 1"),
     "shift": ("@ << 2", "@ >> 2"),
     "other field": ("@ + bias", "@ - bias"),
+    "condition": ("bias > 8 ? @ : @ * 2", "bias % 2 ? @ : 0", "bias > 0 || bias <= 0 ? @ : 0"),
+    "bits": ("~@", "@ ^ 5", "@ & ~1"),
+    "product": ("@ * bias", "@ * @", "@ + @"),
     "range": ("@ & 4095", "@ % 1000", "(long) (short) @", "@ > 5000 ? 5000 : @", "@ < 0 ? -@ : @"),
 }
 """Expressions by their kind. Each kind is equally likely."""
 OF_STATES = ("@ == RUN ? STOP : @", "@ == RUN ? STOP : @ == STOP ? RUN : @", "@ == IDLE ? IDLE : @")
-DIVISORS = {"/ 10": 10, ">> 2": 4, "/ 1.19": 2, "* 1.19": 2, "* 1.001": 2}
+DIVISORS = {"& ~1": 2, "/ 10": 10, ">> 2": 4, "/ 1.19": 2, "* 1.19": 2, "* 1.001": 2}
 """For expressions on integers that lose digits, the factor by which the values become coarser."""
 
 

@@ -23,6 +23,7 @@ class Oracle:
 
     def __init__(self, history):
         self.history = history
+        self._has_rollback = any(one == other for one, other in combinations(history.versions, 2))
         self._compile = cache(self._compile)
 
     def _compile(self, older):
@@ -75,8 +76,7 @@ class Oracle:
         if None in (old, new, number) or number == FAILS or old.storage.unit != new.storage.unit:
             return None
         if not all(quantity in fields for fields in versions[older:newer]):
-            has_rollback = any(one == other for one, other in combinations(versions, 2))
-            return old.storage.store(new.storage.show(number)) if has_rollback else None
+            return old.storage.store(new.storage.show(number)) if self._has_rollback else None
         result = self.run_steps(quantity, newer, older, number, bias)
         is_near = result == FAILS or abs(result - number) <= self._find_slack(quantity, newer, older, number)
         return number if is_near and old.storage == new.storage else None
@@ -113,9 +113,9 @@ class Oracle:
         if stored is None:  # nothing of the record can contradict it
             return self.run_steps(quantity, reader, writer, found, bias) is None
         slack = self._find_slack(quantity, reader, writer, stored) + 1e-13
-        if any(later in self.history.versions[:reader] for later in self.history.versions[reader:]):
+        if self._has_rollback:
             # The step of a rollback may have stood in for the inverse, with its own rounded constants.
-            errors = (step[quantity].error for step in self.history.moves[reader:] if quantity in step)
+            errors = (step[quantity].error for step in self.history.moves if quantity in step)
             slack += sum(errors) * (abs(stored) + 32)
         results = self.list_results(quantity, reader, writer, found, bias, is_unlimited=True)
         return any(result not in (None, FAILS) and abs(result - stored) <= slack for result in results)

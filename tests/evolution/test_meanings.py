@@ -95,6 +95,26 @@ def test_two_changes_are_no_rollback(tmp_path):
     assert [read(tmp_path, version) for version in (v1, v2, v3)] == [[400, 16_000], [None, 1600], [None, 400]]
 
 
+def test_two_changes_of_one_element_are_no_rollback(tmp_path):
+    steps = (
+        (probe("float32[3]"), {"x": "{x[0], x[1], x[2] + 5}"}),
+        (probe("float64[3]"), {"x": "{x[0], x[1], x[2] - 3}"}),
+    )
+    v1, v2, v3 = make_history(probe("float64[3]"), *steps)
+    write(tmp_path, (v1, {"x": [1.0, 2.0, 3.0]}))
+    assert read(tmp_path, v2) == read(tmp_path, v3) == [None]
+
+
+@pytest.mark.parametrize(
+    ("index", "expected"), [("new.n - 1 - i", None), ("j++", [1.0, 2.0, 3.0])], ids=["reversed", "in order"]
+)
+def test_a_program_that_moves_elements_has_no_inverse(tmp_path, index, expected):
+    type_ = probe("float64[n]", n="int32")
+    loop = f"{{ int i, j = 0; old.n = new.n; for (i = 0; i < new.n; i++) old.x[i] = new.x[{index}]; }}"
+    v2 = pbio.evolve(type_, type_, loop, changes={})
+    assert read(write(tmp_path, (type_, {"x": [1.0, 2.0, 3.0]})), v2) == [expected]
+
+
 def test_a_loop_is_skipped_for_the_fields_that_it_leaves_alone(tmp_path):
     first = in_unit("ms", "int64", gain="float64")
     there = in_unit("s", "int64", gain="float64"), {"gain": "gain - 2e-12"}
@@ -192,6 +212,19 @@ def test_a_stream_of_a_channel_goes_on_after_its_evolution(tmp_path, caplog):
         return Query(space, first.offset, channel="probes", strict=str(strict)).batch()
 
     assert assert_new_doubt(restart, "PBIO_MEANING_CHANGED", caplog) == [{"id": 2, "x": 2e-12}]
+
+
+@pytest.mark.parametrize("is_rollback", [False, True])
+def test_a_channel_with_events_evolves_by_a_step_without_an_inverse_with_a_doubt(tmp_path, caplog, is_rollback):
+    two_changes = (probe("int32"), {"x": "x * 10"}), (probe("int64"), {"x": "x << 2"})
+    *_, old, new = make_history(probe("int64"), *two_changes) if is_rollback else make_prices(NET)
+    pbio.ChannelSpace.create(tmp_path).create_channel("c", old).submit({"id": 0, "x": 119})
+
+    def evolve(strict):
+        pbio.ChannelSpace.open(tmp_path, strict=strict).evolve_channel("c", new)
+        return read(tmp_path, new, channel="c")
+
+    assert assert_new_doubt(evolve, "PBIO_CANNOT_EVOLVE", caplog) == [None]
 
 
 def test_a_named_subscriber_keeps_its_version_and_gets_corrected_values(tmp_path):

@@ -11,6 +11,7 @@ from dataclasses import replace
 from functools import cache, cached_property
 
 from morph import PAPER, Policy, Rejection
+from morph.meanings.table import Certainty
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import Keep
@@ -149,10 +150,11 @@ class Evolution:
         unfilled = (paths for paths in sources if all(is_below(path, empty) for path in paths))
         if lost := sorted(set[str]().union(*unfilled)):
             reason = f"events of {name} would lose values: their fields are made from {some(lost)}, and not the reverse"
-            raise self._refusal(
-                reason,
-                "say how old events fill the new fields: evolve(..., upgrade={field: expression}), or None for null",
-            )
+            hint = "say how old events fill the new fields: evolve(..., upgrade={field: expression}), or None for null"
+            if not _list_refuted(versions, new).issuperset(lost):
+                raise self._refusal(reason, hint)
+            outcome = "Subscribers of the new version get null there"
+            self._report(Doubt("PBIO_CANNOT_EVOLVE", reason, hint, is_new=True, outcome=outcome), self._info.name)
 
     def _check_derivations(self, info: ChannelInfo, state: State, versions: ChannelVersions) -> None:
         """Code goes on seeing the version that it was written for; the new events must fill what it reads."""
@@ -216,6 +218,13 @@ class Evolution:
     def _refusal(self, reason: str, hint: str) -> PbioError:
         reason = f"the channel {self._info.name!r} cannot evolve: {reason}"
         return PbioError("PBIO_CANNOT_EVOLVE", reason, file=self._folder.root, hint=hint)
+
+
+def _list_refuted(versions: ChannelVersions, form: Format) -> set[str]:
+    """The fields of a version that release 1.5.0 took for those of another, and so filled with wrong values."""
+    history = versions.known.history
+    changes = map(history.meanings.find_changes, history.find_routes(form.id.hex()).values())
+    return {".".join(path) for found in changes for path in found if found[path] is Certainty.SHOWN}
 
 
 def _list_empty(route: RecordRoute) -> set[str]:

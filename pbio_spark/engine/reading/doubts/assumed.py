@@ -24,8 +24,8 @@ def find_assumed(query: ReadQuery) -> Iterator[Doubt]:
             column = ".".join(path)
             labels = query.label(form.id.hex()), query.label(binding.references.get(path, binding.nearest).key)
             reason = (
-                f"{column!r} passes unchanged from {labels[0]} to {labels[1]}, but the steps between the two are not "
-                "shown to keep all its values, and have no inverse"
+                f"records of {labels[0]} fill {column!r} of {labels[1]} as if some steps without an inverse kept every "
+                "value, which is not shown"
             )
             hint = "give each step that computes the field an upgrade, which says what an old record has for it"
             if query.plan.wording.has_options:

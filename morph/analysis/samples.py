@@ -5,13 +5,14 @@ A trial sees a record as the stored numbers of some fields. The elements of arra
 >>> from ecode.types import FLOAT64, INT32, record
 >>> type_ = record("trace", [Field("n", INT32), Field("volts", Array(FLOAT64, ("n",)))])
 >>> build_record(type_, {("volts",): [1.5, 2.5]})
-{'n': 2, 'volts': [1.5, 2.5]}
+{'n': 3, 'volts': [1.5, 2.5, 1.5]}
 >>> list_values(_, ("volts",))
-[1.5, 2.5]
+[1.5, 2.5, 1.5]
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Iterator, Mapping
 from itertools import cycle
 from typing import Any, TypeAlias
@@ -19,7 +20,7 @@ from typing import Any, TypeAlias
 from ecode.semantics.arithmetic import limits, plain, round_single
 from ecode.types import CHAR, FLOAT32, STRING, Array, Basic, Field, Kind, Pointer, Record, Ref, Type, item_type
 from morph.comparison.convertible import DECIMAL, shape
-from morph.units import Path, record_to_leaves, struct_at
+from morph.units import Path, record_to_fields, record_to_leaves, struct_at
 
 Values: TypeAlias = Mapping[Path, list[Any]]
 """Numbers or texts, by field."""
@@ -28,7 +29,8 @@ _WHOLE = (2, 7, 42, 99, 400, 1234, 76_543, 1_234_567, 987_654_321, 123_456_789_0
 _REAL = (1.234e-9, 0.001234, 0.25, 0.7, 1.0, 2.6, 7.0, 42.1, 99.99, 400.0, 1234.567, 1_234_567.891, 1.234567e12)
 _TEXTS = (b"7", b"1234", b"a", b"some longer text")
 _COUNTS = (1, 2, 3)
-_USUAL_COUNT = 2
+_USUAL_COUNT = 3
+_MAX_ELEMENTS = 64
 _MAX_CONSTANTS = 16
 
 
@@ -84,6 +86,12 @@ def list_samples(record: Record, path: Path, constants: Collection[float] = ()) 
     near = (mark * ratio for mark in marks if mark < 1e30 for ratio in (0.9993, 1, 1.0007))
     reals = {sign * size for size in (0.0, *_REAL, *near) for sign in (1.0, -1.0)}
     return sorted(set(map(round_single, reals)) if core == FLOAT32 else reals)
+
+
+def count_elements(record: Record, path: Path) -> int:
+    """Return how many values a field has in a built record, as far as they are worth telling apart."""
+    fields = (record_to_fields(record)[path[: depth + 1]] for depth in range(len(path)))
+    return min(math.prod(dim or _USUAL_COUNT for field in fields for dim in shape(field.type).dims), _MAX_ELEMENTS)
 
 
 def build_record(record: Record, values: Values) -> dict[str, Any]:

@@ -110,9 +110,8 @@ class SourceFinder:
         wanted = None if self.columns is None else record_to_folded(self.columns).get(fold(column))
         if wanted is None:
             return source
-        return (
-            self._copy_decimal(path, source, bound, wanted) or self._copy_number(path, source, bound, wanted) or source
-        )
+        direct = self._copy_decimal(path, source, bound, wanted) or self._copy_number(path, source, bound, wanted)
+        return direct or source
 
     def _takes_other_spelling(self, path: Path, composed: ComposedRoute) -> bool:
         """Whether a column that the route leaves empty may take a stored field whose name differs only in case."""
@@ -147,10 +146,11 @@ class SourceFinder:
         if is_partial and not is_empty:
             return None
         match equivalence:
-            case Equivalence.SAME:
-                # A table shows all values of such a field. A reader's type gets only those that its steps let through.
-                passes = is_table or composed.is_detour or not _may_replace_values(effect, stored)
-                passes = passes and (is_table or is_empty or not meanings.limits(path))
+            case Equivalence.SAME if is_table:  # it shows all values of such a field
+                passes = True
+            case Equivalence.SAME:  # a reader's type gets only the values that its steps let through
+                may_skip = composed.is_detour or not _may_replace_values(effect, stored)
+                passes = may_skip and (is_empty or not meanings.limits(path))
             case Equivalence.INTERRUPTED:
                 passes = composed.is_detour and (is_empty or units_match(stored.notes.units, bound.notes.units))
             case Equivalence.REBUILT:
@@ -167,14 +167,14 @@ class SourceFinder:
     def _exists_along(self, path: Path, route: Route) -> bool:
         return all(path in record_to_fields(self.graph.known(step.target)) for step in route)
 
-    def _find_original(self, path: Path, source: ColumnSource) -> Path | None:
-        return self.route_finder.meanings.along(source.route or ()).find_original(path, source.effect.sources)
+    def _find_original(self, path: Path, route: Route, effect: Effect) -> Path | None:
+        return self.route_finder.meanings.along(route).find_original(path, effect.sources)
 
     def _copy_decimal(self, path: Path, source: ColumnSource, bound: Field, column: Field) -> ColumnSource | None:
         """Return a direct copy of a stored decimal, if the route would round off digits that the column can hold."""
         if not (source.route and source.reference) or count_decimals(column.notes) <= count_decimals(bound.notes):
             return None
-        origin = self._find_original(path, source) or ()
+        origin = self._find_original(path, source.route, source.effect) or ()
         if len(origin) != len(path) or self._stored[origin].notes.logical != column.notes.logical:
             return None
         return ColumnSource(Copy(origin), None, graft(source.reference, {path: Donor(self._record, origin)}))
@@ -193,8 +193,8 @@ class SourceFinder:
             return None
         if all(_holds(type_, stored) or _holds(type_, wanted) for type_ in types):
             return None
-        if source.route and self._find_original(path, source) is None:  # a cast in a step narrows it on purpose
-            return None
+        if source.route and self._find_original(path, source.route, source.effect) is None:
+            return None  # a cast in a step narrows it on purpose
         number = wanted if wanted.kind is Kind.FLOAT else stored  # the column checks whole numbers
         if source.is_optional and not _holds(wanted, number):
             return None

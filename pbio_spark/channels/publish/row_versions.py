@@ -160,7 +160,8 @@ class RowVersions:
         fitting = sorted(
             choice.fitting, key=lambda form: (form not in tagged, _count_other_types(schema, form), form != self.own)
         )
-        if is_settled := self._means_own(rows, fitting):
+        is_settled = self._means_own(rows, fitting)
+        if is_settled:
             meant = self.own
         elif choice.ambiguity is None:
             meant = next(form for form in fitting if form in choice.versions)
@@ -168,7 +169,8 @@ class RowVersions:
             meant = self._decide_by_tags(schema, fitting, choice.ambiguity)
         for form in fitting:
             if not (redefined := self._versions.list_redefined(meant, form, None, Certainty.ESTABLISHED)):
-                self._doubt_rivals(rows.untagged, () if is_settled else (form, *choice.versions))
+                if not is_settled and choice.ambiguity is None:
+                    self._doubt_rivals(rows.untagged, (form, *choice.versions))
                 return form
         hint = f"give all columns of the version that you mean, or {self._suggest_name(form)}"
         raise ambiguity_to_error(self._channel, self._versions, Ambiguity(tuple(redefined), meant, form), hint)

@@ -114,16 +114,18 @@ class Descent:
                 numbers = levels[place].get(path, [None])
                 if not is_amount(field) or None in numbers:
                     continue
-                spreads = []
+                moves = []
                 for sign in (1, -1):
                     moved = [number + sign * find_last_digit(field, number) for number in numbers]
                     if results := self.run({**levels[place], path: moved}, place):
-                        spreads.append(self._measure_distance(results[-1], levels[-1]))
-                yield min(filter(math.isfinite, spreads), default=0)  # on one side, the number may cross a threshold
+                        moves.append(sign * self._find_largest_move(levels[-1], results[-1]))
+                # A result that jumps, as at a threshold or with a parity, is no matter of lost digits.
+                is_steady = all(move > 0 for move in moves) or all(move < 0 for move in moves)
+                yield min(filter(math.isfinite, map(abs, moves)), default=0) if is_steady else 0
 
-    def _measure_distance(self, one: Values, other: Values) -> float:
-        pairs = zip(one.get(self._result, ()), other.get(self._result, ()), strict=False)
-        return max((abs(first - second) for first, second in pairs if None not in (first, second)), default=0)
+    def _find_largest_move(self, before: Values, after: Values) -> float:
+        pairs = zip(before.get(self._result, ()), after.get(self._result, ()), strict=False)
+        return max((new - old for old, new in pairs if None not in (old, new)), key=abs, default=0)
 
 
 def find_last_digit(field: Field, number: float) -> float:

@@ -45,6 +45,8 @@ class Oracle:
             result = self._compile(older).run({"new": record}).outputs["old"][old.name]
         except (ecode.Trap, ecode.ParameterError):
             return FAILS
+        if old.storage.decimals and abs(result) >= 10 ** (8 + old.storage.decimals):  # beyond its precision
+            return FAILS
         return result[0] if old.storage.is_array else result
 
     def run_steps(self, quantity, newer, older, number, bias):

@@ -95,6 +95,12 @@ def test_two_changes_are_no_rollback(tmp_path):
     assert [read(tmp_path, version) for version in (v1, v2, v3)] == [[400, 16_000], [None, 1600], [None, 400]]
 
 
+def test_two_conditions_on_another_field_are_no_rollback(tmp_path):
+    steps = (probe(), {"x": "id % 2 ? x : 0.0"}), (probe(), {"x": "id > 8 ? x : x * 2"})
+    v1, _, v3 = make_history(probe(), *steps)
+    assert read(write(tmp_path, (v1, {"x": 1.5})), v3) == [None]
+
+
 def test_two_changes_of_one_element_are_no_rollback(tmp_path):
     steps = (
         (probe("float32[3]"), {"x": "{x[0], x[1], x[2] + 5}"}),

@@ -80,19 +80,19 @@ class Oracle:
         if not all(quantity in fields for fields in versions[older:newer]):
             return old.storage.store(new.storage.show(number)) if self._has_rollback else None
         result = self.run_steps(quantity, newer, older, number, bias)
-        is_near = result == FAILS or abs(result - number) <= self._find_slack(quantity, newer, older, number)
+        is_near = result == FAILS or abs(result - number) <= self._find_slack(
+            quantity, newer, older, old.storage, number
+        )
         return number if is_near and old.storage == new.storage else None
 
-    def _find_slack(self, quantity, newer, older, number):
-        """How far rounded constants and lost digits can move a number of the older version."""
+    def _find_slack(self, quantity, newer, older, storage, number):
+        """How far the rounded constants and lost digits between two versions can move a number of some storage."""
         moves = [step[quantity] for step in self.history.moves[older:newer] if quantity in step]
-        storages = [
-            fields[quantity].storage for fields in self.history.versions[older : newer + 1] if quantity in fields
-        ]
-        if storages[0].is_float:
-            return (sum(move.error for move in moves) * 1.01 + 1e-12) * (abs(number) + 32 * bool(storages[0].unit))
-        coarsest = max(storage.step for storage in storages) * math.prod(move.coarsening for move in moves)
-        return coarsest / storages[0].step - 1e-9
+        if storage.is_float:
+            return (sum(move.error for move in moves) * 1.01 + 1e-12) * (abs(number) + 32 * bool(storage.unit))
+        versions = self.history.versions[older : newer + 1]
+        coarsest = max(fields[quantity].storage.step for fields in versions if quantity in fields)
+        return coarsest * math.prod(move.coarsening for move in moves) / storage.step - 1e-9
 
     def is_right(self, quantity, writer, reader, stored, found, bias, *, is_table):
         """Whether a reader may get the number `found` for one that a writer has stored.
@@ -114,11 +114,9 @@ class Oracle:
             return True
         if stored is None:  # nothing of the record can contradict it
             return self.run_steps(quantity, reader, writer, found, bias) is None
-        slack = self._find_slack(quantity, reader, writer, stored) + 1e-13
-        if self._has_rollback:
-            # The step of a rollback may have stood in for the inverse, with its own rounded constants.
-            errors = (step[quantity].error for step in self.history.moves if quantity in step)
-            slack += sum(errors) * (abs(stored) + 32)
+        # The step of a rollback may stand in for an inverse, with its own rounded constants and lost digits.
+        span = (len(self.history.moves), 0) if self._has_rollback else (reader, writer)
+        slack = self._find_slack(quantity, *span, self.history.versions[writer][quantity].storage, stored) + 1e-13
         results = self.list_results(quantity, reader, writer, found, bias, is_unlimited=True)
         return any(result not in (None, FAILS) and abs(result - stored) <= slack for result in results)
 

@@ -66,6 +66,9 @@ class Table(Protocol):
             snapshot: that of an earlier scan, whose data this one reads.
         """
 
+    def estimate_rows(self) -> int | None:
+        """About how many records a scan reads before any filter, for an optimiser; None if unknown."""
+
     def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
         """Follow the input as it grows."""
 

@@ -45,6 +45,9 @@ class UntaggedTable:
         )
         return replace(scan, schema=pushdown.schema, read=partial(_read_as, pushdown.schema, scan.read))
 
+    def estimate_rows(self) -> int | None:
+        return self._table.estimate_rows()
+
     def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
         """Its batches keep the tags, since Spark takes no metadata from them."""
         return self._table.stream(with_tags_of(schema, self._tagged), is_projection=is_projection)

@@ -118,6 +118,11 @@ class ChannelTable:
         uses_threads = gains_by_threads(size, sum(len(task.ranges) for task in tasks))
         return Scan(pushdown.schema, read, [(task, ()) for task in tasks], size, end, uses_threads=uses_threads)
 
+    def estimate_rows(self) -> int:
+        """The number of events in the log. It registers neither a subscriber nor a modulator with the space."""
+        log = ChannelLog(self._root, replace(self._options, subscriber=None, modulator=None), {})
+        return sum(events.stop - events.first for events in self._find_events(log, log.end))
+
     def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
         refuse_given_columns(self._options, is_projection=is_projection)
         is_projection = is_projection or self._tracker is not None

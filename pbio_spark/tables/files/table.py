@@ -16,7 +16,7 @@ from pbio_spark.engine.reading.plan import METADATA_TYPE, ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.tables.base import Follower, Scan
-from pbio_spark.tables.files.indexing import index_heads, indexes_to_formats
+from pbio_spark.tables.files.indexing import HEAD, index_heads, indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.partitions import folder_names, partition_schema, with_tested_folders
 from pbio_spark.tables.files.planning import FileScan, files_to_read, plan_partitions, scan_files, scan_to_schema
@@ -29,6 +29,7 @@ from pbio_spark.tables.query.request import options_to_catalogue, options_to_req
 from pbio_spark.tables.query.schema import formats_with_records, is_wanted, with_special_columns
 from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker, refuse_given_columns, stream_hints
 from pbio_spark.tables.task_sizes import gains_by_threads
+from pbio_spark.wire.indexes.sidecar import FileIndex
 
 
 class FileTable:
@@ -92,6 +93,15 @@ class FileTable:
         make_listing = partial(scan_to_listing, self._paths, listed_at, indexed, plan)
         return Scan(plan.schema, read, tasks, size, snapshot, folders, name, uses_threads, make_listing)
 
+    def estimate_rows(self) -> int:
+        """Raises what `files_to_read` raises."""
+        options = self._options
+        if self.snapshot is None:
+            file_indexes: Sequence[FileIndex] = index_heads(files_to_read(self._paths, options), options)
+        else:
+            file_indexes = self.snapshot.file_indexes
+        return sum(_estimate_records(file_index, options) for file_index in file_indexes)
+
     def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
         """Raises PBIO_NO_SCHEMA for columns that only today's files gave, unless `schemaInference` asks for them."""
         from pbio_spark.tables.file_stream.stream import FileStream
@@ -107,6 +117,18 @@ class FileTable:
             catalogue = options_to_catalogue(options, self.snapshot.described)
             types = replace(types, inferred=types.look_up(catalogue, self.snapshot.formats))
         return FileStream(self._paths, options, schema, types, is_inferred=not is_projection)
+
+
+def _estimate_records(file_index: FileIndex, options: Options) -> int:
+    """The wanted records of a file: exactly if its index is whole, and otherwise as if all of it were like its head."""
+    counts = zip(file_index.formats, file_index.counts, strict=True)
+    wanted = sum(count for form, count in counts if is_wanted(form, options))
+    if file_index.is_whole:
+        return wanted
+    if any(file_index.counts):
+        return wanted * max(file_index.size, HEAD) // HEAD
+    # Nothing was walked, as in a framed log.
+    return file_index.size // max([1, *(form.base_length for form in file_index.formats)])
 
 
 def plan_read(scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdown: Pushdown) -> ReadPlan:

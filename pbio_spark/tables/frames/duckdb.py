@@ -23,14 +23,19 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class ScanSource(ArrowScanSource):
-    """`read` starts a new read of a table that has the columns of `schema`."""
+    """`read` starts a new read of a table that has the columns of `schema`, and about as many rows as `rows`."""
 
     schema_is_stable = True
 
-    def __init__(self, schema: pa.Schema, read: Callable[[Pushdown], pa.RecordBatchReader]) -> None:
+    def __init__(self, schema: pa.Schema, read: Callable[[Pushdown], pa.RecordBatchReader], rows: int | None) -> None:
         super().__init__(read)
         self._schema = schema
         self._read = read
+        self._rows = rows
+
+    def rows(self) -> int | None:
+        """DuckDB chooses the order of joins by this number; no answer depends on it."""
+        return self._rows
 
     def __arrow_c_schema__(self) -> object:
         return self._schema.__arrow_c_schema__()

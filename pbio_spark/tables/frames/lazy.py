@@ -149,7 +149,7 @@ class LazyTable:
             with suppress(ImportError):  # even a patch may move what is private
                 from pbio_spark.tables.frames.duckdb import ScanSource
 
-                source = ScanSource(self.schema, self._read)
+                source = ScanSource(self.schema, self._read, self._estimate_rows())
         return (connection or duckdb.default_connection()).from_arrow(source)
 
     def __arrow_c_schema__(self) -> object:
@@ -174,6 +174,12 @@ class LazyTable:
         lines = (map(_show, line) for line in zip(*rows.slice(0, _ROWS).columns, strict=True))
         more = tag("small", f"only showing the first {_ROWS} rows") if len(rows) > _ROWS else None
         return to_output(caption, to_table(headers, lines), more)
+
+    def _estimate_rows(self) -> int | None:
+        try:
+            return self._query.table.estimate_rows()
+        except PbioError:  # which a query raises if it lasts
+            return None
 
     def _read(self, pushdown: Pushdown | None = None, *, is_limited: bool = False) -> pa.RecordBatchReader:
         with _planning:

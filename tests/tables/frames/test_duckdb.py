@@ -1,12 +1,14 @@
 """`to_duckdb` gives the answers that DuckDB gives on Parquet, and reads no more than a query needs."""
 
 import random
+import re
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from math import inf, nan
 
 import duckdb
 import pyarrow as pa
+import pyarrow.compute as pc
 import pyarrow.parquet as pq
 import pytest
 
@@ -116,6 +118,49 @@ def test_a_channel_is_queried_many_times_also_by_an_untested_duckdb(tmp_path, mo
     large = pbio.scan(tmp_path, channel="c").to_duckdb().filter("n > 1")
     assert large.fetchall() == large.union(large).distinct().fetchall() == [(2,)]
     assert ("Filters" in large.explain()) == is_tested
+
+
+def estimated_rows(scan):
+    return int(re.search(r"~([\d,]+) rows?", scan.to_duckdb().explain())[1].replace(",", ""))
+
+
+def test_a_join_with_a_small_table_does_not_hold_the_scan_in_memory(tmp_path):
+    numbers = pa.array(range(1_500_000))
+    pbio.write(pa.table({"station": pc.bit_wise_and(numbers, 255), "x": numbers, "y": numbers}), tmp_path / "t")
+    with duckdb.connect(config={"memory_limit": "48MB", "temp_directory": "", "threads": 1}) as connection:
+        connection.sql("CREATE TABLE stations AS SELECT range AS station, 'no. ' || range AS name FROM range(256)")
+        pbio.scan(tmp_path / "t").to_duckdb(connection).create_view("readings")
+        query = "SELECT count(DISTINCT name), max(x + y) FROM readings JOIN stations USING (station)"
+        assert connection.sql(query).fetchall() == [(256, 2 * 1_499_999)]
+
+
+def test_duckdb_gets_the_exact_number_of_rows_from_indexes_and_logs(tmp_path):
+    rows = pa.table({"n": range(700)})
+    pbio.write(rows, tmp_path / "files", maxRecordsPerFile=300)
+    pbio.ChannelSpace.create(tmp_path / "space").create_channel("c", {"r": {"n": "int64"}}).submit(rows)
+    (tmp_path / "raw.bin").write_bytes(bytes(8 * 700))
+    scans = [
+        pbio.scan(tmp_path / "files"),
+        pbio.scan(tmp_path / "files", schema=rows.schema, columnNotes="units"),
+        pbio.scan(tmp_path / "space", channel="c"),
+        pbio.scan(tmp_path / "raw.bin", cHeader="struct r { double x; };"),
+    ]
+    assert list(map(estimated_rows, scans)) == [700] * 4
+
+
+def test_the_rows_of_a_file_that_is_not_walked_are_estimated_and_the_answer_is_exact(tmp_path):
+    rows = pa.table({"n": range(150_000)})
+    with pbio.open_writer(tmp_path / "log.ffs", rows.schema) as writer:
+        writer.write(rows)
+    scan = pbio.scan(tmp_path / "log.ffs", scanLimit="1k")
+    assert estimated_rows(scan) == pytest.approx(150_000, rel=0.01)
+    assert scan.to_duckdb().count("*").fetchall() == [(150_000,)]
+
+
+def test_a_path_that_is_missing_fails_in_the_query(tmp_path):
+    relation = pbio.scan(tmp_path / "later", schema=pa.schema({"n": pa.int64()})).to_duckdb()
+    with pytest.raises(duckdb.Error, match="PBIO_PATH_NOT_FOUND"):
+        relation.fetchall()
 
 
 def test_a_path_is_no_connection(versions):

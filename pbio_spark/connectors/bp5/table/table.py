@@ -47,6 +47,9 @@ class Bp5Table:
         read = partial(read_parts, plan, options=datasets.options)
         return Scan(pushdown.schema, read, tasks, size, datasets, folder_names(datasets.files))
 
+    def estimate_rows(self) -> int | None:
+        return None
+
     def stream(self, schema: pa.Schema, *, is_projection: bool) -> Follower:
         """Raises PBIO_NO_SCHEMA for inferred columns, unless `schemaInference` asks for them."""
         from pbio_spark.connectors.bp5.table.follower import FolderFollower

@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, settings
 
+from ecode.native import lazy
+
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
@@ -93,6 +95,12 @@ def plain_captured_logs() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(PySparkLogger, "addHandler", add_handler)
         yield
+
+
+@pytest.fixture(scope="session", autouse=True)
+def reads_by_machine_code() -> None:
+    """Nearly all inputs of tests are small. Tests of the plain-Python way of reading such inputs ask for it."""
+    lazy.FEW_BYTES = 0
 
 
 @pytest.fixture(scope="module", autouse=True)

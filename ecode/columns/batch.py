@@ -19,7 +19,8 @@ from ecode.environment import Mode
 from ecode.errors import NotCompilable, ParameterError
 from ecode.in_a_row import Absences, check_shared, row_names
 from ecode.limits import Limits
-from ecode.native import Kernel, compile_kernel
+from ecode.native import compile_kernel
+from ecode.native.lazy import AnyKernel, try_deferring
 from ecode.native.table import TableEntry
 from ecode.outcome import Statics, row_statics
 from ecode.program import Program
@@ -33,7 +34,7 @@ from ecode.typed_to_numba.stages import Find, StageSink, exact
 _NO_MEMORY: Mapping[str, TableEntry] = MappingProxyType({})
 
 
-def _compiled(source: str, limits: Limits) -> Kernel:
+def _compiled(source: str, limits: Limits) -> AnyKernel:
     """Compiles text that may be too large for Python or numba, since anyone may write programs."""
     lines = source.split("\n")
     blocks = sum(line.endswith(":") and not line.endswith("else:") for line in lines)
@@ -42,9 +43,17 @@ def _compiled(source: str, limits: Limits) -> Kernel:
             message = f"the program would become {size:,} {what} of compiled code, more than {most:,}"
             raise NotCompilable(message, "make the program shorter: use loops instead of repetition")
     try:
-        return compile_kernel(source)
+        # Python would take minutes for a loop that uses up the budget of one event.
+        lazy = None if _has_loop(source) else try_deferring(source)
+        return lazy or compile_kernel(source)
     except (SyntaxError, RecursionError, MemoryError) as error:
         raise NotCompilable(f"the program is too large to be compiled: {error}") from None
+
+
+def _has_loop(source: str) -> bool:
+    """Whether the text of one event has a loop. Those of helpers only walk over strings."""
+    event = source.partition("def one_event(")[2].partition("def kernel(")[0]
+    return any(line.lstrip().startswith(("while ", "for ")) for line in event.splitlines())
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +67,7 @@ class BatchProgram:
         program_texts: the source of each program.
     """
 
-    kernel: Kernel
+    kernel: AnyKernel
     event: EventKernel
     types: Mapping[str, ValueType]
     structs: Structs

@@ -14,6 +14,7 @@ This package knows nothing about E-code: the decoders, encoders and index walker
     kernel.py    `Kernel`: text and machine code as one value; call it, pickle it, print it
     predicate.py a filter's kernel as a built-in function, for one record at a time
     compile.py   text -> `Kernel`, through the cache
+    plain.py     text -> a Python function with the same results
     lazy.py      `LazyKernel`: runs a text as plain Python while it has had little to do
     wrapping.py  numba with arithmetic that wraps, so that no check is dropped: the compiler of all kernels
     internals.py the private names of numba, each in one function

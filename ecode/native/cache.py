@@ -1,4 +1,4 @@
-"""The private folder of compiled kernels.
+"""The private folder of compiled kernels, and of the tables of parsers.
 
 `$ECODE_CACHE_DIR`, else `$XDG_CACHE_HOME/ecode`, else `~/.cache/ecode`; an empty `ECODE_CACHE_DIR` switches it off.
 Machine code is read only from there, and only while the folder belongs to this user and nobody else may write to it
@@ -49,6 +49,15 @@ def usable() -> tuple[Path | None, str]:
 
 def load(key: str, name: str, source: str) -> Kernel | None:
     """The kernel stored under `key`; None if it is missing or damaged."""
+    content = read(key)
+    if content is None:
+        return None
+    symbol, _, code = content.partition(b"\0")
+    return Kernel(name, source, symbol.decode(), code, identity())
+
+
+def read(key: str) -> bytes | None:
+    """What `write` has stored under `key`; None if it is missing or damaged."""
     cache = folder()
     if cache is None:
         return None
@@ -57,25 +66,25 @@ def load(key: str, name: str, source: str) -> Kernel | None:
     except OSError:
         return None
     digest, content = stored[:_DIGEST], stored[_DIGEST:]
-    symbol, _, code = content.partition(b"\0")
-    if hashlib.sha256(content).digest() != digest:
-        return None
-    return Kernel(name, source, symbol.decode(), code, identity())
+    return content if hashlib.sha256(content).digest() == digest else None
 
 
 def save(key: str, kernel: Kernel) -> None:
     """Store a kernel, whole or not at all; warn once if that fails."""
+    try:
+        write(key, kernel.symbol.encode() + b"\0" + kernel.code)
+    except OSError as error:
+        _warn(str(error))
+
+
+def write(key: str, content: bytes) -> None:
+    """Store bytes with their digest, unless the cache is off. Raises OSError."""
     if is_off():
         return
     cache, why = usable()
     if cache is None:
-        _warn(why)
-        return
-    content = kernel.symbol.encode() + b"\0" + kernel.code
-    try:
-        write_whole(cache / key, hashlib.sha256(content).digest() + content)
-    except OSError as error:
-        _warn(str(error))
+        raise OSError(why)
+    write_whole(cache / key, hashlib.sha256(content).digest() + content)
 
 
 def _warn(why: str) -> None:

@@ -7,8 +7,6 @@ import os
 import platform
 import sys
 from functools import cache
-from importlib.metadata import version
-from importlib.resources import files
 
 _COMPILER = ("memory.py", "arithmetic.py", "compile.py", "wrapping.py", "internals.py")
 """The modules of this package that shape machine code."""
@@ -21,6 +19,9 @@ def identity() -> str:
     It names the processor and its features as LLVM sees them, the versions of Python, numba and llvmlite, and the
     version of this package's part in it. Does not import numba.
     """
+    from importlib.metadata import version
+    from importlib.resources import files
+
     import llvmlite.binding as llvm
 
     features = os.environ.get("NUMBA_CPU_FEATURES") or llvm.get_host_cpu_features().flatten()

@@ -2,45 +2,57 @@
 
 from __future__ import annotations
 
-import ctypes
-import struct
-from collections.abc import Callable
+from collections.abc import Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import astuple
-from functools import cache, cached_property, lru_cache
-from typing import Any
+from functools import cached_property, lru_cache
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from ecode.native.compile import compile_kernel
 from ecode.native.kernel import EntryPoint, Kernel
+from ecode.native.plain import is_runnable, to_function
 from ecode.native.table import Table
+
+if TYPE_CHECKING:
+    import ctypes
+    from collections.abc import Callable
 
 FEW_VALUES = 16_384
 """Python takes about a tenth of a second for so many, and the compiler at least a second."""
+FEW_BYTES = 256 << 10
+"""The kernels for more input than this are compiled at once."""
+_LINES_PER_VALUE = 32
+"""A longer text counts each element as several values."""
 
-_CODES = {"int8": "b", "int16": "h", "int32": "i", "int64": "q", "float32": "f", "float64": "d"}
-_CODES |= {f"u{name}": code.upper() for name, code in _CODES.items() if name.startswith("int")}
-_ORDERS: dict[str, Callable[[bytes], bytes]] = {
-    "": bytes,
-    "_swapped": lambda data: data[::-1],
-    "_mixed": lambda data: data[4:] + data[:4],
-}
+_is_deferring = ContextVar("is_deferring", default=False)
 
 
 class LazyKernel:
-    """For texts that call only what `define_memory` has, and need no sum to wrap. It pickles as its `Kernel`."""
+    """Stands in for the `Kernel` of a text that `plain` can run, and pickles as that."""
 
     def __init__(self, source: str) -> None:
-        self.source, self._values = source, 0
+        self.source = source
+        self._values = 0
+        self._values_per_element = max(source.count("\n") // _LINES_PER_VALUE, 1)
+
+    def __call__(self, count: int, table: Table) -> int:
+        return self.run(count, table, count * self._values_per_element)
 
     def run(self, count: int, table: Table, values: int) -> int:
         self._values += values
         return self._plain(count, table.address) if self._values <= FEW_VALUES else self._compiled(count, table)
 
+    def bind(self, count: int, table: Table) -> tuple[Callable[[], int], ctypes.c_int64]:
+        return self._compiled.bind(count, table)
+
+    @property
+    def address(self) -> int:
+        return self._compiled.address
+
     @cached_property
     def _plain(self) -> EntryPoint:
-        namespace = dict(_define_raw_memory())
-        exec(self.source, namespace)  # noqa: S102  (text of our own generators, never a user's)
-        entry: EntryPoint = namespace["kernel"]
-        return entry
+        return to_function(self.source)
 
     @cached_property
     def _compiled(self) -> Kernel:
@@ -49,6 +61,12 @@ class LazyKernel:
     def __reduce__(self) -> tuple[type[Kernel], tuple[Any, ...]]:
         return Kernel, astuple(self._compiled)
 
+    def __str__(self) -> str:
+        return self.source
+
+
+AnyKernel: TypeAlias = Kernel | LazyKernel
+
 
 @lru_cache(maxsize=1024)
 def defer_kernel(source: str) -> LazyKernel:
@@ -56,40 +74,28 @@ def defer_kernel(source: str) -> LazyKernel:
     return LazyKernel(source)
 
 
-def run_kernel(kernel: Kernel | LazyKernel, count: int, table: Table, values: int) -> int:
+@contextmanager
+def deferring_for(size: int | None) -> Iterator[None]:
+    """Plan the work on so many bytes, or None for many. If they are few, `try_deferring` gives lazy kernels meanwhile.
+
+    It concerns only this thread.
+    """
+    token = _is_deferring.set(size is not None and size < FEW_BYTES)
+    try:
+        yield
+    finally:
+        _is_deferring.reset(token)
+
+
+def is_deferring() -> bool:
+    return _is_deferring.get()
+
+
+def try_deferring(source: str) -> LazyKernel | None:
+    """The lazy kernel of a text if the work that is being planned is small; None if the caller should compile it."""
+    return defer_kernel(source) if is_deferring() and is_runnable(source) else None
+
+
+def run_kernel(kernel: AnyKernel, count: int, table: Table, values: int) -> int:
     """Run a kernel that will look at about so many values."""
     return kernel.run(count, table, values) if isinstance(kernel, LazyKernel) else kernel(count, table)
-
-
-@cache
-def _define_raw_memory() -> dict[str, Any]:
-    return define_memory(
-        lambda address, size: ctypes.string_at(address, size) if size else b"",
-        lambda address, data: ctypes.memmove(address, data, len(data)),
-    )
-
-
-def define_memory(read: Callable[[int, int], bytes], write: Callable[[int, bytes], object]) -> dict[str, Any]:
-    """The decorators of helpers, and the loads, stores, conversions and copies of `memory`, in plain Python."""
-    names: dict[str, Any] = dict.fromkeys(("inline", "early", "within", "shared"), lambda function: function)
-    names["copy"] = lambda to, from_, size: write(to, read(from_, size))
-    names["zero"] = lambda to, size: write(to, bytes(size))
-    names["find_zero"] = lambda address, size: len(read(address, size).partition(b"\0")[0])
-
-    def define(name: str, number: struct.Struct, turn: Callable[[bytes], bytes]) -> None:
-        names[f"load_{name}"] = lambda address: number.unpack(turn(read(address, number.size)))[0]
-        names[f"store_{name}"] = lambda address, value: write(address, turn(number.pack(value)))
-
-    for name, code in _CODES.items():
-        names[f"as_{name}"] = _define_conversion(code)
-        for suffix, turn in _ORDERS.items():
-            define(name + suffix, struct.Struct(code), turn)
-    return names
-
-
-def _define_conversion(code: str) -> Callable[[float], float]:
-    if code in "fd":
-        return float if code == "d" else lambda value: ctypes.c_float(value).value
-    bits = 8 * struct.calcsize(code)
-    mask, sign = (1 << bits) - 1, 0 if code.isupper() else 1 << bits - 1
-    return lambda value: ((int(value) & mask) ^ sign) - sign

@@ -2,6 +2,7 @@
 
 lexer           text -> tokens
 builder         lark's reductions -> nodes, one method for each rule of `ecode.lark`
+tables          lark's tables, from the private cache
 parser          the lexer, the builder, and the errors with their carets
 copies          the same, quickly, for programs that only copy fields
 text_to_syntax  the entry, which chooses between those two

@@ -19,6 +19,7 @@ from ecode.syntax import tree as syntax
 from ecode.syntax.builder import Builder, Refused
 from ecode.syntax.foreign import OPERATOR_WORDS
 from ecode.syntax.lexer import KEYWORDS, Lexeme, Lexer, Unreadable
+from ecode.syntax.tables import make_parser
 
 _BAD = "bad"
 _SWITCH = re.compile(r"\bswitch\s*\([^{};]*\)\s*\Z")
@@ -46,11 +47,10 @@ class _Fed(LarkLexer):
 @cache
 def _grammar(nesting: int) -> tuple[Lark, dict[str, str]]:
     """The parser, and the names that lark gives to quoted operators and keywords."""
-    parser = Lark(
+    parser = make_parser(
         files("ecode.syntax").joinpath("ecode.lark").read_text(),
-        parser="lalr",
+        Builder(nesting),
         lexer=_Fed,
-        transformer=Builder(nesting),
         keep_all_tokens=True,
         maybe_placeholders=True,
     )

@@ -38,6 +38,8 @@ def exact_default(default: Default, want: pa.DataType) -> Default | Decimal:
 
     A fraction may have more digits than a floating type: 0.1 has no exact value.
     """
+    if default is None:  # `pa.scalar` would import pandas
+        return None
     is_decimal, is_floating = pa.types.is_decimal(want), pa.types.is_floating(want)
     if isinstance(default, int | float) and not isinstance(default, bool):
         if pa.types.is_integer(want) or is_decimal or (is_floating and isinstance(default, int)):

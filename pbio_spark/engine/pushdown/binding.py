@@ -101,7 +101,7 @@ def _constant(value: Any, type_: pa.DataType, zone: tzinfo, *, is_prefix: bool) 
         return _time(value, type_, zone)
     if pa.types.is_floating(type_) and not isinstance(value, bytes):
         # Spark casts a string to the type of the column, and compares with other constants as a double.
-        return pa.scalar(float(value), type_ if isinstance(value, str) else pa.float64()).as_py()
+        return pa.scalar(float(value), type_).as_py() if isinstance(value, str) else float(value)
     if integer_limits(type_) is None:
         raise TypeError
     number = Decimal(str(value) if isinstance(value, float) else value)

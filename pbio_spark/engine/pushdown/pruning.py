@@ -9,6 +9,7 @@ from decimal import Decimal
 from functools import lru_cache, reduce
 from typing import Any
 
+import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
@@ -151,7 +152,7 @@ def _tested(condition: Condition, column: pa.Array) -> pa.BooleanArray:
         if op in ("<=", ">") and math.isnan(values[0]):
             return column.is_valid() if op == "<=" else pa.repeat(False, len(column))
         if op in (">", ">="):
-            return pc.invert((pc.less_equal if op == ">" else pc.less)(column, values[0]))
+            return pc.invert((pc.less_equal if op == ">" else pc.less)(column, _constants(values, column.type)[0]))
         if op not in _COMPARISONS:
             column = pc.if_else(pc.is_nan(column), math.nan, pc.add(column, 0.0))
             values = tuple(math.nan if math.isnan(value) else value + 0.0 for value in values)
@@ -166,5 +167,9 @@ def _tested(condition: Condition, column: pa.Array) -> pa.BooleanArray:
 @lru_cache(maxsize=256)
 def _constants(values: tuple[Any, ...], type_: pa.DataType) -> pa.Array:
     """The constants of a condition. Making them takes as long as testing a batch of numbers."""
+    # `pa.array` imports pandas, which takes half as long as the rest of a small job.
+    if pa.types.is_signed_integer(type_) or pa.types.is_float64(type_):
+        numbers = np.array(values, np.float64 if pa.types.is_float64(type_) else f"int{type_.bit_width}")
+        return pa.Array.from_buffers(type_, len(values), [None, pa.py_buffer(numbers)])
     is_decimal = pa.types.is_decimal(type_)
     return pa.array([Decimal(f"{value}e-{type_.scale}") for value in values] if is_decimal else values, type_)

@@ -14,6 +14,7 @@ from functools import cache
 
 from lark import Lark, Token, Transformer, UnexpectedInput, UnexpectedToken, v_args
 
+from ecode.syntax.tables import make_parser
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.predicates import Condition, Path, Predicate, all_of, any_of, compared, negated
 
@@ -72,7 +73,7 @@ def sql_to_predicate(text: str) -> Predicate:
 
 @cache
 def _parser() -> Lark:
-    return Lark(_GRAMMAR, start="either", parser="lalr", transformer=_Builder())
+    return make_parser(_GRAMMAR, _Builder(), start="either")
 
 
 def _depth(predicate: Predicate) -> int:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import pyarrow as pa
 
 from ecode.native import Kernel
+from ecode.native.lazy import AnyKernel
 from morph import Rejection
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
@@ -91,7 +92,7 @@ class ReadPlan:
     formats: tuple[Format, ...] = ()
     store: FormatStore | None = None
     converters: Mapping[bytes, AnyConverter | Rejection] = field(default_factory=dict)
-    walk: Kernel | None = None
+    walk: AnyKernel | None = None
     pushdown: Pushdown | None = None
     prefilters: Mapping[bytes, tuple[Prefilter, ...]] = field(default_factory=dict)
     stored: Mapping[bytes, Predicate] = field(default_factory=dict)

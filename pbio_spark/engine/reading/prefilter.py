@@ -107,5 +107,5 @@ class _Stage:
         if mask.true_count == len(starts):
             self._rest = REST
             return None
-        passing: Int64s = pc.indices_nonzero(mask).to_numpy().view(np.int64)
-        return passing
+        passing = pc.indices_nonzero(mask)
+        return np.frombuffer(passing.buffers()[1], np.int64, len(passing))  # `to_numpy` would import pandas

@@ -15,7 +15,7 @@ import numpy as np
 import numpy.typing as npt
 
 from ecode.native import Kernel, Lines, Table, compile_kernel
-from ecode.native.lazy import LazyKernel, run_kernel
+from ecode.native.lazy import AnyKernel, LazyKernel, run_kernel
 from ecode.native.table import address_of
 from ecode.types import Basic, Kind, Ref
 from pbio_spark.engine.columns import number_at, slot_at
@@ -178,7 +178,7 @@ def format_to_range_fields(form: Format, *, of_text: bool = False) -> tuple[Rang
 class RangeMaker:
     """Gathers the ranges of the records of one format, block by block."""
 
-    def __init__(self, form: Format, kernel: Kernel | LazyKernel | None = None, *, with_texts: bool = False) -> None:
+    def __init__(self, form: Format, kernel: AnyKernel | None = None, *, with_texts: bool = False) -> None:
         self._texts = format_to_range_fields(form, of_text=True) if with_texts else ()
         self._text_rows = np.array([(*text.row, *_NO_TEXT) for text in self._texts], np.int64).reshape(-1, _TEXT_ROW)
         self._text_blocks: list[npt.NDArray[np.int64]] = []

@@ -24,6 +24,7 @@ from typing import BinaryIO
 import numpy as np
 
 from ecode.native.cache import folder, write_whole
+from ecode.native.lazy import deferring_for
 from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.base.stored_formats import LaterVersionError
 from pbio_spark.engine.reading.ranges import RangeFinder
@@ -46,6 +47,7 @@ from pbio_spark.tables.files.summaries import summarized_indexes
 from pbio_spark.tables.files.ulog import index_ulog
 from pbio_spark.tables.options.options import Options, fails_on_truncation, tolerates_tail
 from pbio_spark.tables.query.request import store_of
+from pbio_spark.tables.task_sizes import gains_by_threads
 from pbio_spark.wire import IndexCheck, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.indexes.sidecar import (
     STEP,
@@ -121,10 +123,7 @@ def index_files(
 
     def index(wanted: Iterable[ListedFile]) -> None:
         left = [file for file in wanted if file.path not in by_path]
-        paths = [file.path for file in left]
-        with Threads(min(THREADS, os.cpu_count() or 1)) as pool:  # on a disk, the processors are the limit
-            each = at_once if any("://" in path for path in paths) else pool.map
-            by_path.update(zip(paths, each(file_index, left), strict=True))
+        by_path.update(zip((file.path for file in left), _index_each(file_index, left), strict=True))
 
     spared = () if all_formats else {path for path in unread if "://" in path}
     index(file for file in files if file.raw is not None or file.path not in spared)
@@ -133,6 +132,17 @@ def index_files(
     file_indexes = [by_path.get(file.path) or FileIndex(file.size, file.modified, (), (), (), False) for file in files]
     _refuse_truncated(files, file_indexes, options)
     return file_indexes
+
+
+def _index_each(index: Callable[[ListedFile], FileIndex], files: Sequence[ListedFile]) -> list[FileIndex]:
+    if any("://" in file.path for file in files):
+        return at_once(index, files)
+    size = sum(file.size for file in files)
+    if not gains_by_threads(size, len(files)):
+        with deferring_for(size):
+            return list(map(index, files))
+    with Threads(min(THREADS, os.cpu_count() or 1)) as pool:  # on a disk, the processors are the limit
+        return list(pool.map(index, files))
 
 
 def _to_walk(files: Iterable[ListedFile], options: Options, *, all_formats: bool) -> set[str]:

@@ -9,13 +9,14 @@ from functools import partial
 
 import pyarrow as pa
 
+from ecode.native.lazy import deferring_for
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.doubts.names import FileHistories
 from pbio_spark.engine.reading.plan import METADATA_TYPE, ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
-from pbio_spark.tables.base import Follower, Scan
+from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS, Follower, Scan
 from pbio_spark.tables.files.indexing import HEAD, index_heads, indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.partitions import folder_names, partition_schema, with_tested_folders
@@ -77,7 +78,10 @@ class FileTable:
             now = time.time()
             files, listed_at = snapshot or (files_to_read(self._paths, options), now)
             indexed = scan_files(files, options, schema, pushdown)
-        plan = plan_read(indexed, schema, is_projection=is_projection, pushdown=pushdown)
+        # Executors get machine code, and a compressed file that was not walked may have any size.
+        may_defer = parallelism in (IN_THREADS, FIRST_ROWS) and indexed.is_whole
+        with deferring_for(sum(file.size for file in indexed.files) if may_defer else None):
+            plan = plan_read(indexed, schema, is_projection=is_projection, pushdown=pushdown)
         partitions = plan_partitions(indexed.files, indexed.file_indexes, options, plan, parallelism)
         tasks = [(splits, [split.file.path for split in splits]) for splits in partitions]
         opened = {path for _, paths in tasks for path in paths}

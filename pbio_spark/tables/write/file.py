@@ -8,8 +8,7 @@ from zlib import crc32
 
 import numpy as np
 
-from ecode.native import Kernel
-from ecode.native.lazy import LazyKernel
+from ecode.native.lazy import AnyKernel
 from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.reading.ranges import RangeMaker, limited
 from pbio_spark.formats import Format
@@ -45,7 +44,7 @@ class OutputFile:
         form: Format,
         options: Options,
         *,
-        ranged: Kernel | LazyKernel | None = None,
+        ranged: AnyKernel | None = None,
         comment: bytes = b"",
     ) -> None:
         full = f"{folder}/{path}"

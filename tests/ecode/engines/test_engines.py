@@ -9,13 +9,16 @@ import subprocess
 from pathlib import Path
 from random import Random
 from typing import Any
+from unittest.mock import patch
 
 import pytest
-from hypothesis import HealthCheck, Phase, given, settings
+from hypothesis import HealthCheck, Phase, assume, given, settings
 from hypothesis import strategies as st
 
 import ecode
 from ecode.columns import BatchProgram, columns_of, values_of
+from ecode.native.lazy import LazyKernel
+from ecode.native.plain import is_runnable
 from ecode.types import FLOAT32, FLOAT64, INT32, Ref
 from tests.ecode.engines import programs, shapes
 from tests.selection import LONG
@@ -68,6 +71,19 @@ def compiled(
 
 
 SEEDS = st.integers(0, 2**32)
+
+
+@settings(PROGRAMS, max_examples=5000 if LONG else 40)
+@given(SEEDS)
+def test_the_text_of_a_kernel_agrees_as_plain_python(seed: int) -> None:
+    maker = programs.Maker(Random(seed), is_c=False)
+    source = INCLUDE + maker.program()
+    program = ecode.compile(source, programs.PARAMS, limits=ecode.Limits(budget=100_000))
+    events = [maker.event() for _ in range(12)]
+    with patch("ecode.columns.batch.compile_kernel", LazyKernel), patch("ecode.native.lazy.FEW_VALUES", math.inf):
+        batch = program.kernel(ecode.Keep.ALL)
+        assume(is_runnable(batch.kernel.source))
+        assert compiled(program, events, batch) == interpreted(program, events), source
 
 
 @PROGRAMS

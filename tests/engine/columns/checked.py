@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ecode.native import Table
-from ecode.native.lazy import define_memory
+from ecode.native.plain import define_memory, to_function
 from ecode.native.table import address_of
 
 
@@ -34,9 +34,7 @@ class CheckedKernel:
                 given.append((address_of(entry), entry.nbytes))
             elif not isinstance(entry, int):
                 given.append((entry.address, entry.size))
-        namespace = _memory(given, [*given, *self.readable])
-        exec(self.source, namespace)
-        return int(namespace["kernel"](count, table.address))
+        return int(to_function(self.source, _memory(given, [*given, *self.readable]))(count, table.address))
 
 
 def _memory(writable: list[tuple[int, int]], readable: list[tuple[int, int]]) -> dict[str, Any]:
@@ -52,19 +50,4 @@ def _memory(writable: list[tuple[int, int]], readable: list[tuple[int, int]]) ->
         check(address, len(data), writable)
         ctypes.memmove(address, data, len(data))
 
-    memory = define_memory(read, write)
-    for width in (8, 16, 32, 64):
-        memory[f"saturated_int{width}"] = _saturation(-(1 << width - 1), (1 << width - 1) - 1)
-        if width < 64:
-            memory[f"saturated_uint{width}"] = _saturation(0, (1 << width) - 1)
-    for width in ("int32", "int64"):
-        memory[f"quotient_{width}"] = lambda a, b: abs(a) // abs(b) * (1 if (a < 0) == (b < 0) else -1)
-    narrow = memory["as_int32"]
-    memory["add_int32"] = lambda a, b: narrow(a + b)
-    memory["subtract_int32"] = lambda a, b: narrow(a - b)
-    memory["multiply_int32"] = lambda a, b: narrow(a * b)
-    return memory
-
-
-def _saturation(low: int, high: int) -> Any:
-    return lambda value: 0 if value != value else low if value <= low else high if value >= high else int(value)
+    return define_memory(read, write)

@@ -6,8 +6,9 @@ from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple, TypeVar
 
-from ecode.native import Kernel, compile_kernel
+from ecode.native import compile_kernel
 from ecode.native.compile import is_compiled
+from ecode.native.lazy import AnyKernel, is_deferring, try_deferring
 from pbio_spark.engine.columns.decode.generate import KernelText, level_to_texts
 from pbio_spark.engine.columns.decode.levels import Level, levels_of
 from pbio_spark.engine.columns.decode.plan import Plan
@@ -19,7 +20,7 @@ class LevelKernel(NamedTuple):
     """Pairs the description of a kernel with its machine code."""
 
     text: KernelText
-    kernel: Kernel
+    kernel: AnyKernel
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +57,7 @@ class SharedPlans:
         """Compile a plan unless it is known. Its kernels are fused on request, or if those are in the cache."""
         found = self._known.get((plan, fused))
         if found is None:
-            found = compile_plan(plan, fused=fused or _has_fused(plan))
+            found = compile_plan(plan, fused=fused or (not is_deferring() and _has_fused(plan)))
             self._known[plan, fused] = found
         return found
 
@@ -76,7 +77,7 @@ def compile_plan(plan: Plan, *, fused: bool) -> CompiledPlan:
     for level in levels_of(plan):
         kernels = []
         for text in level_to_texts(level, fused):
-            kernel = compile_kernel(text.source)
+            kernel = try_deferring(text.source) or compile_kernel(text.source)
             # With the cached kernel's string object, the source is pickled once for all plans.
             kernels.append(LevelKernel(replace(text, source=kernel.source), kernel))
         levels.append(CompiledLevel(level, tuple(kernels)))

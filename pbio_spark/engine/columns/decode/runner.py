@@ -9,7 +9,8 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
-from ecode.native import Kernel, Table
+from ecode.native import Table
+from ecode.native.lazy import AnyKernel, LazyKernel
 from pbio_spark.engine.columns.decode.buffers import Key, Outputs, size_of
 from pbio_spark.engine.columns.decode.capacity import INSTANCE_BYTES, MAX_ELEMENTS, CapacityEstimate, RoomError
 from pbio_spark.engine.columns.decode.generate import HEADER, KernelText
@@ -17,6 +18,8 @@ from pbio_spark.engine.columns.decode.plan import Chars, Deref, Filled, Items, S
 from pbio_spark.engine.columns.decode.steps import KernelCall
 
 _CALL_OFFSETS = [8 * HEADER.index(name) for name in ("at", "ends", "first")]
+_ELEMENTS_PER_VALUE = 32
+"""Most elements of strings and arrays are copied at once, so they cost a lazy kernel little."""
 
 
 class _BufferEntry(NamedTuple):
@@ -38,7 +41,7 @@ class _CountEntry(NamedTuple):
 class Runner:
     """Runs a kernel, and remembers the size of its outputs."""
 
-    def __init__(self, text: KernelText, kernel: Kernel) -> None:
+    def __init__(self, text: KernelText, kernel: AnyKernel) -> None:
         nodes = {node.number: node for node in text.nodes}
         self.kernel = kernel
         self._estimates = [CapacityEstimate(node) for node in text.nodes if isinstance(node, Text | Chars | Items)]
@@ -86,7 +89,11 @@ class Runner:
             OverflowError: the batch is too large, and must be split.
         """
         table = self.prepare(header, count, outputs)
-        self.kernel(count, table)
+        if isinstance(self.kernel, LazyKernel):
+            elements = sum(table[position] for position, _ in self._capacities)
+            self.kernel.run(count, table, count + elements // _ELEMENTS_PER_VALUE)
+        else:
+            self.kernel(count, table)
         self.collect(table, count, outputs)
 
     def prepare(self, header: Table, count: int, outputs: Outputs) -> Table:

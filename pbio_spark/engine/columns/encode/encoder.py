@@ -10,8 +10,8 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
-from ecode.native import Kernel, Table, compile_kernel
-from ecode.native.lazy import LazyKernel, defer_kernel, run_kernel
+from ecode.native import Table, compile_kernel
+from ecode.native.lazy import AnyKernel, defer_kernel, run_kernel
 from ecode.native.table import TableEntry
 from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
@@ -113,7 +113,7 @@ class Encoder:
 
     plan: EncodePlan
     wrap: bool
-    kernel: Kernel | LazyKernel
+    kernel: AnyKernel
     constants: bytes
 
     @property

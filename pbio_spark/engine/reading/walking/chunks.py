@@ -15,7 +15,7 @@ from typing import BinaryIO
 import numpy as np
 import numpy.typing as npt
 
-from ecode.native import Kernel
+from ecode.native.lazy import AnyKernel
 from ecode.native.table import address_of
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import BatchLimits
@@ -132,7 +132,7 @@ class Chunker:
         formats: Sequence[Format] = (),
         store: FormatFinder | None = None,
         limits: BatchLimits = BatchLimits(),  # noqa: B008 - frozen
-        kernel: Kernel | None = None,
+        kernel: AnyKernel | None = None,
         resumption: Resumption = Resumption(),
     ) -> None:
         self.source = source

@@ -20,6 +20,7 @@ import numpy.typing as npt
 import pyarrow as pa
 
 from ecode.native import Kernel, Table, compile_kernel, loads
+from ecode.native.lazy import AnyKernel, run_kernel, try_deferring
 from ecode.native.table import address_of
 from pbio_spark.formats import Format
 from pbio_spark.wire import ITEM_HEAD
@@ -154,9 +155,18 @@ _OUTPUTS: Sequence[tuple[Any, int]] = ((np.int64, 0), (np.int64, 8), (np.int64, 
 """The arrays of `Walked` in one block: the type of each, and the bytes that those before it take for a record."""
 
 
+_WALK = SOURCE.format(end=int(Stop.END), full=int(Stop.FULL), other=int(Stop.OTHER), form=_FORM)
+_BYTES_PER_VALUE = 32
+"""About the least that the item of a record takes."""
+
+
+def walk_kernel() -> AnyKernel:
+    return try_deferring(_WALK) or _compile_walk()
+
+
 @cache
-def walk_kernel() -> Kernel:
-    return compile_kernel(SOURCE.format(end=int(Stop.END), full=int(Stop.FULL), other=int(Stop.OTHER), form=_FORM))
+def _compile_walk() -> Kernel:
+    return compile_kernel(_WALK)
 
 
 @cache
@@ -205,7 +215,7 @@ class Walker:
         formats: the known formats, to whose indexes `Walked.formats` refers. `learn` adds to them.
     """
 
-    def __init__(self, kernel: Kernel | None = None) -> None:
+    def __init__(self, kernel: AnyKernel | None = None) -> None:
         self.kernel = kernel or walk_kernel()
         self.formats: list[Format] = []
         self._outputs: list[npt.NDArray[Any]] = []
@@ -275,10 +285,11 @@ class Walker:
         return self._walked(len(self._outputs[0]))
 
     def _walked(self, most: int) -> Walked:
-        stop = Stop(self.kernel(most, self._table))
-        n = self._table[3]
+        entries = self._table.numbers
+        stop = Stop(run_kernel(self.kernel, most, self._table, (entries[1] - entries[2]) // _BYTES_PER_VALUE))
+        n = entries[3]
         positions, starts, ends, formats, is_valid = self._outputs
-        return Walked(positions[:n], starts[:n], ends[:n], formats[:n], is_valid[:n], self._table[2], stop)
+        return Walked(positions[:n], starts[:n], ends[:n], formats[:n], is_valid[:n], entries[2], stop)
 
     def walk_values(self, values: pa.Array, kernel: Kernel) -> Walked:
         """Look at binary values, none of them null, each of which is a record.

@@ -25,6 +25,7 @@ _SIGNATURES = {
     "Snappy": rb"\xff\x06\0\0sNaPpY|\x82SNAPPY\0",
     "compress, .Z": rb"\x1f\x9d\x90",
 }
+_ANY_SIGNATURE = re.compile(b"|".join(_SIGNATURES.values()), re.DOTALL)
 _WITH_SUFFIX = {
     ".lzma": ("lzma", rb"."),
     ".z": ("compress, .Z", rb"\x1f[\x9d\x1e]"),
@@ -43,8 +44,9 @@ def name_archive(read: Callable[[int], bytes], name: str, *, is_decompressed: bo
         read: gives so many of its first bytes, which a codec has already decompressed or not.
     """
     head = read(_HEAD)
-    of_name = (kind for end, kind in _WITH_SUFFIX.items() if name.lower().endswith(end) and not is_decompressed)
-    signatures = [*_SIGNATURES.items(), *of_name]
+    signatures = list(_SIGNATURES.items()) if _ANY_SIGNATURE.match(head) else []
+    if not is_decompressed and (suffix := f".{name.lower().rpartition('.')[2]}") in _WITH_SUFFIX and "." in name:
+        signatures.append(_WITH_SUFFIX[suffix])
     for kind, signature in signatures:
         if re.match(signature, head, re.DOTALL):
             return kind

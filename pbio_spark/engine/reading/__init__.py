@@ -13,6 +13,7 @@ Planning:
 In a task:
 
     parts       a part of a file -> batches, by the next modules
+    small_files the same for the files of a task, whose small ones are decoded together
     walking     finds the records in its bytes
     decoders    the decoder of each format, one for all that are decoded alike
     prefilter   decodes the columns of a predicate first

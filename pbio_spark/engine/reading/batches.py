@@ -17,7 +17,7 @@ from morph import Rejection
 from pbio_spark.base.errors import PbioError, after_record
 from pbio_spark.engine.columns import AnyDecoder, Decoded, explain
 from pbio_spark.engine.reading.counters import COUNTERS
-from pbio_spark.engine.reading.decoders import Decoders
+from pbio_spark.engine.reading.decoders import Decoders, KeptDecoders
 from pbio_spark.engine.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.engine.reading.plan import FilePart, Misfit, ReadPlan, rejection_to_error
 from pbio_spark.engine.reading.unsigned_check import check_batch
@@ -44,14 +44,14 @@ CORRUPT_BYTES = 1 << 20
 class BatchMaker:
     """Turns the chunks of one file into batches. Chunks number formats by their place in `formats`, which grows."""
 
-    def __init__(self, plan: ReadPlan, part: FilePart, formats: list[Format]) -> None:
+    def __init__(self, plan: ReadPlan, part: FilePart, formats: list[Format], kept: KeptDecoders | None = None) -> None:
         self.plan = plan
         self.part = part
         self.formats = formats
         self._left_out = _LeftOut()
         self._unselected: set[int] = set()
         self._data_schema = plan.selection.data_schema
-        self._decoders = Decoders(plan, part.name)
+        self._decoders = Decoders(plan, part.name, kept)
         self._is_framed = part.raw is not None and part.raw.framing is not None
         self._drops_junk = plan.errors.ignore_corrupt_files or plan.errors.mode == "DROPMALFORMED"
         self._forbids_nulls = forbids_nulls(self._data_schema)

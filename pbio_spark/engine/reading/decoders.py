@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeAlias
 
 from ecode.outcome import Statics
 from morph import Rejection
@@ -18,22 +18,27 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns import AnyConverter
     from pbio_spark.engine.reading.unsigned_check import UnsignedColumn
 
+KeptDecoders: TypeAlias = dict[tuple[int, ...], AnyDecoder]
+"""Decoders by the identities of their converters' parts. They must not outlive those converters."""
+
 
 class Decoders:
     """The decoders of one file's records, by the number of their format; made when the first record needs them."""
 
-    def __init__(self, plan: ReadPlan, name: str) -> None:
+    def __init__(self, plan: ReadPlan, name: str, kept: KeptDecoders | None = None) -> None:
         """
         Args:
             name: of the file.
+            kept: the decoders of the plan's converters that earlier files have made; this one adds to them.
         """
         self._plan, self._name = plan, name
         self._converters: dict[int, AnyConverter | Rejection] = {}
-        self._decoders: dict[tuple[int, ...], AnyDecoder] = {}
+        self._own: KeptDecoders = {}
         self._shared: SharedPlans | None = None
         self.unsigned: set[UnsignedColumn] = set()
         """The columns that the formats met so far may overfill."""
         self.is_ordered = plan.selection.request is not None and plan.selection.request.context.ordered
+        self._kept = self._own if kept is None or self.is_ordered else kept  # State begins anew in each file.
         converters = (converter for converter in plan.converters.values() if not isinstance(converter, Rejection))
         given = (converter.programs.statics for converter in converters if converter.programs)
         self._state: Statics = next((statics for statics in given if statics is not None), {})
@@ -46,12 +51,14 @@ class Decoders:
             self.unsigned.update(self._plan.unsigned.get(form.id, ()))
         if isinstance(converter, Rejection):
             return converter
-        stages = self._plan.prefilters.get(form.id, ()) if converter is self._plan.converters.get(form.id) else ()
+        is_planned = converter is self._plan.converters.get(form.id)
+        stages = self._plan.prefilters.get(form.id, ()) if is_planned else ()
         key = (*converter.sharing_key, *(id(stage.compiled) for stage in stages))
-        decoder = self._decoders.get(key)
+        decoder = self._own.get(key) or self._kept.get(key)
         if decoder is None:
             decoder = converter.decoder(self._plan.limits.most_bytes)
-            decoder = self._decoders[key] = PrefilterDecoder(stages, decoder) if stages else decoder
+            decoder = PrefilterDecoder(stages, decoder) if stages else decoder
+            (self._kept if is_planned else self._own)[key] = decoder
         return decoder
 
     def find_lane(self, number: int) -> Lane | None:

@@ -6,7 +6,7 @@ record, which `mode` handles.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import BinaryIO
 
@@ -15,9 +15,10 @@ import pyarrow as pa
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.engine.reading.batches import BatchMaker
+from pbio_spark.engine.reading.decoders import KeptDecoders
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.walking.chunkers import StructChunker, choose_chunker
-from pbio_spark.engine.reading.walking.chunks import Chunker, Resumption
+from pbio_spark.engine.reading.walking.chunks import Chunk, Chunker, Resumption
 from pbio_spark.engine.reading.walking.raw import RawChunker
 from pbio_spark.engine.reading.walking.raw_frames import FrameChunker
 from pbio_spark.formats.store import FormatFinder
@@ -37,12 +38,25 @@ def read_batches(
             unexpected name if none were requested; PBIO_ROWS_GONE if there are fewer or more records than planned.
     """
     chunker, part = open_chunker(plan, part, source, finder)
-    maker = BatchMaker(plan, part, chunker.formats)
+    chunks = chunker.chunks(part.start, part.end, part.ordinal, joins=True)
+    yield from decode_chunks(start_batches(plan, part, chunker), chunks)
+
+
+def start_batches(
+    plan: ReadPlan, part: FilePart, chunker: Chunker | StructChunker, kept: KeptDecoders | None = None
+) -> BatchMaker:
+    """What decodes the chunks of a chunker, which may from now on sweep."""
+    maker = BatchMaker(plan, part, chunker.formats, kept)
     if isinstance(chunker, Chunker):
         chunker.find_sweeper = maker.find_sweeper
-    records = 0
+    return maker
+
+
+def decode_chunks(maker: BatchMaker, chunks: Iterable[Chunk]) -> Iterator[pa.RecordBatch]:
+    """The batches of all chunks of a part. Raises what `read_batches` raises."""
+    part, records = maker.part, 0
     try:
-        for chunk in chunker.chunks(part.start, part.end, part.ordinal, joins=True):
+        for chunk in chunks:
             records += len(chunk.positions) - (chunk.error is not None)
             for batch in maker.chunk_to_batches(chunk.select_asked()):
                 if batch.num_rows:
@@ -80,7 +94,7 @@ def open_chunker(
         chunker.check_length(part.end)
     if isinstance(chunker, RawChunker) and part.start == 0:
         _check_record_size(plan, part, source, chunker)
-    return chunker, replace(part, raw=chunker.layout)
+    return chunker, part if part.raw is chunker.layout else replace(part, raw=chunker.layout)
 
 
 def _check_record_size(plan: ReadPlan, part: FilePart, source: BinaryIO, chunker: RawChunker) -> None:

@@ -54,7 +54,7 @@ def decode_tables(
     for pool in _pool(chunks):
         paths = pa.array([valid_text(own.part.name) for own in pool], pa.string())
         owners = np.repeat(np.arange(len(pool)), [len(own.chunk.formats) for own in pool])
-        part, formats, chunk = _join(pool)
+        part, formats, chunk = join_chunks(pool)
         names = sorted({form.name for form in formats})
         for place, entries in group_entries(np.array([names.index(form.name) for form in formats])[chunk.formats], 0):
             if (name := names[place]) in left_out:
@@ -96,14 +96,17 @@ def _pool(chunks: Iterable[FileChunk]) -> Iterator[list[FileChunk]]:
         yield pool
 
 
-def _join(pool: Sequence[FileChunk]) -> FileChunk:
+def join_chunks(pool: Sequence[FileChunk]) -> FileChunk:
     """As if they were of one file. Two structs may have one format, and other bytes."""
     numbers: dict[Any, int] = {}
     chunks, part = [], pool[0].part
     for own in pool:
         types = own.formats if own.part.raw is None else own.part.raw.structs
-        renumbered = np.array([numbers.setdefault(type_, len(numbers)) for type_ in types], np.int32)
-        chunks.append(replace(own.chunk, formats=renumbered[own.chunk.formats]))
+        renumbered = [numbers.setdefault(type_, len(numbers)) for type_ in types]
+        if renumbered == list(range(len(types))):
+            chunks.append(own.chunk)
+        else:
+            chunks.append(replace(own.chunk, formats=np.array(renumbered, np.int32)[own.chunk.formats]))
     raw = part.raw and replace(part.raw, structs=list(numbers))
     return FileChunk(replace(part, raw=raw), list(raw.formats if raw else numbers), _concatenate(chunks))
 

@@ -48,7 +48,7 @@ from pbio_spark.tables.files.ulog import index_ulog
 from pbio_spark.tables.options.options import Options, fails_on_truncation, tolerates_tail
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.task_sizes import gains_by_threads
-from pbio_spark.wire import IndexCheck, ItemKind, Scanner, TruncatedError
+from pbio_spark.wire import MAGIC, IndexCheck, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.indexes.sidecar import (
     STEP,
     FileIndex,
@@ -71,6 +71,9 @@ THREADS = 8
 
 SAMPLED = 64
 """How many files of a folder are read for a first idea of its formats: all would slow down every append."""
+
+_WITHOUT_INDEX = MAGIC + bytes([ItemKind.FORMAT])
+"""How most files begin. FFS's index would come before the first format."""
 
 _Found = tuple[FileIndex, PbioError | None]
 
@@ -307,13 +310,25 @@ def index_file(
                 maker.add(chunk)
     except PbioError as caught:
         error = caught
-    file, formats = replace(file, frames=file.frames or frames_of(source)), tuple(chunker.formats)
+    if file.frames is None and (frames := frames_of(source)) is not None:
+        file = replace(file, frames=frames)
+    formats = tuple(chunker.formats)
     is_whole = error is None and (stop is None or stop >= file.size)
     found_of = tuple(counts[number] for number in range(len(formats)))
     ranges = finder.made(formats, len(points) + 1) if ranged and is_whole else ()
-    file_index = FileIndex(file.size, file.modified, formats, found_of, tuple(points), is_whole, ranges=ranges)
     digest = maker.made(file.version.stamp) if ranged and is_whole else None
-    return _made(replace(file_index, frames=file.frames, digest=digest), source), error
+    file_index = FileIndex(
+        file.size,
+        file.modified,
+        formats,
+        found_of,
+        tuple(points),
+        is_whole,
+        ranges=ranges,
+        frames=file.frames,
+        digest=digest,
+    )
+    return _made(file_index, source), error
 
 
 def _next_point(points: Sequence[SplitPoint], source: BinaryIO) -> int:
@@ -331,6 +346,9 @@ def _by_heads(file: ListedFile, source: BinaryIO) -> tuple[FileIndex, PbioError 
 
     None without an index, or if reading the file is faster because of its many items.
     """
+    source.seek(0)
+    if source.read(len(_WITHOUT_INDEX)) == _WITHOUT_INDEX:
+        return None
     scanner = Scanner(source, file.path, chunk=HEADS)
     index = IndexCheck(scanner)
     lies: PbioError | None = None

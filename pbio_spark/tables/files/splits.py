@@ -14,9 +14,10 @@ import pyarrow as pa
 
 from pbio_spark.base.errors import LimitError, PbioError, StillOpenError
 from pbio_spark.engine.reading.counters import COUNTERS
-from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
+from pbio_spark.engine.reading.pooled import FileChunk
 from pbio_spark.engine.reading.request import BatchLimits
+from pbio_spark.engine.reading.small_files import TaskReader
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.storage.compressed import Decompressed, frames_of
 from pbio_spark.storage.version import FileVersion
@@ -68,19 +69,18 @@ def read_splits(
     began, rows = time.monotonic(), 0
     are_counted = check_counts(splits)
     prefetcher = Prefetcher([split for split, is_counted in zip(splits, are_counted, strict=True) if not is_counted])
+    reader = TaskReader(plan)
 
-    def decoded() -> Iterator[pa.RecordBatch]:
+    def read() -> Iterator[pa.RecordBatch | FileChunk]:
         for split, is_counted in zip(splits, are_counted, strict=True):
             if not is_counted:
                 COUNTERS["bytesRead"] += split.bytes
-                yield from read_split(
-                    plan, split, options, opener or prefetcher.open, read_batches, is_stream=is_stream
-                )
+                yield from read_split(plan, split, options, opener or prefetcher.open, reader.read, is_stream=is_stream)
             elif split.counted:
                 yield from plan.counted(split.counted, _partition_of(split, plan))
 
     with closing(prefetcher):
-        for batch in gather(decoded(), plan.limits):
+        for batch in gather(reader.decode(read()), plan.limits):
             rows += batch.num_rows
             yield batch
     log.info(
@@ -107,8 +107,6 @@ def read_split(
 ) -> Iterator[T]:
     """What `read` makes of the parts of a split, if its file is the planned one. Raises as `read_splits` does."""
     path, partition = split.file.path, _partition_of(split, plan)
-    # A split that ends inside its file must end at an item boundary, or records would be lost or repeated.
-    within = replace(plan.errors, tail="planned")
     # Formats of other files help to find a route for an unplanned one, if their IDs are hashes.
     formats = tuple(dict.fromkeys((*split.formats, *(form for form in plan.formats if len(form.id) == HASHED))))
     try:
@@ -130,9 +128,14 @@ def read_split(
             for start, end, ordinal in parts:
                 anchors = tuple(anchor for anchor in split.anchors if start < anchor.offset <= end)
                 part = FilePart(path, start, end, ordinal, partition, split.records, anchors, split.file.raw)
-                errors = plan.errors if is_open_ended or end == split.file.size else within
+                # A part that ends inside its file must end at an item boundary, or records would be lost or repeated.
+                is_last = is_open_ended or end == split.file.size
+                errors = plan.errors if is_last else replace(plan.errors, tail="planned")
+                is_same = is_last and formats == plan.formats
                 finder = None if earlier is None else earlier.before(start)
-                yield from read(replace(plan, formats=formats, errors=errors), part, source, finder)
+                yield from read(
+                    plan if is_same else replace(plan, formats=formats, errors=errors), part, source, finder
+                )
             after = FileVersion.of_open(source)
             check_size(split, source, after)
             if not is_stream:

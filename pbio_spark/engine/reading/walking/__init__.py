@@ -3,6 +3,7 @@
 sweep       long runs of records, read and decoded in the cache; `bounds` are its tests
 walk        the compiled walk over the items of a file: where its records are
 chunks      a part of a file -> chunks of records in memory, whatever their formats
+whole_file  its short cut for a small file without a fault
 raw         the same for raw records: C structs without headers; `raw_unpacking` makes records of their formats
 ulog        the same for ULog files, which declare their structs; `ulog_walk` is their kernel
 raw_frames  the same for framed logs; `raw_walk` and `raw_expressions` compile their walk, on the driver

@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from io import FileIO
 from typing import BinaryIO
 
@@ -20,10 +21,11 @@ from ecode.native.table import address_of
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.sweep import MOST_SWEPT, WINDOW, Sweeper, Swept
-from pbio_spark.engine.reading.walking.walk import Stop, Walked, Walker
+from pbio_spark.engine.reading.walking.walk import Stop, Walked, Walker, walk_kernel
+from pbio_spark.engine.reading.walking.whole_file import MAX_RUNS, walk_whole_file
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatFinder
-from pbio_spark.storage.compressed import LARGEST_EXPANDED, Decompressed, size_beyond
+from pbio_spark.storage.compressed import LARGEST_EXPANDED, Decompressed, is_truncated, size_beyond
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, TruncatedError
 from pbio_spark.wire.container import (
     GO_ON,
@@ -69,6 +71,7 @@ class Chunk:
         is_counted: whether the number of records before it is known.
         refused: why the record, the only one, is bad although its item is whole. Its bytes are not all in `data`.
         swept: the rows, if a sweep has read the records. `data` is then empty, and places are as `Swept` has them.
+        is_whole: whether it is the only chunk of a file, has only valid records, and keeps its memory.
     """
 
     data: npt.NDArray[np.uint8]
@@ -85,6 +88,7 @@ class Chunk:
     left_out: tuple[int, int | None] = (0, None)
     is_counted: bool = True
     swept: Swept | None = None
+    is_whole: bool = False
 
     def select(self, entries: npt.NDArray[np.int64]) -> Chunk:
         """Some entries, which lose their ordinals unless they are all."""
@@ -123,6 +127,9 @@ class Chunker:
         limits: limits of a chunk.
         kernel: of the walk.
         resumption: where to resume after damage.
+
+    Attributes:
+        formats: those that `Chunk.formats` refers to; every chunk may add more.
     """
 
     def __init__(
@@ -139,10 +146,10 @@ class Chunker:
         self.name = name
         self._store = store
         self._limits = limits
-        self.walker = Walker(kernel)
-        self.walker.learn(formats)
-        self._buffer = np.empty(FIRST_WINDOW, np.uint8)
-        self._data = self._buffer[:0]
+        self._kernel = kernel or walk_kernel()
+        self.formats = list(formats)
+        self._has_walked = False
+        self._data = self._buffer = np.empty(0, np.uint8)
         self._offset = 0
         self._asked: set[bytes] = set()
         self._is_counted = True
@@ -151,13 +158,18 @@ class Chunker:
         """Set by a reader that takes chunks which are `swept`; it gets the formats of the last records."""
         self._next_sweep = self._pause = 0
         """The offset before which no sweep is tried, and the bytes by which the last one put it off."""
-        # Looks at what the compiled walk stops at, in the file itself.
-        self._scanner = Scanner(source, name, formats={form.id: form for form in reversed(formats)})
 
-    @property
-    def formats(self) -> list[Format]:
-        """The formats that `Chunk.formats` refers to; every chunk may add more."""
-        return self.walker.formats
+    @cached_property
+    def walker(self) -> Walker:
+        walker = Walker(self._kernel)
+        walker.learn(self.formats)
+        walker.formats = self.formats
+        return walker
+
+    @cached_property
+    def _scanner(self) -> Scanner:
+        """Looks at what the compiled walk stops at, in the file itself."""
+        return Scanner(self.source, self.name, formats={form.id: form for form in reversed(self.formats)})
 
     def chunks(self, start: int, end: int, ordinal: int | None, *, joins: bool = False) -> Iterator[Chunk]:
         """The records from one item boundary to another, or to the end of the file.
@@ -170,6 +182,31 @@ class Chunker:
             PbioError: PBIO_NOT_FFS, or what is wrong with a format body. Damage, or a truncated tail, makes a
                 separate chunk, the last one unless `resume` finds where to continue.
         """
+        is_small_file = start == ordinal == 0 and end <= FIRST_WINDOW and not self._has_walked
+        self._has_walked = True
+        if is_small_file and (whole := self._walk_whole(end, joins=joins)) is not None:
+            yield whole
+        else:
+            yield from self._walk(start, end, ordinal, joins=joins)
+
+    def _walk_whole(self, size: int, *, joins: bool) -> Chunk | None:
+        self.source.seek(0)
+        try:
+            content = self.source.read(size)
+            if len(content) < size or is_truncated(self.source):
+                return None
+        except PbioError:  # of a codec, which is raised again in its place
+            return None
+        max_runs = MAX_RUNS if joins else 1
+        found = walk_whole_file(content, self.formats, self._kernel, self._limits.most_records, max_runs)
+        if found is None:
+            return None
+        walked, added = found
+        self.formats += added
+        entries = walked.positions, walked.starts, walked.ends, walked.formats, walked.is_valid
+        return Chunk(np.frombuffer(content, np.uint8), 0, *entries, 0, is_whole=True)
+
+    def _walk(self, start: int, end: int, ordinal: int | None, *, joins: bool) -> Iterator[Chunk]:
         self._data, self._offset = self._buffer[:0], start
         self._is_counted, ordinal = ordinal is not None, ordinal or 0
         cut = self._pass_magic() if start == 0 else None

@@ -233,15 +233,16 @@ class RawChunker:
         first, stop = layout.count(start), layout.count(end)
         buffer = np.empty(max(min(self._most, stop - first), 1) * layout.size, np.uint8)
         whole = _chunk(buffer, np.arange(0, len(buffer) + 1, layout.size))
+        is_whole = start == 0 and stop <= self._most and self._misfit(end) is None
         source.seek(layout.offset(first))
         while first < stop:
             count = read_into(source, buffer[: (stop - first) * layout.size]) // layout.size
             if not count:
                 return  # the file has shrunk, which the caller finds out
             chunk = whole if count == len(whole.ends) else _chunk(buffer, layout.size * np.arange(count + 1))
-            yield replace(chunk, offset=layout.offset(first), ordinal=first)
+            yield replace(chunk, offset=layout.offset(first), ordinal=first, is_whole=is_whole and count == stop)
             first += count
-        if (error := self._misfit(end)) is not None:
+        if not is_whole and (error := self._misfit(end)) is not None:
             yield torn_chunk(source, error, stop, end)
 
     def check_length(self, end: int) -> None:

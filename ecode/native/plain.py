@@ -45,7 +45,11 @@ def to_function(source: str, memory: Mapping[str, Any] | None = None) -> EntryPo
 
 def is_runnable(source: str) -> bool:
     """Say whether this module has all that a text calls. It lacks most of the C library, and calls no kernels."""
-    return _translate(source)[1] <= {"range", "min", "max", *_define_arithmetic(), *_define_raw_memory()}
+    try:
+        _, called = _translate(source)
+    except (SyntaxError, RecursionError, MemoryError):  # The compiler takes deeper texts, and has its own errors.
+        return False
+    return called <= {"range", "min", "max", *_define_arithmetic(), *_define_raw_memory()}
 
 
 @lru_cache(maxsize=1024)

@@ -31,7 +31,6 @@ from morph.transforms import record_to_meaning
 from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_text, said_type, table
 from pbio_spark.cli.formats import FoundFormats, logical
-from pbio_spark.engine.reading.version_names import find_numbered
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CHeader, make_header
 from pbio_spark.formats.c_parser.declarations import CPP_SUFFIXES
@@ -39,7 +38,6 @@ from pbio_spark.formats.chosen import only_choice, split_choice, unknown_choice
 from pbio_spark.formats.formats_to_graph import formats_to_graph, formats_to_history, versions
 from pbio_spark.formats.history import with_histories, without_history
 from pbio_spark.formats.transform_text import TransformText, json_to_transform
-from pbio_spark.tables.write.write_format import is_there
 
 TRANSFORM_HELP = (
     'JSON such as {"changes": {"old field": "expression"}}, or E-code that fills `old` from `new`; or @FILE.'
@@ -251,6 +249,8 @@ def chosen_among(formats: tuple[Format, ...], spec: str) -> list[Format]:
     chosen = [f for f in formats if not which or f.is_called((which,)) or f.id.hex().startswith(which.lower())]
     types = versions(formats)
     if not chosen:
+        from pbio_spark.engine.reading.version_names import find_numbered  # It loads pyarrow.
+
         with suppress(PbioError):
             key, _ = find_numbered(which, formats_to_history(formats))
             chosen = [f for f in formats if f.id.hex() == key]
@@ -264,6 +264,8 @@ def split_spec(spec: str) -> tuple[str, str]:
     def exists(path: str) -> bool:
         if "://" not in path:
             return os.path.exists(path.replace("\0", "/"))
+        from pbio_spark.tables.write.write_format import is_there  # It loads the whole engine.
+
         return "#" in path and not path.startswith("http") and is_there(path)
 
     return split_choice(spec, exists)

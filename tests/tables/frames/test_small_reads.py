@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 
 import pbio_spark as pbio
 from ecode.native import lazy
+from ecode.native.plain import is_runnable
 from pbio_spark.testing import strategies
 from tests.selection import LONG
 
@@ -118,6 +119,10 @@ def test_the_arithmetic_of_programs_and_their_traps_are_those_of_machine_code(tm
     plain, compiled = read_both_ways(tmp_path / "t", transform=f"{{ {statement} }}", schema=pa.schema({"x": "double"}))
     assert plain == compiled
     assert plain.startswith("[{'x': ") != statement.startswith("output.x = 7 /")
+
+
+def test_a_text_that_is_too_deep_for_plain_python_is_left_to_the_compiler():
+    assert not is_runnable(f"def kernel(count, table):\n    return {' + '.join(['count'] * 900)}\n")
 
 
 def test_a_signalling_nan_keeps_its_bits(tmp_path, monkeypatch):

@@ -58,7 +58,7 @@ def _translate(source: str) -> tuple[CodeType, frozenset[str]]:
     translator = _Translator()
     tree = translator.visit(ast.parse(source))
     defined = {function.name for function in tree.body if isinstance(function, ast.FunctionDef)}
-    return compile(ast.fix_missing_locations(tree), "<kernel>", "exec"), frozenset(translator.called - defined)
+    return compile(tree, "<kernel>", "exec"), frozenset(translator.called - defined)
 
 
 class _Translator(ast.NodeTransformer):
@@ -71,25 +71,45 @@ class _Translator(ast.NodeTransformer):
         self.called.add(node.func.id if isinstance(node.func, ast.Name) else "")
         return self.generic_visit(node)
 
+    def visit_Name(self, node: ast.Name) -> ast.Name:
+        return node  # Most nodes are these two, and the default visit of each takes long.
+
+    def visit_Constant(self, node: ast.Constant) -> ast.Constant:
+        return node
+
     def visit_BinOp(self, node: ast.BinOp) -> ast.expr:
-        self.generic_visit(node)
+        node.left, node.right = self.visit(node.left), self.visit(node.right)
         if isinstance(node.op, ast.Div):
-            return _call(_DIVIDE, node.left, node.right)
-        return _call(_WRAP, node) if isinstance(node.op, ast.Add | ast.Sub | ast.Mult | ast.LShift) else node
+            return _call(node, _DIVIDE, node.left, node.right)
+        if isinstance(node.op, ast.Add | ast.Sub | ast.Mult):
+            # The low 64 bits of these results depend only on those of the operands, so one wrap serves `a + 8 * i`.
+            node.left, node.right = _unwrap(node.left), _unwrap(node.right)
+            return _call(node, _WRAP, node)
+        return _call(node, _WRAP, node) if isinstance(node.op, ast.LShift) else node
 
     def visit_UnaryOp(self, node: ast.UnaryOp) -> ast.expr:
-        self.generic_visit(node)
+        node.operand = self.visit(node.operand)
         may_overflow = isinstance(node.op, ast.USub) and not isinstance(node.operand, ast.Constant)
-        return _call(_WRAP, node) if may_overflow else node
+        return _call(node, _WRAP, node) if may_overflow else node
 
     def visit_AugAssign(self, node: ast.AugAssign) -> ast.stmt:
         assert isinstance(node.target, ast.Name)
-        value = ast.BinOp(ast.Name(node.target.id, ast.Load()), node.op, node.value)
+        value = ast.copy_location(ast.BinOp(_load(node, node.target.id), node.op, node.value), node)
         return ast.copy_location(ast.Assign([node.target], self.visit_BinOp(value)), node)
 
 
-def _call(name: str, *arguments: ast.expr) -> ast.Call:
-    return ast.Call(ast.Name(name, ast.Load()), list(arguments), [])
+def _load(at: ast.expr | ast.stmt, name: str) -> ast.Name:
+    return ast.Name(name, ast.Load(), lineno=at.lineno, col_offset=0)
+
+
+def _call(at: ast.expr, name: str, *arguments: ast.expr) -> ast.Call:
+    return ast.Call(_load(at, name), list(arguments), [], lineno=at.lineno, col_offset=0)
+
+
+def _unwrap(node: ast.expr) -> ast.expr:
+    if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == _WRAP:
+        return node.args[0]
+    return node
 
 
 def _wrap(value: Any) -> Any:

@@ -43,7 +43,7 @@ def rows() -> Iterator[Row]:
         yield compare_duckdb("trips", ours, "SELECT zone, sum(fare) FROM t WHERE km > 0.9::DOUBLE GROUP BY zone", 0.6)
         duckdb.execute("CREATE TABLE zones AS SELECT 'zone ' || range AS zone, range % 5 AS city FROM range(250)")
         join = "SELECT city, sum(fare + tip) FROM t JOIN zones USING (zone) GROUP BY city"
-        yield compare_duckdb("trips joined with 250 zones", ours, join, 0.6)
+        yield compare_duckdb("trips joined with 250 zones", ours, join, 0.5)
     with TemporaryDirectory() as folder:
         yield from query_wide(f"{folder}/wide")
 

@@ -131,7 +131,7 @@ def test_counts_come_from_sidecars_while_they_are_valid(tmp_path, monkeypatch):
     index(tmp_path)
     late = pb.read_batches(tmp_path, columns=[])
     with monkeypatch.context() as patch:
-        patch.setattr(splits, "read_batches", None)
+        patch.setattr(splits, "read_split", None)
         assert pb.read_arrow(tmp_path, columns=[]).num_rows == 3
         assert pb.read_arrow(tmp_path, columns=["day"], predicate="day <> 2").to_pydict() == {"day": [1, 1]}
     assert pb.read_arrow(tmp_path, columns=[], filter="{ return input.seq > 1; }").num_rows == 2

@@ -224,6 +224,8 @@ class RouteMeanings:
         result = self._try(path, path) if self._claims_sameness(guess) else None
         if result is None:
             result = self._check_steps(path)
+        elif result is TrialResult.PARTIAL and guess is Equivalence.SAME:
+            result = min(result, self._check_steps(path))  # an `upgrade` may have declared the step that limits it
         return (
             _REDEFINED if result is TrialResult.FAILS else FieldVerdict(guess, is_partial=result > TrialResult.REPLACES)
         )

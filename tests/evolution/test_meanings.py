@@ -137,6 +137,15 @@ def test_a_saturating_step_runs_after_a_rollback(tmp_path):
     assert read(write(tmp_path, (v3, {"x": 300})), "probe@2") == [255]
 
 
+def test_a_declared_saturation_is_no_doubt_beside_a_rounded_conversion(tmp_path):
+    millis, seconds = in_unit("ms", "int64"), in_unit("s", "int64")
+    steps = (seconds, {}), (millis, {"x": "round(x / 1000.0)"}), (millis, {"x": "x > 9000 ? 9000 : x"}, {"x": "x"})
+    v1, *_, v4 = make_history(millis, *steps)
+    write(tmp_path, (v1, {"x": 3499}), (v4, {"x": 20_000}))
+    assert read(tmp_path, v4) == [3499, 20_000]
+    assert read(tmp_path, v1) == [3499, 9000]
+
+
 def test_a_step_that_keeps_a_range_runs_for_older_readers_and_is_a_doubt_for_newer_ones(tmp_path, caplog):
     step = "round(fabs((long) x) / 100.0)"
     v1, v2 = make_prices(step)

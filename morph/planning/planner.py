@@ -128,7 +128,7 @@ class FormatPlanner:
         problems += tuple(route_finder.find_conflicts())
 
         if matches:
-            _, plan, binding, route, unwritten = matches[0]
+            _, plan, binding, route, unwritten, _ = matches[0]
         else:  # no version has the name of a wanted type
             plan = FormatPlan(route_finder.direct.record)
             binding = BoundColumns({}, next(iter(route_finder.routes)))

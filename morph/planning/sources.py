@@ -20,7 +20,7 @@ from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Effect, Linear, Unwritten, effect_at, effect_to_assignment, find_exact_source
 from morph.grafts import Donor, graft
 from morph.linear import Operation, may_lose
-from morph.meanings.frozen import Equivalence
+from morph.meanings.frozen import Equivalence, guess_equivalence
 from morph.meanings.links import is_dropped
 from morph.meanings.trials import TrialResult
 from morph.planning.columns import field_to_kind, fold, record_to_folded
@@ -43,6 +43,7 @@ class SourceFinder:
         columns: the types of the columns, as far as they are known.
         prefers_stored: whether a field that keeps its meaning passes by name on any route, and not only on a detour.
         asked: for a table, the columns that the user named, in lower case; the others are optional.
+        refuted: the columns of a reader's type so far that only seemed to keep their meaning.
     """
 
     graph: TransformGraph
@@ -55,6 +56,7 @@ class SourceFinder:
     def __post_init__(self) -> None:
         self._record = self.route_finder.direct.record
         self._stored = record_to_fields(self._record)
+        self.refuted: set[Path] = set()
 
     def find(self, versions: Mapping[Path, Version]) -> dict[Path, ColumnSource]:
         """Find the sources of columns, given the version of each. Raises what `RouteFinder.to` raises."""
@@ -141,23 +143,28 @@ class SourceFinder:
             return by_name  # no step speaks of this field of an unlinked type
 
         is_empty = is_dropped(effect, self._record, bound)
+
+        def allows(equivalence: Equivalence) -> bool:
+            match equivalence:
+                case Equivalence.SAME:
+                    return is_table or composed.is_detour or not _may_replace_values(effect, stored)
+                case Equivalence.INTERRUPTED:
+                    return composed.is_detour and (is_empty or units_match(stored.notes.units, bound.notes.units))
+                case Equivalence.REBUILT:
+                    return is_empty and record_to_shape(self._record) == record_to_shape(composed.record)
+                case Equivalence.REDEFINED:
+                    return False
+
         meanings = self.route_finder.meanings.along(composed.route)
         equivalence, is_partial = meanings.compare(path)
-        if is_partial and not is_empty:
-            return None
-        match equivalence:
-            case Equivalence.SAME if is_table:  # it shows all values of such a field
-                passes = True
-            case Equivalence.SAME:  # a reader's type gets only the values that its steps let through
-                may_skip = composed.is_detour or not _may_replace_values(effect, stored)
-                passes = may_skip and (is_empty or not meanings.limits(path))
-            case Equivalence.INTERRUPTED:
-                passes = composed.is_detour and (is_empty or units_match(stored.notes.units, bound.notes.units))
-            case Equivalence.REBUILT:
-                passes = is_empty and record_to_shape(self._record) == record_to_shape(composed.record)
-            case Equivalence.REDEFINED:
-                passes = False
-        return by_name._replace(is_assumed=is_partial) if passes else None
+        if allows(equivalence):
+            # A table shows all values of a field. A reader's type gets only those that its steps let through.
+            is_limited = not is_table and not is_empty and equivalence is Equivalence.SAME and meanings.limits(path)
+            if is_empty or not (is_partial or is_limited):
+                return by_name._replace(is_assumed=is_partial)
+        if not is_table and allows(guess_equivalence(self.graph, composed.route, path)):
+            self.refuted.add(path)
+        return None
 
     def _is_forgotten(self, path: Path, route: Route) -> bool:
         """Whether a written step leaves a field empty, although every version on the route has it."""

@@ -6,7 +6,7 @@ fill, not with the stored fields. So a format `{cm}` with a step to `{m}` is a p
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -35,6 +35,7 @@ class TypeMatch(NamedTuple):
         candidate: MaxMatch's comparison and verdict.
         route: the steps to the version that is nearest to the type; empty if they would only copy fields by name.
         unwritten: the fields that these steps leave empty.
+        refuted: the fields that take steps although they seem to keep their meaning.
     """
 
     candidate: Candidate
@@ -42,6 +43,7 @@ class TypeMatch(NamedTuple):
     binding: BoundColumns
     route: Route
     unwritten: tuple[Path, ...]
+    refuted: Set[Path]
 
     @property
     def is_derived(self) -> bool:
@@ -98,7 +100,9 @@ class TypeChooser:
             by_name = self._follow_steps(wanted, binding, prefers_stored=True)
             if by_name is not None:
                 fills_more = match.is_sparse and len(by_name.plan.unwritten) < len(match.plan.unwritten)
-                if by_name.plan.is_direct or fills_more:
+                # A field whose step must run does not take the others along.
+                needs_no_other_step = not by_name.plan.route and by_name.plan.foreign.keys() <= by_name.refuted
+                if needs_no_other_step or fills_more:
                     match = by_name
         if match.is_sparse and self._waives_threshold(match):
             return match._replace(candidate=replace(match.candidate, verdict=Verdict.ACCEPTED))
@@ -148,7 +152,7 @@ class TypeChooser:
         candidate = self.scorer.compare(route[-1].target if route else self.key, filled, wanted)
         if candidate is None:
             return None
-        return TypeMatch(replace(candidate, hops=len(route)), plan, binding, route, unwritten)
+        return TypeMatch(replace(candidate, hops=len(route)), plan, binding, route, unwritten, finder.refuted)
 
     def _is_idle(self, composed: ComposedRoute, plan: FormatPlan) -> bool:
         """Whether the steps of a route would only copy fields by name."""

@@ -92,6 +92,19 @@ def test_more_decimals_are_one_column(tmp_path):
     assert read(tmp_path, "probe@1") == [Decimal("1.23"), Decimal("1.24")]
 
 
+def test_more_decimals_pass_by_name_beside_a_field_that_changes_its_meaning(tmp_path):
+    old, new = (probe(type_, price=type_) for type_ in ("decimal(10,2)", "decimal(12,4)"))
+    changes = {"x": "(long) round((long) x / 100.0)", "price": "(long) round((long) price * 1.19 / 100)"}
+    v1, v2 = make_history(old, (new, changes))
+    assert read(write(tmp_path, (v1, {"x": Decimal("1.23"), "price": 1})), v2) == [Decimal("1.23")]
+
+
+def test_a_forgotten_field_passes_by_name_beside_a_tiny_step(tmp_path):
+    type_ = probe(farads="float64")
+    v2 = pbio.evolve(type_, type_, "{ old.id = new.id; old.farads = new.farads - 2e-12; }")
+    assert read(write(tmp_path, (v2, {"x": 1.5, "farads": 1.0})), "probe@1") == [1.5]
+
+
 def test_a_stored_schema_gains_a_column_for_more_decimals(tmp_path):
     v1, v2 = make_prices("round(x / 100.0)")
     options = {"schemaLocation": str(tmp_path / "schema"), "strict": "true"}

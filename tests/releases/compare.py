@@ -47,11 +47,20 @@ def list_hard_steps(folder, seed):
     yield "numbers", {"is_right": True, "labels": formats_to_history(tuple(jobs.history.formats)).labels}
     for result in (*jobs.read_versions(), *jobs.read_table()):
         for name, binding in result.columns.items():
-            is_right = not (
-                result.is_doubted or result.error or jobs.list_wrong(replace(result, columns={name: binding}))
-            )
+            is_wrong = result.error or jobs.list_wrong(replace(result, columns={name: binding}))
+            is_right = not (result.is_doubted or is_wrong or is_undecided(jobs.history))
             values = {id_: row.get(name) for id_, row in sorted(result.rows.items())}
             yield f"{result.label}, {name}", {"is_right": is_right, "is_refused": result.is_doubted, "values": values}
+
+
+def is_undecided(history):
+    """Where a version lacks a field, the oracle accepts two results if it is an array, or if another step computes it.
+
+    An array may be zeros or its stored values, and a computed field null or its stored value.
+    """
+    dropped = {quantity for quantity in history.quantities if any(quantity not in own for own in history.versions)}
+    computed = {quantity for step in history.moves for quantity, move in step.items() if move.text}
+    return bool(dropped & {"volts", *computed})
 
 
 def start_runs(code, seeds):

@@ -20,10 +20,12 @@ from itertools import permutations
 
 from ecode.types import Record
 from morph.errors import MorphError
+from morph.grouping.finder import VersionFinder
+from morph.grouping.results import join_results
 from morph.meanings.frozen import seems_same
 from morph.meanings.table import MeaningTable
 from morph.transforms import ComposedTransform, Key, Route, Transform, TransformGraph, find_priors, list_hops
-from morph.versions import Version, VersionFinder
+from morph.versions import Version
 
 
 class History:
@@ -40,8 +42,8 @@ class History:
 
     def __init__(self, graph: TransformGraph, *, joins_results: bool = True) -> None:
         self.graph = graph
-        apart = VersionFinder(graph)
-        self._finder = apart.join_results() if joins_results else apart
+        apart = VersionFinder.of(graph)
+        self._finder = join_results(apart) if joins_results else apart
         self._has_joined = self._finder is not apart
         by_key = self._finder.by_key
         self.versions = tuple(dict.fromkeys(by_key.values()))

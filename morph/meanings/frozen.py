@@ -1,6 +1,6 @@
 """Release 1.5.0's guess whether a field keeps its meaning along a route. **This file is frozen.**
 
-`evolve` writes the guess into formats, and `morph.versions` numbers versions by it. Any change of its answers would
+`evolve` writes the guess into formats, and `morph.grouping` finds versions by it. Any change of its answers would
 therefore change stored IDs or numbers. It sees programs as they are stored, and takes doubt for "the same", so no value
 passes on its word alone. `table` asks it which claims to try, and doubts ask it whether they are new.
 

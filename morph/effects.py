@@ -29,7 +29,7 @@ from ecode.in_a_row import EACH
 from ecode.types import Default, Field, Record
 from morph import linear
 from morph.analysis.assignments import Write, program_to_writes
-from morph.analysis.dependences import Dependences, slots_to_sources
+from morph.analysis.dependences import Dependences, find_dependences, slots_to_sources
 from morph.analysis.slots import list_declared_empty, list_fields, list_prefixes, slot_to_path
 from morph.comparison.convertible import shape
 from morph.linear import Operations
@@ -230,7 +230,7 @@ def program_to_dependences(program: ecode.Program) -> Dependences:
     """Raises MORPH_TOO_COMPLEX."""
     if program not in _DEPENDENCES:
         source, target = parameter_type(program, ecode.Mode.IN), parameter_type(program, ecode.Mode.OUT)
-        _DEPENDENCES[program] = Dependences(program.checked, source, target)
+        _DEPENDENCES[program] = find_dependences(program.checked, source, target)
     return _DEPENDENCES[program]
 
 

@@ -24,14 +24,15 @@ From the smallest question to the largest:
     transforms     E-code between formats, as a graph
     suspects       what probably gives a wrong value in a user's code
     meanings       when two fields mean the same
-    history        the versions in a graph (`versions`), their numbers and their steps
+    grouping       which formats are one version (`versions`)
+    history        the versions in a graph, their numbers and their steps
     resolution     an answer, as a value; `explain` shows it
-    matcher        MaxMatch: the best pair of two sets of record types
+    matcher        MaxMatch: the best pair of two sets of record types; reads, `maxmatch` and `resolve` share it
     evolution      how record types change: edits, renames, lineages, scores
-    planning       how each format fills a reader's columns
+    planning       how each format fills a reader's columns; every read goes through it
     compatibility  what old readers lose by that plan
     chains         the programs that run for some columns of a plan
-    resolver       Algorithm 2: the route from a format to a wanted type
+    resolver       the public route finder, `resolve`; no read goes through it
     deprecated     what only programs for earlier releases use, with `deprecation`
 
 The package knows record types and E-code, but no bytes, no Arrow and no Spark. This module imports its exports at first

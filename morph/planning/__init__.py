@@ -5,7 +5,7 @@ A *step* is a transform between two versions, and a *route* is a sequence of ste
 1. Find the route from the format to each related version (`routes`).
 2. Bind each column to a field of one of these versions, which fixes its meaning (`binding`).
 3. Compose the steps to that version. Their effect on the field is the column's source (`sources`).
-4. If the reader names types, do stages 2 and 3 for each, and let MaxMatch choose one (`type_choice`).
+4. If the reader names types, do stages 2 and 3 for each, and let MaxMatch choose one (`type_match`, `type_choice`).
 
 Say that `length` is in metres in version 1 and in centimetres in version 2, and that a table has records of both:
 
@@ -35,7 +35,8 @@ flaws          finds the steps that must not run
 rollbacks      shortens the routes that return to an earlier type
 conflicts      reports formats that disagree about a step
 columns        matches columns with fields by name and kind
-scoring        gives MaxMatch's verdict on what a route fills (`partial_types`), and explains a rejection
+partial_types  takes the fields that a route leaves empty out of a type
+scoring        turns MaxMatch's verdict into an answer, and explains a rejection
 pins           replaces stages 2 and 3 for a stored schema, whose columns have fixed types (`capacity`)
 new_fields     finds the fields that a stored schema lacks
 """

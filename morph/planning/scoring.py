@@ -1,4 +1,4 @@
-"""Compares record types with a reader's by MaxMatch, and turns the ranked candidates into an answer.
+"""`Scorer`: turns the candidates that MaxMatch has ranked into an answer, for reads and for `morph.resolve`.
 
 If the best candidate is within the thresholds, the answer is a `Resolution`. Otherwise it is a `Rejection`, whose hint
 suggests the `changes` or the threshold that would make this candidate match.
@@ -22,7 +22,6 @@ from morph.evolution.suggest import changes_to_json, suggest_changes
 from morph.explain import FIELDS_SHOWN, describe
 from morph.field_map import StructMap, map_fields
 from morph.matcher import Matcher
-from morph.planning.partial_types import without_fields
 from morph.policy import Policy
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.transforms import Key, Route, Transform, TransformGraph
@@ -44,7 +43,7 @@ class _Explanation(NamedTuple):
 
 
 class Scorer:
-    """Scores formats for one reader. `labels` gives the version of each format, for messages."""
+    """Has the `matcher` of one reader, and words its answers. `labels` gives the version of each format."""
 
     def __init__(
         self,
@@ -58,18 +57,6 @@ class Scorer:
         self.policy = policy
         self.matcher = Matcher(wanted, policy, units)
         self._labels = labels if graph.shows_versions else dict[Key, str]
-        self._scores: dict[tuple[Key, tuple[Path, ...]], tuple[list[Candidate], int]] = {}
-
-    def score(self, key: Key, unwritten: tuple[Path, ...]) -> tuple[list[Candidate], int]:
-        """The best candidates of a format, of which some fields are not written, and their total number."""
-        if (key, unwritten) not in self._scores:
-            record = without_fields(self.graph.known(key), unwritten) if unwritten else self.graph.known(key)
-            self._scores[key, unwritten] = self.matcher.best(key, record, MAX_CANDIDATES)
-        return self._scores[key, unwritten]
-
-    def compare(self, key: Key, record: Record, wanted: Key) -> Candidate | None:
-        """The pair with one wanted type; None if its name does not match."""
-        return next(iter(self.matcher.best(key, record, 1, wanted)[0]), None)
 
     def counts_unwritten(self, route: Route, *, is_joined: bool = False) -> bool:
         """Whether the fields that a route leaves empty count as missing.

@@ -32,7 +32,22 @@ _HEADER_OF = {
 
 
 NOT_FINITE = {"NAN": "(0.0 / 0.0)", "INFINITY": "(1.0 / 0.0)"}
-CONSTANTS = ("NULL", *NOT_FINITE, *library.LIMITS, *library.TRUTHS)
+_STDINT_LIMITS = {
+    "INT8_MIN": "SCHAR_MIN",
+    "INT8_MAX": "SCHAR_MAX",
+    "UINT8_MAX": "UCHAR_MAX",
+    "INT16_MIN": "SHRT_MIN",
+    "INT16_MAX": "SHRT_MAX",
+    "UINT16_MAX": "USHRT_MAX",
+    "INT32_MIN": "INT_MIN",
+    "INT32_MAX": "INT_MAX",
+    "UINT32_MAX": "UINT_MAX",
+    "INT64_MIN": "LONG_MIN",
+    "INT64_MAX": "LONG_MAX",
+    "UINT64_MAX": "ULONG_MAX",
+}
+"""Their names in `limits.h`. Programs are stored with those, which every reader of E-code knows."""
+CONSTANTS = ("NULL", *NOT_FINITE, *library.LIMITS, *_STDINT_LIMITS, *library.TRUTHS)
 
 
 class NotExpressibleError(Exception):
@@ -168,8 +183,9 @@ def parse_formula(text: str, record: Record, prefix: str, constants: Collection[
                 continue
         is_constant = record.structs[0].find(token.text) is None and token.text in (*CONSTANTS, *constants)
         if token.kind != "NAME" or ahead[:1] == ["("] or is_constant:
-            includes |= {_HEADER_OF[token.text]} if token.kind == "NAME" and token.text in _HEADER_OF else set()
-            parts.append(token.text)
+            word = token.text if token.text in constants else _STDINT_LIMITS.get(token.text, token.text)
+            includes |= {_HEADER_OF[word]} if token.kind == "NAME" and word in _HEADER_OF else set()
+            parts.append(word)
             number += 1
             continue
         path, number = _read_path(tokens, number, record, prefix)

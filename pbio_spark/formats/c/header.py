@@ -55,6 +55,7 @@ class CStruct:
         to_image: makes the record, in place of `unpacking`, of a message that no struct describes.
         plain_chars: the paths of the numbers of type `char`, whose sign depends on the machine.
         doubts: about the text of its header.
+        spelling: of its type in a program, with its namespaces.
     """
 
     format: Format
@@ -67,6 +68,13 @@ class CStruct:
     to_image: Callable[[bytes], bytes] | None = None
     plain_chars: tuple[str, ...] = ()
     doubts: tuple[Doubt, ...] = ()
+    spelling: str = ""
+
+    @property
+    def names(self) -> list[str]:
+        """Its name alone and with ever more namespaces: `Stat`, `v1::Stat`, `dbn::v1::Stat`."""
+        scopes = self.spelling.rpartition(" ")[2].split("::")[:-1]
+        return ["::".join((*scopes[first:], self.name)) for first in range(len(scopes), -1, -1)]
 
 
 class CLists(TypedDict, total=False):

@@ -23,7 +23,7 @@ from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
 from pbio_spark.formats.body.type_string import BASE_TYPES, type_to_type_string
 from pbio_spark.formats.c.front_end import find_struct, header_to_source
 from pbio_spark.formats.c.header import CHeader, CStruct
-from pbio_spark.formats.c.unpacking import BitField, ByteCopy, FlexibleArray, Nested, Step, Unpacking
+from pbio_spark.formats.c.unpacking import BitField, ByteCopy, ElementCount, FlexibleArray, Nested, Step, Unpacking
 from pbio_spark.formats.c_parser.declarations import CField, CRecord, CType, Declared
 from pbio_spark.formats.c_parser.process import parse_header, parse_headers
 from pbio_spark.formats.format import Format
@@ -81,7 +81,40 @@ def header_to_struct(header: CHeader, name: str | None = None, *, has_all_notes:
     struct = CStruct(form, size, top.unpacking, frozenset(walk.chosen), tuple(walk.paths), own, top.flexible)
     warning = chosen.warning
     doubts = () if warning is None else (Doubt(warning.code, warning.reason, warning.hint or "", is_new=True),)
-    return replace(struct, plain_chars=tuple(walk.plain_chars), doubts=doubts)
+    struct = replace(struct, plain_chars=tuple(walk.plain_chars), doubts=doubts, spelling=chosen.spelling)
+    return _with_count(struct, declared, header)
+
+
+def _with_count(struct: CStruct, declared: CRecord, header: CHeader) -> CStruct:
+    """Give the flexible array the member that its `counted_by` names. That member need not be read as a column."""
+    array = declared.fields[-1]
+    if struct.flexible is None or array.counted_by is None:
+        return struct
+    count = find_member(declared, array.counted_by)
+    kind = count and _KINDS.get(count.type.kind)
+    if count is None or kind not in (Kind.INTEGER, Kind.UNSIGNED):
+        reason = (
+            f"{array.name} of {struct.name} takes the rest of its record, since counted_by({array.counted_by[:80]}) "
+            "names no integer member"
+        )
+        hint = "name the member that holds the number of elements, or remove counted_by"
+        return replace(struct, doubts=(*struct.doubts, Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint, is_new=True)))
+    bits = BitField(count.bit, count.width or 8 * count.type.size, 0, 8, kind is Kind.INTEGER)
+    order = count.order if count.order and not count.width else header.machine.byte_order
+    return replace(struct, flexible=replace(struct.flexible, counted_by=ElementCount(array.counted_by, bits, order)))
+
+
+def find_member(declared: CRecord, path: str) -> CField | None:
+    """Return the member at a path such as `head.size`, with its offset from the start of the struct."""
+    name, _, rest = path.partition(".")
+    for field in declared.fields:
+        if field.name == name.strip() and not rest:
+            return field
+        if field.type.record is not None and field.name in ("", name.strip()):
+            inner = find_member(field.type.record, rest if field.name else path)
+            if inner is not None:
+                return replace(inner, bit=field.bit + inner.bit)
+    return None
 
 
 def check_chosen(paths: Iterable[str], structs: Sequence[CStruct]) -> None:
@@ -249,9 +282,8 @@ class _Walk:
 
     def _is_flexible(self, field: CField, path: str) -> bool:
         """Whether a member is `x[]` or `x[0]` at the end of a record whose length is known."""
-        is_open = field.type.kind in ("CONSTANTARRAY", "INCOMPLETEARRAY") and not field.type.count
         is_last = "." not in path and not self._top.is_union and field is self._top.fields[-1]
-        return is_open and is_last and self._header.has_length
+        return field.type.is_flexible and is_last and self._header.has_length
 
     def _number(self, declared: CType, field: CField, path: str) -> Basic:
         kind = declared.kind

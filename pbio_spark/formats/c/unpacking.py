@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TypeAlias
 
+from pbio_spark.formats.machine import ByteOrder
+
 
 @dataclass(frozen=True, slots=True)
 class ByteCopy:
@@ -60,6 +62,15 @@ class Unpacking:
 
 
 @dataclass(frozen=True, slots=True)
+class ElementCount:
+    """The member that `counted_by` names: its path, its bits in the struct, and their byte order."""
+
+    path: str
+    bits: BitField
+    order: ByteOrder
+
+
+@dataclass(frozen=True, slots=True)
 class FlexibleArray:
     """The last member of a struct, which takes the rest of its record. In the format it is a dynamic array.
 
@@ -68,6 +79,7 @@ class FlexibleArray:
         unpacking: of an element that is a struct.
         count, slot: the offsets, in the format's record, of the number of elements and of the pointer to them.
         trailer: the bytes at the end of the record that it does not take.
+        counted_by: says how many elements there are, if they need not fill the record.
     """
 
     size: int
@@ -75,3 +87,4 @@ class FlexibleArray:
     count: int
     slot: int
     trailer: int = 0
+    counted_by: ElementCount | None = None

@@ -31,6 +31,8 @@ ClangType: TypeAlias = Any
 RECORDS = ("STRUCT_DECL", "UNION_DECL", "CLASS_DECL")
 PACKS = re.compile(r"pack(?!et|age)|align|pragma", re.IGNORECASE)
 """In the name of a macro that may change layouts."""
+OWN_TARGET = sysconfig.get_config_var("MULTIARCH") or "none"
+"""This machine, such as `x86_64-linux-gnu`."""
 
 _MAIN, _STANDARD = "/<pbio>/main/<header>", "/<pbio>/include"
 _FLAGS = (
@@ -44,6 +46,7 @@ _OF_CPP = ("-xc++", "-std=gnu++20", "-Wno-register", "-Wno-narrowing")
 _HEADER_SUFFIXES = (".h", ".hh", ".hpp", ".hxx", ".h++", ".inc", ".inl", ".ipp", ".tpp", ".def", ".c")
 _UNKNOWN_NAME = re.compile(
     r"unknown type name|undeclared|incomplete (\w+ )?type|never completed|return function type|no \w+ named"
+    r"|expected namespace name"
 )
 _BEYOND_A_DECLARATION = re.compile(
     r"static assertion failed|redefinition|conflict|ambiguous|#pragma|'[\w ]*(PACK(?!ET|AGE)|ALIGN|PRAGMA|packed)\w*'"
@@ -54,6 +57,9 @@ _TYPEDEF = re.compile(rb"^[ \t]*typedef\s+\w+\s*\(\s*\*[^;{}#]*", re.MULTILINE)
 """Of a pointer to a function, which has no extent if its result is of an unknown type."""
 _INITIAL_VALUE = re.compile(rb"\s*=[^;]*")
 """Which the extent of a variable lacks if it is invalid."""
+_ASSERTION = re.compile(rb"\bstatic_assert\s*\(")
+_PARENTHESIS = re.compile(rb'"(?:\\.|[^"\\\n])*"|[()]')
+"""Or a string, whose parentheses do not count."""
 _FUNCTIONS = ("CXX_METHOD", "CONSTRUCTOR", "DESTRUCTOR", "CONVERSION_FUNCTION", "FUNCTION_TEMPLATE", "FRIEND_DECL")
 _MAY_BE_DATA = re.compile(rb"\bvirtual\b|\b[A-Z_][A-Z_0-9]+\b|^[a-z_A-Z]\w*$")
 """In a function up to its name: it adds a pointer to its objects, or it may be a macro that declares members."""
@@ -64,12 +70,11 @@ _ERROR = 3
 @cache
 def system_folders(is_cpp: bool) -> tuple[str, ...]:
     """Where the compilers of this machine find their libraries; none if the headers of the C library are missing."""
-    platform = sysconfig.get_config_var("MULTIARCH") or "none"
-    folders = ["/usr/local/include", f"/usr/include/{platform}", "/usr/include"]
+    folders = ["/usr/local/include", f"/usr/include/{OWN_TARGET}", "/usr/include"]
     if is_cpp and (versions := glob.glob("/usr/include/c++/[0-9]*")):
         newest = max(map(os.path.basename, versions), key=lambda version: (len(version), version))
         inside = glob.glob(f"/usr/include/c++/{newest}/*-linux*")
-        folders = [f"/usr/include/c++/{newest}", f"/usr/include/{platform}/c++/{newest}", *inside, *folders]
+        folders = [f"/usr/include/c++/{newest}", f"/usr/include/{OWN_TARGET}/c++/{newest}", *inside, *folders]
     return tuple(filter(os.path.isdir, folders)) if os.path.isfile("/usr/include/features.h") else ()
 
 
@@ -185,6 +190,10 @@ class Compilation:
                 continue
             name, at = error.location.file.name, error.location.offset
             text = before.get(name) or self.text_of(name)
+            if self.setting.is_cpp and (assertion := _find_assertion(text, at)) is not None:
+                serious.append(error)
+                self._changed[name] = _blanked(self._changed.get(name) or text, *assertion)
+                continue
             around = [extent for extent in by_file(name) if extent[0] <= at <= extent[1]]
             if around:
                 is_harmless = all(one is not None and _is_beside_data(one, at, text) for *_, one in around)
@@ -306,6 +315,20 @@ def _is_beside_data(record: Cursor, offset: int, text: bytes) -> bool:
                 return re.match(rb"\w+\s*(\[[^]]*\]\s*)*[={]", text[member.location.offset : offset]) is not None
             return _is_beside_data(member, offset, text)
     return False
+
+
+def _find_assertion(text: bytes, offset: int) -> tuple[int, int] | None:
+    """Return the start and the end of the `static_assert(...)` around a place. One that does not compile declares
+    nothing, so it can go without the struct in which it stands."""
+    assertions = list(_ASSERTION.finditer(text, 0, offset))
+    if not assertions:
+        return None
+    depth = 1
+    for token in _PARENTHESIS.finditer(text, assertions[-1].end()):
+        depth += (token[0] == b"(") - (token[0] == b")")
+        if not depth:
+            return (assertions[-1].start(), token.end()) if offset < token.end() else None
+    return None
 
 
 def _names_in(declaration: Cursor) -> Iterator[str]:

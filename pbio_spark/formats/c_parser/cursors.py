@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import Literal
 
 from clang import cindex
 from clang.cindex import Cursor, TranslationUnit
@@ -18,13 +19,14 @@ from pbio_spark.formats.c_parser.compiler import (
     defined_record,
     kind_of,
 )
+from pbio_spark.formats.c_parser.counted_by import find_counted_by
 from pbio_spark.formats.c_parser.declarations import CField, CRecord, CType, Declared
 from pbio_spark.formats.c_parser.targets import AVR
-from pbio_spark.formats.c_parser.units import any_unit_at, unit_at
+from pbio_spark.formats.c_parser.units import any_unit_at, period_to_unit, unit_at
 
 _PACK = re.compile(rb"^\s*#\s*pragma\s+pack\b", re.MULTILINE)
-_OF_LIBRARY = re.compile(r"(?:const |volatile )*std::(?:__\w+::)?(array<)?")
-"""Each C++ library has its own members in its classes; only `std::array` is the same in all."""
+_OF_LIBRARY = re.compile(r"(?:const |volatile )*std::(?:__\w+::)?(?:(array|chrono::duration|chrono::time_point)<)?")
+"""Each C++ library has its own members in its classes; only these, which have one member, are the same in all."""
 _UNSIGNED = ("CHAR16", "CHAR32")
 
 
@@ -93,9 +95,12 @@ class Structs:
         place = self._compilation.place_of(member)
         typedefs = list(_list_typedefs(member.type))
         any_unit = next(filter(None, (self._any_unit(member), unit, *map(self._any_unit, typedefs))), None)
-        orders = (re.fullmatch(r"__(be|le)(16|32|64)", typedef.spelling) for typedef in typedefs)
-        order = next(("big" if match[1] == "be" else "little" for match in orders if match), None)
-        return CField(name, self._type(member.type), member.get_field_offsetof(), width, unit, place, any_unit, order)
+        order = _find_byte_order(typedefs)
+        type_ = self._type(member.type)
+        if type_.unit is not None:
+            unit = any_unit = type_.unit
+        counted_by = find_counted_by(member, self._compilation) if type_.is_flexible else None
+        return CField(name, type_, member.get_field_offsetof(), width, unit, place, any_unit, order, counted_by)
 
     def _any_unit(self, declaration: Cursor) -> str | None:
         start, end = declaration.extent.start, declaration.extent.end
@@ -109,7 +114,8 @@ class Structs:
         match plain.kind:
             case "CONSTANTARRAY" | "INCOMPLETEARRAY":
                 count = type_.element_count if plain.kind == "CONSTANTARRAY" else 0
-                return replace(plain, element=self._type(type_.element_type), count=count)
+                element = self._type(type_.element_type)
+                return replace(plain, element=element, count=count, unit=element.unit)
             case "ENUM":
                 enum = type_.get_declaration()
                 constants = tuple((one.spelling, one.enum_value) for one in _parts(enum, "ENUM_CONSTANT_DECL"))
@@ -117,8 +123,13 @@ class Structs:
             case "RECORD":
                 if not (of_library := _OF_LIBRARY.match(plain.spelling)):
                     return replace(plain, record=self._record(type_))
-                elements = next(type_.get_fields(), None) if of_library[1] else None
-                return plain if elements is None else self._type(elements.type)
+                content = next(type_.get_fields(), None) if of_library[1] else None
+                if content is None:
+                    return plain
+                if of_library[1] != "chrono::duration":
+                    return self._type(content.type)
+                period = type_.get_template_argument_type(1).get_canonical()
+                return replace(self._type(content.type), unit=period_to_unit(period.spelling))
             case "WCHAR":
                 return replace(plain, kind="INT" if plain.size == 4 else "USHORT")
         return replace(plain, kind="UINT") if plain.kind in _UNSIGNED else plain
@@ -152,6 +163,13 @@ def _list_typedefs(type_: ClangType) -> Iterator[Cursor]:
         yield from _list_typedefs(typedef.underlying_typedef_type)
 
 
+def _find_byte_order(typedefs: list[Cursor]) -> Literal["little", "big"] | None:
+    for typedef in typedefs:
+        if match := re.fullmatch(r"__(be|le)(16|32|64)", typedef.spelling):
+            return "big" if match[1] == "be" else "little"
+    return None
+
+
 def _flaw_of_class(struct: Cursor, bases: list[Cursor]) -> str | None:
     """What keeps the members of a class from being found. libclang has no offsets of bases, but one alone is at 0."""
     template = cindex.conf.lib.clang_getSpecializedCursorTemplate(struct)  # an instance of one has no children
@@ -177,4 +195,4 @@ def _is_union(declaration: Cursor) -> bool:
 
 def _digest(type_: CType) -> int:
     inner = type_.record.digest if type_.record else type_.element and _digest(type_.element)
-    return hash((type_.kind, type_.size, type_.constants, inner))
+    return hash((type_.kind, type_.size, type_.constants, type_.unit, inner))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from typing import Literal
 
 from pbio_spark.base.errors import PbioError
 
@@ -38,6 +39,7 @@ class CType:
         count: of the elements of an array.
         constants: of an enum, in their order.
         record: of a struct or a union.
+        unit: of a number that is declared as a duration or a time point of `std::chrono`, or of an array of such.
     """
 
     kind: str
@@ -47,6 +49,12 @@ class CType:
     count: int = 0
     constants: tuple[tuple[str, int], ...] = ()
     record: CRecord | None = None
+    unit: str | None = None
+
+    @property
+    def is_flexible(self) -> bool:
+        """Whether it is an array that is declared as `x[]` or `x[0]`."""
+        return self.kind in ("CONSTANTARRAY", "INCOMPLETEARRAY") and not self.count
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -60,6 +68,7 @@ class CField:
         place: its file and line.
         any_unit: of any comment of it or its typedefs. IDs of formats depend on `unit`, so that keeps its narrow rule.
         order: the byte order that a typedef of Linux states, as `__be16` does.
+        counted_by: the argument of this attribute of a flexible array.
     """
 
     name: str
@@ -69,7 +78,8 @@ class CField:
     unit: str | None
     place: str
     any_unit: str | None = None
-    order: str | None = None
+    order: Literal["little", "big"] | None = None
+    counted_by: str | None = None
 
 
 @dataclass(frozen=True, slots=True, eq=False)

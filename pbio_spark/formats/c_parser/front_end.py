@@ -11,11 +11,11 @@ from contextlib import suppress
 from dataclasses import replace
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.formats.c_parser.compiler import Compilation, Setting, system_folders
+from pbio_spark.formats.c_parser.compiler import OWN_TARGET, Compilation, Setting, system_folders
 from pbio_spark.formats.c_parser.cursors import Structs, struct_names
 from pbio_spark.formats.c_parser.declarations import CPP_SUFFIXES, CRecord, CSource, Declarations, Declared
 from pbio_spark.formats.c_parser.doubts import find_doubts
-from pbio_spark.formats.c_parser.targets import linux_flags
+from pbio_spark.formats.c_parser.targets import linux_flags, target_flags
 
 _NO_CODE = re.compile(r'/\*.*?\*/|//[^\n]*|"[^"\n]*"', re.DOTALL)
 _CPP = re.compile(
@@ -26,8 +26,15 @@ _SHOWN = 12
 
 
 def read_declarations(source: CSource) -> Declarations:
-    """The structs of a header. A target without a system, such as `riscv64`, has Linux if the header needs that."""
+    """The structs of a header.
+
+    If the built-in headers do not do, a target that is this machine has the system's, and one without a system, such as
+    `riscv64`, has Linux.
+    """
     first = _for_target(source)
+    if first.flaw is not None and source.target == target_flags(OWN_TARGET):
+        native = _for_target(replace(source, target=()))
+        return _merged(first, native, prefers_later=native.failure is None)
     linux = linux_flags(source.target)
     if first.flaw is None or linux is None:
         return first

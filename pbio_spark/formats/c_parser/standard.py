@@ -5,6 +5,8 @@ They serve other machines than the one that runs the query, and that one too if 
 
 from __future__ import annotations
 
+from pbio_spark.formats.c_parser.standard_cpp import CPP_HEADERS
+
 _WIDTHS = (8, 16, 32, 64)
 
 
@@ -187,6 +189,7 @@ _VENDORS = "".join(
         **dict.fromkeys(("__aligned(n)", "__ALIGNED(n)"), "__attribute__((aligned(n)))"),
         "__PACKED_STRUCT": "struct __attribute__((packed))",
         "__PACKED_UNION": "union __attribute__((packed))",
+        **dict.fromkeys(("__counted_by(n)", "__counted_by_le(n)", "__counted_by_be(n)"), ""),
         "__STATIC_INLINE": "static inline",
         **dict.fromkeys(("__BEGIN_DECLS", "__END_DECLS"), ""),
     }.items()
@@ -213,10 +216,11 @@ def _in_std(header: str, *names: str) -> str:
 
 _INTEGERS = _each("int@_t uint@_t int_least@_t uint_least@_t int_fast@_t uint_fast@_t").split()
 _OF_C = "assert ctype errno fenv float inttypes limits locale math signal stdarg stdbool stdio stdlib string wchar"
-_OF_CPP = """algorithm atomic bit bitset chrono complex concepts condition_variable deque exception filesystem fstream
-functional initializer_list iomanip iosfwd iostream istream iterator limits list map memory mutex new numeric optional
-ostream queue random ratio set span sstream stdexcept string string_view thread tuple type_traits typeinfo unordered_map
-unordered_set utility variant vector"""
+_OF_CPP = """algorithm any atomic bit bitset charconv compare complex concepts condition_variable deque exception
+filesystem format forward_list fstream functional future initializer_list iomanip ios iosfwd iostream istream
+iterator limits list map memory mutex new numbers numeric optional ostream queue random ranges regex set shared_mutex
+source_location span sstream stack stdexcept streambuf string string_view system_error thread tuple typeindex
+typeinfo unordered_map unordered_set utility valarray variant vector version"""
 """They declare nothing here: a struct that holds one of their types is no plain struct."""
 
 IMPLIED = "<implied>"
@@ -258,12 +262,12 @@ _HEADERS = {
     "math.h": "#if __FLT_EVAL_METHOD__ == 2\ntypedef long double float_t, double_t;\n"
     "#else\ntypedef float float_t;\ntypedef double double_t;\n#endif\n",
     **{f"c{name}": f"#include <{name}.h>\n#include <cstddef>\n" for name in _OF_C.split()},
-    **dict.fromkeys(_OF_CPP.split(), "#include <cstddef>\n#include <cstdint>\n"),
+    **dict.fromkeys(_OF_CPP.split(), "#include <type_traits>\n"),
     "cinttypes": "#include <cstdint>\n",
     "cstdint": _in_std("stdint.h", *_INTEGERS, "intptr_t", "uintptr_t", "intmax_t", "uintmax_t"),
     "cstddef": _in_std("stddef.h", "size_t", "ptrdiff_t") + "namespace std { enum class byte : unsigned char {}; }\n",
     "ctime": _in_std("time.h", "time_t"),
-    "array": "#include <cstddef>\nnamespace std { template <class T, size_t N> struct array { T elements[N]; }; }\n",
+    **CPP_HEADERS,
 }
 
 STANDARD_HEADERS = {name: f"#pragma once\n{text}" for name, text in _HEADERS.items()}

@@ -1,8 +1,9 @@
-"""The unit of a member, from its comment: `// unit: kPa`, or `@unit kPa`."""
+"""The unit of a member, from its comment: `// unit: kPa`, or `@unit kPa`; or from its type, if that is a duration."""
 
 from __future__ import annotations
 
 import re
+from fractions import Fraction
 
 _UNIT = re.compile(
     r"(?:[/*<!,;.(\[\n]\s*units?\s*[:=]|[@\\]units?\s)[ \t]*"
@@ -22,6 +23,13 @@ _ALL_BEFORE = re.compile(
 _COMMENT_LINE = re.compile(rb"\s*(//(?![/!]?<)|/\*(?![*!]<)|\*)((?!\*/).)*(\*/\s*)?")
 """A line that is only a comment, or a part of one, and not one of Doxygen's for the member before."""
 _REACH = 4096
+_SECONDS = {
+    "d": Fraction(86400),
+    "h": Fraction(3600),
+    "min": Fraction(60),
+    "s": Fraction(1),
+    **{name: Fraction(1, 1000**power) for power, name in enumerate(("ms", "us", "ns", "ps"), 1)},
+}
 
 
 def unit_at(text: bytes, start: int, end: int) -> str | None:
@@ -44,6 +52,19 @@ def any_unit_at(text: bytes, start: int, end: int) -> str | None:
     before = text[max(start - _REACH, 0) : start]
     matches = _ALL_AFTER.match(text, end), _ALL_BEFORE.search(before) if b"nit" in before.lower() else None
     return _find_unit(*(re.sub(rb"(?<=\d),(?=\d)", b".", match[1]) for match in matches if match))
+
+
+def period_to_unit(ratio: str) -> str:
+    """Return the unit of a duration whose tick is a `std::ratio` of seconds.
+
+    >>> [period_to_unit(f"std::ratio<{terms}>") for terms in ("1, 1000", "60", "1, 10000000", "1, 32768")]
+    ['ms', 'min', '100 ns', '1/32768 s']
+    """
+    seconds = Fraction(*map(int, re.findall(r"\d+", ratio.partition("<")[2])))
+    for name, length in _SECONDS.items():
+        if (multiple := seconds / length).denominator == 1:
+            return name if multiple == 1 else f"{multiple} {name}"
+    return f"{seconds} s"
 
 
 def _find_unit(*comments: bytes) -> str | None:

@@ -119,7 +119,7 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
     for version in versions:
         for struct in version.layout.structs if version.layout else ():
             is_read = struct in _list_read(version, parsed.get("format_name", ()))
-            for name in (version.pattern, struct.name) if is_read else (struct.name,):
+            for name in (version.pattern, *struct.names) if is_read else struct.names:
                 ids.setdefault(name, set()).add(struct.format.id.hex())
     if not structs:
         raise PbioError("PBIO_BAD_OPTION", "option 'cHeader' has no header", hint=f"give a header, or {_MAPPING}")

@@ -14,6 +14,7 @@ from pbio_spark.engine.reading.walking.raw import Framing, RawLayout
 from pbio_spark.formats.c.constants import with_constants
 from pbio_spark.formats.c.header import CHeader, CStruct
 from pbio_spark.formats.c.structs import header_to_struct
+from pbio_spark.tables.options.letter_tags import with_letter_tags
 
 _EXPRESSIONS = {"c_sync": "cSync", "c_length": "cLength", "c_tag": "cTag"}
 _FRAMING = {*_EXPRESSIONS, "c_checksum", "c_trailer"}
@@ -27,7 +28,7 @@ def options_to_layout(header: CHeader, options: Mapping[str, Any], name: str | N
     Args:
         name: of the format, instead of the struct's, unless records have tags.
     """
-    options = _with_numbers(options, header)
+    options = _with_numbers(with_letter_tags(options, header), header)
     _check(options)
     given, skip, count = options.get("c_struct"), options.get("skip_bytes"), options.get("record_count")
     records = replace(header, has_length="c_length" in options)
@@ -70,7 +71,8 @@ def _with_numbers(options: Mapping[str, Any], header: CHeader) -> dict[str, Any]
     if isinstance(given := options.get("c_struct"), Mapping):
         tags = options["c_struct"] = {evaluate(tag): name for tag, name in given.items()}
         for tag in (tag for tag in tags if isinstance(tag, str)):
-            _refuse(f"option 'cStruct' has the unknown tag {tag!r}", "give a number, or a constant of the header")
+            hint = "give a number, a constant of the header, or as many letters as the member in cTag has bytes"
+            _refuse(f"option 'cStruct' has the unknown tag {tag!r}", hint)
         if len(tags) < len(given):
             _refuse("option 'cStruct' has a tag twice", "leave one of them out")
     return options

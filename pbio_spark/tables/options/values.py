@@ -229,18 +229,26 @@ def checksum(value: str) -> RecordChecksum:
 
 
 def c_structs(value: str) -> str | dict[int | str, str]:
-    """a name; or a JSON object of tags (numbers, characters, constants) and names: `{"0x102": "fix", "A": "add"}`"""
+    """a name; or a JSON object of tags (numbers, letters, constants) and names: `{"0x102": "fix", "A": "add"}`"""
     if not value.lstrip().startswith("{"):
         return text(value)
     names: dict[int | str, str] = {}
     for key, name in parse_json(value).items():
-        tag = ord(key) if len(key) == 1 and not key.isdigit() else key if key.isidentifier() else int(key, 0)
+        tag = _c_tag(key)
         if not isinstance(name, str) or tag in names or not (isinstance(tag, str) or -(2**63) <= tag < 2**63):
             raise NotAValue(f"the tag {key} is out of range, is given twice, or has no name")
         names[tag] = name
     if not names:
         raise NotAValue("it names no struct")
     return names
+
+
+def _c_tag(key: str) -> int | str:
+    """Return the number of a tag, or the text of a constant or of several letters."""
+    try:
+        return int(key, 0)
+    except ValueError:
+        return ord(key) if len(key) == 1 else key
 
 
 def c_headers(value: str) -> str:

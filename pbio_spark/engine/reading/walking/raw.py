@@ -21,7 +21,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import Plan, beyond_to_text, explain
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK, Chunk, read_into
-from pbio_spark.engine.reading.walking.raw_unpacking import Bytes, Int64s, unpack_structs
+from pbio_spark.engine.reading.walking.raw_unpacking import Bytes, Int64s, explain_count, unpack_structs
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CStruct
 from pbio_spark.storage.archives import UNPACK
@@ -170,6 +170,8 @@ class RawLayout:
             return junk_to_error(len(record), self.framing.hint if self.framing else JUNK_HINT)
         struct = self.structs[number]
         form = struct.format
+        if not status and (overcounted := explain_count(struct, record)) is not None:
+            return overcounted
         if not status:  # no kernel has seen it
             skipped = f" after the {self.skip} of skipBytes" if self.skip else ""
             reason = f"the value has {len(record)} bytes, but the record has {struct.size}{skipped}"

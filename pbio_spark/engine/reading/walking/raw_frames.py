@@ -20,6 +20,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import FIRST_WINDOW, JUNK, Chunk, read_into
 from pbio_spark.engine.reading.walking.raw import SCRATCH, TAIL_HINT, RawLayout, check_raw, torn_chunk
+from pbio_spark.engine.reading.walking.raw_unpacking import reject_overcounted
 from pbio_spark.wire import TruncatedError
 from pbio_spark.wire.container import truncated_frame
 
@@ -79,6 +80,7 @@ class FrameChunker:
         start = max(start, layout.skip)
         most = None if layout.records is None else max(layout.records - ordinal, 0)
         for chunk in self._walk(start, end, size if self.is_split else end, most):
+            reject_overcounted(layout.structs, chunk)
             yield replace(chunk, ordinal=ordinal, is_counted=is_counted)
             start, ordinal = chunk.offset + int(chunk.ends[-1]) - address_of(chunk.data), ordinal + len(chunk.ends)
         if self.is_split and start != end:

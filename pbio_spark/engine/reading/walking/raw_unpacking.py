@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
 
 from ecode.native.table import address_of
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.walking.chunks import Chunk
 from pbio_spark.formats.c.header import CStruct
-from pbio_spark.formats.c.unpacking import BitField, ByteCopy, Nested, Unpacking
+from pbio_spark.formats.c.unpacking import BitField, ByteCopy, ElementCount, Nested, Unpacking
 from pbio_spark.formats.machine import ByteOrder
 
 Bytes: TypeAlias = npt.NDArray[np.uint8]
@@ -35,6 +38,8 @@ def unpack_structs(struct: CStruct, data: Bytes, starts: Int64s, ends: Int64s) -
         return memory, starts, starts + unpacking.length
     # The elements of all arrays follow the other fields of all records.
     counts, firsts = (ends - starts - struct.size - flexible.trailer) // flexible.size, places + struct.size
+    if flexible.counted_by is not None:
+        counts = np.minimum(counts, read_counts(flexible.counted_by, data, places))
     if flexible.unpacking is None:
         size, rest = flexible.size, data[firsts[0] : ends[-1] - address_of(data)]
         memory, offsets = np.empty(fixed + len(rest), np.uint8), firsts - firsts[0]
@@ -51,6 +56,36 @@ def unpack_structs(struct: CStruct, data: Bytes, starts: Int64s, ends: Int64s) -
         counts, fixed + offsets - own, 0
     )
     return memory, address_of(memory) + own, address_of(memory) + fixed + offsets + counts * size
+
+
+def read_counts(count: ElementCount, data: Bytes, places: Int64s) -> Int64s:
+    """Return what `counted_by` says in the structs at some places. As in gcc, a negative count is 0."""
+    structs = np.lib.stride_tricks.sliding_window_view(data, (count.bits.bit + count.bits.width + 7) // 8)[places]
+    return np.asarray(_bits(structs, count.bits, count.order).clip(0, 2**63 - 1), np.int64)
+
+
+def reject_overcounted(structs: Sequence[CStruct], chunk: Chunk) -> None:
+    """Mark the records as invalid that have no room for the elements which `counted_by` announces."""
+    for number, struct in enumerate(structs):
+        if struct.flexible is None or struct.flexible.counted_by is None:
+            continue
+        entries = np.flatnonzero((chunk.formats == number) & chunk.is_valid)
+        if len(entries):
+            room = chunk.ends[entries] - chunk.starts[entries] - struct.size - struct.flexible.trailer
+            counts = read_counts(struct.flexible.counted_by, chunk.data, chunk.positions[entries])
+            chunk.is_valid[entries] = counts <= room // struct.flexible.size
+
+
+def explain_count(struct: CStruct, record: bytes) -> PbioError | None:
+    """Return the error of a record that `reject_overcounted` has marked, and None for any other."""
+    flexible = struct.flexible
+    if flexible is None or flexible.counted_by is None or len(record) < struct.size + flexible.trailer:
+        return None
+    room = (len(record) - struct.size - flexible.trailer) // flexible.size
+    (count,) = read_counts(flexible.counted_by, np.frombuffer(record, np.uint8), np.zeros(1, np.int64))
+    reason = f"{flexible.counted_by.path} is {count}, but the record's {len(record)} bytes hold only {room} elements"
+    hint = "check cLength, cTrailer and the member that counted_by names; or mode=DROPMALFORMED leaves the record out"
+    return PbioError("PBIO_BAD_RECORD", reason, format=struct.format.name, hint=hint) if count > room else None
 
 
 def _unpack_at(unpacking: Unpacking, data: Bytes, places: Int64s, memory: Bytes, order: ByteOrder) -> Bytes:

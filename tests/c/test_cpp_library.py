@@ -1,0 +1,74 @@
+"""Headers that use the C++ library, with and without the option `machine`."""
+
+import platform
+
+import pytest
+
+import pbio_spark as pb
+from tests.c.compilers import needed, run
+
+TICKS = """#include <array>
+#include <chrono>
+#include <cstdint>
+#include <limits>
+#include <string>
+#include <type_traits>
+#include <version>
+using namespace std::chrono_literals;
+enum class Side : std::uint16_t { buy, sell };
+constexpr auto timeout = 5ms;
+struct Tick {
+    std::chrono::system_clock::time_point time;
+    std::chrono::time_point<std::chrono::steady_clock, std::chrono::microseconds> uptime;
+    std::chrono::minutes age{0};
+    std::array<std::chrono::duration<std::uint16_t, std::milli>, 2> delays;
+    std::chrono::duration<float> lag = 1s;
+    std::chrono::duration<std::uint32_t, std::ratio<1, 32768>> clock;
+    std::underlying_type_t<Side> side;
+    std::conditional_t<sizeof(long) == 8, std::int16_t, std::int8_t> level;
+    static_assert(std::numeric_limits<float>::is_iec559, "needs IEEE (754)");
+    std::string describe() const { return std::to_string(age.count()); }
+};
+static_assert(std::is_trivially_copyable<Tick>::value && sizeof(Tick) == 40, "is written with fwrite");
+static_assert(std::is_nothrow_move_assignable<Tick>::value, "");
+"""
+WRITER = """#include <cstdio>
+int main() {
+    Tick tick{decltype(tick.time){1700000000123456789ns}, decltype(tick.uptime){7us},
+              2h, {3ms, 4ms}, 1500ms, 1s, 1, -2};
+    std::fwrite(&tick, sizeof tick, 1, stdout);
+}"""
+ROW = {"time": 1700000000123456789, "uptime": 7, "age": 120, "delays": [3, 4], "lag": 1.5, "clock": 32768}
+ROW |= {"side": 1, "level": -2}
+
+
+def list_units(form):
+    return [field.notes.units for field in form.record.fields]
+
+
+def test_durations_and_time_points_are_numbers_with_units_on_any_machine(tmp_path):
+    (tmp_path / "tick.hpp").write_text(TICKS)
+    (tmp_path / "log").write_bytes(run(needed("g++", "-std=c++20"), TICKS + WRITER, tmp_path))
+    for machine in ("native", "aarch64"):
+        table = pb.read_arrow(tmp_path / "log", cHeader=tmp_path / "tick.hpp", cStruct="Tick", machine=machine)
+        assert table.to_pylist() == [ROW]
+        form = pb.Format.from_c(tmp_path / "tick.hpp", "Tick", machine=machine)
+        assert list_units(form) == ["ns", "us", "min", "ms", "s", "1/32768 s", None, None]
+
+
+@pytest.mark.parametrize(("machine", "unit", "size"), [("win64", "100 ns", 4), ("arm64-apple-macos", "us", 8)])
+def test_the_clocks_are_those_of_the_machine_s_library(machine, unit, size):
+    header = "#include <chrono>\nstruct S { std::chrono::system_clock::time_point at; std::chrono::hours age; };"
+    form = pb.Format.from_c(header, machine=machine)
+    assert (list_units(form), form.record.fields[1].type.size) == ([unit, "h"], size)
+
+
+def test_an_assertion_beside_a_trait_still_rejects_the_wrong_machine():
+    with pytest.raises(pb.PbioError, match=r"PBIO_BAD_HEADER.*static assertion failed"):
+        pb.Format.from_c(TICKS.replace("== 40", "== 48"), "Tick", machine="aarch64")
+
+
+@pytest.mark.skipif(platform.machine() != "x86_64" or platform.system() != "Linux", reason="they need Linux on x86-64")
+def test_naming_this_machine_keeps_the_system_s_headers():
+    header = "#include <sys/uio.h>\nstruct s { char name[UIO_MAXIOV / 128]; };"
+    assert pb.Format.from_c(header, machine="x86-64") == pb.Format.from_c(header)

@@ -30,7 +30,7 @@ from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_spark_json
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.spark.arrow import spark_to_arrow
-from pbio_spark.spark.compat import arrow_function
+from pbio_spark.spark.compat import arrow_function, refuse_unsigned
 from pbio_spark.spark.errors import reason_first
 from pbio_spark.tables.options.from_python import options_to_strings
 from pbio_spark.tables.options.options import Options, Scope, declared_formats, machine_of, nulls_of
@@ -171,6 +171,7 @@ def format_id_of(data: Column | str) -> Column:
 def _parse(options: Mapping[str, Any], scope: Scope) -> Options:
     """The options of a function, with the active session's `spark.pbio.strict` as a default."""
     parsed = parse_options(options_to_strings(options), scope)
+    refuse_unsigned(parsed.unsigned_long_as)
     session = SparkSession.getActiveSession()
     if parsed.strict is not None or session is None:
         return parsed

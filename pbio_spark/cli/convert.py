@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from enum import StrEnum
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, cast
+from typing import TYPE_CHECKING, Annotated, Any, cast
 
 import typer
 
@@ -79,6 +79,14 @@ OutputPath = Annotated[
 GuardFormulas = Annotated[
     bool, typer.Option("--guard-formulas", help="In CSV, put ' before text that a spreadsheet would take as a formula.")
 ]
+UnsignedLongAs = Annotated[
+    str | None,
+    typer.Option(
+        "--unsigned-long-as",
+        metavar="KIND",
+        help="What a uint64 of the records becomes: decimal, which is the default, long, unsigned or binary.",
+    ),
+]
 AllNames = Annotated[
     bool,
     typer.Option("--all", help="Write a Parquet table for each record name as PATH/NAME, with a column file_path."),
@@ -99,6 +107,7 @@ def convert(
     guard_formulas: GuardFormulas = False,
     skip_bad: SkipBad = False,
     all_names: AllNames = False,
+    unsigned_long_as: UnsignedLongAs = None,
     *,
     query: TableFlags,
 ) -> None:
@@ -129,23 +138,37 @@ def convert(
         raise typer.BadParameter("--guard-formulas is for CSV")
     matches = [match for path in files for match in expand_glob(path)]
     source = _find_source(paths := matches if query else list(expand(matches)), kind, output)
-    _check_flags(source, query, type_, like, nulls, null_value)
-    options = {"formatName": name and [name], "recursiveFieldMaxDepth": depth, "maxBatchBytes": 2 << 20}
+    _check_flags(source, query, unsigned_long_as, type_, like, nulls, null_value)
+    options: dict[str, Any] = {"recursiveFieldMaxDepth": depth, "unsignedLongAs": unsigned_long_as}
     if all_names:
-        rows, what = _convert_all(files, output, kind, with_name(query, name), skip_bad, depth)
+        rows, what = _convert_all(files, output, kind, with_name(query, name), skip_bad, options)
     elif source is FileKind.JSONL:
         form = _record_type(paths, target := _local_file(output), type_, like, nulls)
         rows = _to_records(paths, target, form, null_value, is_inferred=type_ is None and like is None)
         what = form.name
     elif source is FileKind.PARQUET:
         rows, what = parquet_to_records(matches, output, name), name or "record"
-    elif kind is FileKind.PBIO:
-        with query_files(files, query, skip_bad, **options) as table:
-            rows, what = rewrite_records(table, output), "the query" if query else _name_records(table)
     else:
-        with _whole(_local_file(output)) as partial, query_files(files, query, skip_bad, **options) as table:
-            rows, what = _write(table, partial, kind, guard_formulas), "the query" if query else _name_records(table)
+        options |= {"formatName": name and [name], "maxBatchBytes": 2 << 20}
+        rows, what = _convert_records(files, output, kind, query, skip_bad, guard_formulas, options)
     print(f"{printable(output)}: {rows} rows of {printable(what)}")
+
+
+def _convert_records(
+    files: list[str],
+    output: str,
+    kind: FileKind,
+    query: TableFlags,
+    skip_bad: bool,
+    guard_formulas: bool,
+    options: dict[str, Any],
+) -> tuple[int, str]:
+    """Returns the number of rows, and in words what they are."""
+    if kind is FileKind.PBIO:
+        with query_files(files, query, skip_bad, **options) as table:
+            return rewrite_records(table, output), "the query" if query else _name_records(table)
+    with _whole(_local_file(output)) as partial, query_files(files, query, skip_bad, **options) as table:
+        return _write(table, partial, kind, guard_formulas), "the query" if query else _name_records(table)
 
 
 def _name_records(query: TableQuery) -> str:
@@ -169,7 +192,9 @@ def _list_types(query: TableQuery) -> list[Record]:
     return [wanted.record for wanted in planner.find_types(files.formats)]
 
 
-def _check_flags(source: FileKind, query: TableFlags, *of_json: object) -> None:
+def _check_flags(source: FileKind, query: TableFlags, unsigned_long_as: str | None, *of_json: object) -> None:
+    if source is not FileKind.PBIO and unsigned_long_as is not None:
+        raise typer.BadParameter("--unsigned-long-as: only for reading records")
     if source is not FileKind.PBIO and query:
         raise typer.BadParameter(f"{flags_of(query)}: only for reading records")
     if source is not FileKind.JSONL and any(said is not None for said in of_json):
@@ -177,14 +202,13 @@ def _check_flags(source: FileKind, query: TableFlags, *of_json: object) -> None:
 
 
 def _convert_all(
-    files: list[str], output: str, kind: FileKind, query: TableFlags, skip_bad: bool, depth: int
+    files: list[str], output: str, kind: FileKind, query: TableFlags, skip_bad: bool, options: dict[str, Any]
 ) -> tuple[int, str]:
     """Returns the number of rows, and that of tables in words."""
     from pbio_spark.cli.to_tables import write_tables
 
     if kind is not FileKind.PARQUET or query.keys() & {"format_name", "columns", "predicate", "reader_format"}:
         raise typer.BadParameter("--all writes Parquet, without --name, --columns, --predicate and --reader-format")
-    options = {"recursiveFieldMaxDepth": depth}
     with open_input(files, query, skip_bad, options, reads_all=True) as given, fitting_hints(lambda: _OF_ALL):
         tables = write_tables(*given, Path(_local_path(output)), skip_bad=skip_bad)
     return tables.total(), f"{len(tables)} table{'s' * (len(tables) != 1)}"

@@ -27,8 +27,10 @@ class Bp5DataSource(TableSource):
     def open_table(self) -> Table:
         from pbio_spark.connectors.bp5.table.options import parse_bp5_options
         from pbio_spark.connectors.bp5.table.table import Bp5Table
+        from pbio_spark.spark.compat import refuse_unsigned
 
         options = parse_bp5_options(self.options, Scope.READ, Scope.STREAM)
+        refuse_unsigned(options.unsigned_long_as)
         return Bp5Table(paths_of(self.options), options)
 
     def check_options(self, scope: Scope) -> None:

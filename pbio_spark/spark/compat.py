@@ -116,6 +116,14 @@ def refuse_empty_schema(schema: StructType) -> None:
         )
 
 
+def refuse_unsigned(unsigned_long_as: str) -> None:
+    """Raise PBIO_BAD_OPTION for `unsignedLongAs=unsigned`."""
+    if unsigned_long_as == "unsigned":
+        reason = "option 'unsignedLongAs' cannot be 'unsigned' in Spark, which has no unsigned types"
+        hint = "give unsignedLongAs=decimal; or unsignedLongAs=long, if all values are below 2^63"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
+
+
 def for_this_spark(cls: C) -> C:
     """Adapt a reader of streams that has the methods of Spark 4.2 to how this Spark calls it."""
     return (

@@ -43,7 +43,11 @@ class PbioDataSource(TableSource):
 
     @cached_property
     def reading(self) -> Options:
-        return parse_options(self.options, Scope.READ, Scope.STREAM)
+        from pbio_spark.spark.compat import refuse_unsigned
+
+        options = parse_options(self.options, Scope.READ, Scope.STREAM)
+        refuse_unsigned(options.unsigned_long_as)
+        return options
 
     @property
     def follows_session(self) -> bool:

@@ -38,7 +38,7 @@ def numbers_to_array(
 
     Args:
         numbers: each is divided by 10**scale.
-        want: signed integer, floating or decimal.
+        want: integer, floating or decimal.
         validity: the array's. Invalid places should hold zeros, which survive.
 
     >>> numbers_to_array(np.array([150, 200]), 2, pa.int64(), None)[1].tolist()
@@ -73,8 +73,16 @@ def exactly(number: int, scale: int, want: pa.DataType) -> int | float | None:
     if pa.types.is_decimal(want):
         fits = abs(whole) < 10**want.precision
     else:
-        fits = -(1 << want.bit_width - 1) <= whole < 1 << want.bit_width - 1
+        least, greatest = _integer_range(want)
+        fits = least <= whole <= greatest
     return whole if fits and not rest else None
+
+
+def _integer_range(type_: pa.DataType) -> tuple[int, int]:
+    """Return the least and the greatest value of an integer type."""
+    if pa.types.is_unsigned_integer(type_):
+        return 0, (1 << type_.bit_width) - 1
+    return -(1 << type_.bit_width - 1), (1 << type_.bit_width - 1) - 1
 
 
 def text_to_number(text: str) -> tuple[int, int]:
@@ -129,12 +137,12 @@ def _whole(numbers: Numbers, scale: int, want: pa.DataType) -> tuple[Numbers, Ma
         back = np.where(is_back, doubles, 0).astype(numbers.dtype)
         return np.ldexp(data, -scale), bad | ~is_back | (back != quotients)
     quotients, bad = _divided(numbers, 10**scale)
-    least, greatest = -(1 << want.bit_width - 1), (1 << want.bit_width - 1) - 1
+    least, greatest = _integer_range(want)
     if numbers.dtype == np.uint64:
         bad |= quotients > np.uint64(greatest)
     else:
-        bad |= (quotients < least) | (quotients > greatest)
-    return quotients.astype(f"i{want.bit_width // 8}"), bad
+        bad |= (quotients < least) | (quotients > min(greatest, 2**63 - 1))
+    return quotients.astype(str(want)), bad
 
 
 def _whole_to_decimal(numbers: Numbers, scale: int, want: pa.DataType) -> tuple[Numbers, Mask]:

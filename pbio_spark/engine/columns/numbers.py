@@ -88,8 +88,10 @@ def _number(basic: Basic, decimal: pa.DataType | None, want: pa.DataType) -> Con
             "bytes" if basic == INT128 else "decimal", want, scale, is_checked=greatest > 10**want.precision
         )
     if scale == 0 and basic != INT128:
-        if pa.types.is_integer(want) and bits + (not is_signed) <= want.bit_width:
-            return Conversion(f"int{want.bit_width}", want)
+        if pa.types.is_signed_integer(want) and bits + (not is_signed) <= want.bit_width:
+            return Conversion(str(want), want)
+        if pa.types.is_unsigned_integer(want) and not is_signed and bits <= want.bit_width:
+            return Conversion(str(want), want)
         if pa.types.is_floating(want) and bits - is_signed <= _EXACT_BITS[want.bit_width]:
             return Conversion(f"float{want.bit_width}", want)
     natural = "bytes" if basic == INT128 else "int64" if is_signed or bits < 64 else "uint64"
@@ -108,7 +110,7 @@ def _meaning(want: pa.DataType) -> Meaning | None:
     types = pa.types
     if types.is_boolean(want):
         return Meaning(Kind.BOOLEAN)
-    if types.is_signed_integer(want):
+    if types.is_integer(want):
         return Meaning(Kind.INTEGER)
     if types.is_float32(want) or types.is_float64(want):
         return Meaning(Kind.FLOAT)

@@ -82,6 +82,8 @@ def integer_limits(type_: pa.DataType) -> tuple[int, int] | None:
     """The least and the greatest integer that a type stores; None if it stores something else."""
     if pa.types.is_decimal(type_):
         return 1 - 10**type_.precision, 10**type_.precision - 1
+    if pa.types.is_unsigned_integer(type_):
+        return 0, (1 << type_.bit_width) - 1
     if pa.types.is_signed_integer(type_) or pa.types.is_date32(type_) or pa.types.is_timestamp(type_):
         return -(1 << type_.bit_width - 1), (1 << type_.bit_width - 1) - 1
     return None

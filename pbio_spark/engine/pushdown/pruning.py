@@ -168,8 +168,8 @@ def _tested(condition: Condition, column: pa.Array) -> pa.BooleanArray:
 def _constants(values: tuple[Any, ...], type_: pa.DataType) -> pa.Array:
     """The constants of a condition. Making them takes as long as testing a batch of numbers."""
     # `pa.array` imports pandas, which takes half as long as the rest of a small job.
-    if pa.types.is_signed_integer(type_) or pa.types.is_float64(type_):
-        numbers = np.array(values, np.float64 if pa.types.is_float64(type_) else f"int{type_.bit_width}")
+    if pa.types.is_integer(type_) or pa.types.is_float64(type_):
+        numbers = np.array(values, np.float64 if pa.types.is_float64(type_) else str(type_))
         return pa.Array.from_buffers(type_, len(values), [None, pa.py_buffer(numbers)])
     is_decimal = pa.types.is_decimal(type_)
     return pa.array([Decimal(f"{value}e-{type_.scale}") for value in values] if is_decimal else values, type_)

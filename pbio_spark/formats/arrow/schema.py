@@ -78,7 +78,7 @@ class Presentation:
     """
 
     char_arrays_as: Literal["string", "binary", "array"] = "string"
-    unsigned_long_as: Literal["decimal", "long", "binary"] = "decimal"
+    unsigned_long_as: Literal["decimal", "long", "unsigned", "binary"] = "decimal"
     encoding: Literal["UTF-8", "ISO-8859-1", "binary"] = "UTF-8"
     recursive_depth: int = -1
 
@@ -246,6 +246,8 @@ class _Presenter:
             return self._text, How.TEXT, ()
         if type_ == UINT64 and logical is None and self._choice.unsigned_long_as == "long":
             return pa.int64(), How.NUMBER, ()
+        if type_ == UINT64 and logical is None and self._choice.unsigned_long_as == "unsigned":
+            return pa.uint64(), How.NUMBER, ()
         if type_ == UINT64 and logical is None and self._choice.unsigned_long_as == "binary":
             return pa.binary(), How.BYTES, ()
         decimal = decimal_type(logical)

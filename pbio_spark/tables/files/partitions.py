@@ -206,7 +206,7 @@ _DIGITS = {pa.int32(): 10, pa.int64(): 19}
 
 def _is_number(type_: pa.DataType) -> bool:
     types = pa.types
-    return bool(types.is_signed_integer(type_) or types.is_floating(type_) or types.is_decimal128(type_))
+    return bool(types.is_integer(type_) or types.is_floating(type_) or types.is_decimal128(type_))
 
 
 def _number(text: str, type_: pa.DataType) -> pa.Scalar:

@@ -58,7 +58,7 @@ class ReadOptions(TypedDict, total=False):
     maxBatchBytes: int | str | None
     recursiveFieldMaxDepth: int | str | None
     charArraysAs: Literal["string", "binary", "array"] | None
-    unsignedLongAs: Literal["decimal", "long", "binary"] | None
+    unsignedLongAs: Literal["decimal", "long", "unsigned", "binary"] | None
     encoding: Literal["UTF-8", "ISO-8859-1", "binary"] | None
     columnNotes: Literal["all", "units", "comment"] | None
     fieldAliases: Mapping[str, Any] | str | None

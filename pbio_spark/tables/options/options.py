@@ -351,11 +351,12 @@ class Options:
         *DECODES,
         doc="What `char[n]` becomes: a string up to the first NUL, or all bytes.",
     )
-    unsigned_long_as: Literal["decimal", "long", "binary"] = option(
-        values.one_of("decimal", "long", "binary"),
+    unsigned_long_as: Literal["decimal", "long", "unsigned", "binary"] = option(
+        values.one_of("decimal", "long", "unsigned", "binary"),
         "decimal",
         *DECODES,
-        doc="What an unsigned integer of 8 bytes becomes. As `long`, a value of 2^63 or more makes a bad record.",
+        doc="What an unsigned integer of 8 bytes becomes. As `long`, a value of 2^63 or more makes a bad record. "
+        "`unsigned` is Arrow's `uint64`, which Spark lacks.",
     )
     encoding: Literal["UTF-8", "ISO-8859-1", "binary"] = option(
         values.one_of("UTF-8", "ISO-8859-1", "binary"),

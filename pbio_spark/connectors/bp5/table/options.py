@@ -160,8 +160,8 @@ class Bp5Options:
     max_partition_bytes: int | None = shared("max_partition_bytes")
     records_per_batch: int = shared("records_per_batch")
     max_batch_bytes: int = shared("max_batch_bytes")
-    unsigned_long_as: Literal["decimal", "long", "binary"] = option(
-        values.one_of("decimal", "long", "binary"),
+    unsigned_long_as: Literal["decimal", "long", "unsigned", "binary"] = option(
+        values.one_of("decimal", "long", "unsigned", "binary"),
         "decimal",
         *READS,
         doc=_SHARED["unsigned_long_as"].metadata["doc"].replace("makes a bad record", "is corruption"),

@@ -9,6 +9,7 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
+from pbio_spark import read_bp5
 from pbio_spark.base.errors import PbioError
 from tests.connectors.bp5.made import Maker, make
 from tests.connectors.bp5.values import read
@@ -55,6 +56,13 @@ def test_the_second_dimension_of_a_table_becomes_columns(run: Path) -> None:
     for names in ({"columns": "a,b,c"}, {"columnAttributes": "col"}):
         rows = read(run, rows="elements", variables="k", unsignedLongAs="long", **names).to_pylist()
         assert rows[7] == {"step": 1, "index": 1, "a": 103, "b": 104, "c": 105}
+
+
+def test_unsigned_longs_can_stay_unsigned_outside_spark(run: Path) -> None:
+    with pytest.raises(PbioError, match="PBIO_BAD_OPTION"):
+        read(run, unsignedLongAs="unsigned")
+    column = read_bp5(run, rows="elements", variables="k", unsignedLongAs="unsigned", toStep=1)["k"]
+    assert (str(column.type), column.to_pylist()) == ("uint64", list(range(18)))
 
 
 def test_where_selects_steps_by_their_scalars(run: Path) -> None:

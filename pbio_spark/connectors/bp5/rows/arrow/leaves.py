@@ -70,7 +70,9 @@ def kind_to_type(kind: np.dtype[Any], unsigned_long_as: str) -> pa.DataType:
 
 
 def _name(type_: pa.DataType) -> str:
-    """Spark's name of a type."""
+    """Spark's name of a type, if it has one."""
+    if pa.types.is_unsigned_integer(type_):
+        return str(type_)
     return arrow_to_ddl(pa.schema([("value", type_)])).removeprefix("value ")
 
 
@@ -225,6 +227,8 @@ def wider(old: pa.DataType, new: pa.DataType) -> pa.DataType | None:
     if pa.types.is_struct(old) and pa.types.is_struct(new) and [f.name for f in old] == [f.name for f in new]:
         parts = [(a.name, wider(a.type, b.type)) for a, b in zip(old, new, strict=True)]
         return pa.struct(parts) if all(part for _, part in parts) else None
+    # No other integer holds both a uint64 and a signed number.
+    old, new = (pa.decimal128(20, 0) if type_ == pa.uint64() else type_ for type_ in (old, new))
     first, second = _rank(old), _rank(new)
     if first is None or second is None:
         return None

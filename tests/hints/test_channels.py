@@ -64,6 +64,16 @@ def create_space():
     pbio.ChannelSpace.create("in").create_channel("c", measured("km"))
 
 
+def evolve_to_net_prices(arguments):
+    """A kept gross price, after a step that only resembles a change of decimals, and has no inverse."""
+    gross, net = ({"r": {"id": "int32", "x": type_}} for type_ in ("decimal(10,2)", "decimal(12,4)"))
+    path = uuid4().hex
+    pbio.ChannelSpace.create(path).create_channel("c", gross).submit({"id": 1, "x": 119})
+    step = pbio.evolve(gross, net, changes={"x": "round((long) x * 1.19 / 100)"}, **eval(f"dict({arguments})"))
+    pbio.ChannelSpace.open(path, strict="all").evolve_channel("c", step)
+    return read(path=path, channel="c")["x"]
+
+
 def of_code(code, wrong, pattern, expected=(1, 500), remedy=""):
     """The mistake and then the remedy stand for the `%s` in the code."""
     return Hint(lambda text: run(code % text), pattern, list(expected), wrong, remedy, create_space)
@@ -100,6 +110,8 @@ HINTS = [
             "None, table(dict(x=[1.0], to=['c'])), columns=Columns('to')",
         )
     ),
+    Hint(evolve_to_net_prices, r"(upgrade)=\{field: expr", [100], remedy=r"\1={'x': 'round((long) x * 100 / 1.19)'}"),
+    Hint(evolve_to_net_prices, r"(upgrade)=.*, or (None) for null", [None], remedy=r"\1={'x': \2}"),
     Hint(receive, r"fail_on_loss=\w+", 7, "start='0.0.0'", r"start='0.0.0', \g<0>", lose_events),
     Hint(partial(read, channel="c", startingOffsets="0.0.0"), r"failOnDataLoss=\w+", {"x": [7]}, given=lose_events),
     Hint(receive, r"use (\w+),", 1, "start='first'", r"start='\1'", fill_space),

@@ -5,5 +5,6 @@ compaction  merges data files
 cutting     replaces the old part of the log by what is still needed of it
 usage       which files the log needs
 folding     old commits -> folds
+evolution   gives a channel a later version of its type; `value_checks` says which kept events that must read
 check       everything that is wrong with a space
 """

@@ -1,7 +1,7 @@
 """`Evolution`: a channel gets a later version of its type, one that it has skipped, or another `keep`, in one commit.
 
-The kept events are read without the lock of the log. Those that come meanwhile are read in the step that commits, and
-those that come later are checked by their publishers (`Draft`).
+The kept events are read without the lock of the log, unless no value of their format can fail (`value_checks`). Those
+that come meanwhile are read in the step that commits, and later ones are checked by their publishers (`Draft`).
 """
 
 from __future__ import annotations
@@ -28,6 +28,7 @@ from pbio_spark.channels.subscribe.follower import LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import EventRange, FileRange
 from pbio_spark.channels.types import WHOLE, AnyType, channel_format, stored_format, successor_format
+from pbio_spark.channels.upkeep.value_checks import may_refuse_values
 from pbio_spark.channels.versions import ChannelVersions, find_version, load_versions
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.catalogue import Catalogue
@@ -176,12 +177,13 @@ class Evolution:
                 raise self._refusal(reason, "fill it in the transform; or first replace that code, or drop the channel")
 
     def _check_events(self, versions: ChannelVersions, start: Position, end: Position) -> None:
-        """Read the kept events as the new type. Those that `vacuum` removes meanwhile do not matter."""
+        """Read the kept events whose values may not suit the new type. Those that `vacuum` removes do not matter."""
         follower = LogFollower(self._folder, self._history, [self._info], fail_on_loss=False)
         files = DataFiles(self._folder, self._history, fail_on_loss=False)
 
         @cache
         def plan_of(format_id: str) -> ReadPlan | None:
+            """The result is None if the events of the format need not be read."""
             self._trial.put(form := stored_format(format_id, self._formats))
             if versions.only_adds(*versions.formats[-2:]) and form in versions.formats:
                 return None
@@ -193,7 +195,7 @@ class Evolution:
                 pair.comparison.mismatch_ratio == 1 for pair in answer.considered[:1]
             ):
                 raise rejection_to_error(answer)  # it is not due to a step without a way back
-            return plan
+            return plan if may_refuse_values(answer) else None
 
         for piece in follower.pieces(LogOffset(start), end):
             follower.forget(piece.version)

@@ -2,6 +2,7 @@
 
 import json
 from datetime import timedelta
+from decimal import Decimal
 from pathlib import Path
 
 import pyarrow as pa
@@ -9,6 +10,7 @@ import pytest
 
 import pbio_spark as pbio
 from pbio_spark.channels import Concentrator, Publisher, Submission, problems
+from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.upkeep import retention
 from pbio_spark.channels.upkeep.evolution import Evolution
 from tests.channels.concentrator.conftest import sockets  # noqa: F401
@@ -176,6 +178,67 @@ def test_a_refusal_says_why_and_changes_nothing(space, sensors, new, reason):
     with pytest.raises(pbio.PbioError, match=f"(?s)PBIO_CANNOT_EVOLVE.*{reason}"):
         space.evolve_channel(sensors, new, keep="1d")
     assert (stored(space), sensors.format, sensors.info.keep) == (files, V1, "always")
+
+
+def evolve_events(space, old, new, event, **step):
+    """Evolves a channel with one event, in a program that has just started."""
+    old, new = {"r": old}, {"r": new}
+    space.create_channel("c", old).submit(event)
+    return again(space).evolve_channel("c", pbio.evolve(old, new, **step))
+
+
+@pytest.fixture
+def opened(monkeypatch):
+    """The data files that are opened."""
+    paths, original = [], Folder.open
+
+    def record(folder, path):
+        if path.startswith("data/"):
+            paths.append(path)
+        return original(folder, path)
+
+    monkeypatch.setattr(Folder, "open", record)
+    return paths
+
+
+STATE = {"type": "enumeration", "symbols": {"off": 0, "on": 1}}
+KEPT = {"text": "string", "price": {"type": "int64", "logical": "decimal(6,2)"}, "pair": "float64[2]"}
+KEPT_VALUES = {"text": "a", "price": Decimal("1.50"), "pair": [1.0, 2.0]}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "changes", "value"),
+    [
+        ({"x": "int32"}, {"y": "int32"}, {"x": "y"}, {"y": 212}),
+        ({"x": F}, {"x": C}, {}, {"x": 100.0}),
+        ({"x": F | {"type": "float32"}}, {"x": C | {"type": "float32"}}, {}, {"x": 100.0}),
+        ({"x": "int32"}, {"x": "int64"}, {}, {"x": 212}),
+    ],
+    ids=["rename", "unit", "unit of a float32", "wider"],
+)
+def test_a_step_that_cannot_fail_opens_no_data_file(space, opened, old, new, changes, value):
+    channel = evolve_events(space, old | KEPT, new | KEPT, {"x": 212} | KEPT_VALUES, changes=changes)
+    assert opened == []
+    assert values(channel) == [value | KEPT_VALUES]
+    assert opened != []
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "value", "step"),
+    [
+        ("int64", "int32", 2**40, {}),
+        ("int64[2]", "int32[2]", [1, 2**40], {}),
+        ("(*float64)[2]", "float64[2]", [1.0, None], {}),
+        (KEPT["price"], KEPT["price"] | {"logical": "decimal(3,2)"}, Decimal(10), {}),
+        ("int32", "int32", 0, {"upgrade": {"y": "10 / x"}}),
+        (STATE, STATE, 7, {}),
+    ],
+    ids=["narrower", "narrower elements", "null element", "fewer digits", "division", "number without a name"],
+)
+def test_a_step_that_can_fail_is_refused_for_a_kept_value(space, old, new, value, step):
+    event = pa.table({"x": [value]}) if old is STATE else {"x": value}
+    with pytest.raises(pbio.PbioError, match=r"PBIO_CANNOT_EVOLVE.*not all kept events"):
+        evolve_events(space, {"x": old}, {"y": new}, event, changes={"x": "y"}, **step)
 
 
 def test_only_a_later_version_of_a_direct_channel_is_a_change(space, sensors):

@@ -63,6 +63,29 @@ def test_the_clocks_are_those_of_the_machine_s_library(machine, unit, size):
     assert (list_units(form), form.record.fields[1].type.size) == ([unit, "h"], size)
 
 
+def test_what_stands_beside_the_members_compiles_for_another_machine():
+    header = """#define max(a, b) a
+    #include <chrono>
+    #include <functional>
+    #include <limits>
+    #include <string>
+    #undef max
+    using Nanos = std::chrono::duration<std::uint64_t, std::nano>;
+    enum class Side : unsigned char { buy, none = std::numeric_limits<std::uint8_t>::max() };
+    struct Order {
+        using Text = std::string;
+        static constexpr std::string_view name = "order";
+        static constexpr std::chrono::seconds period{5};
+        Nanos time = Nanos::zero();
+        Side sides[N];
+        std::int64_t price{std::numeric_limits<std::int64_t>::min()};
+    };
+    template <> struct std::hash<Order> { std::size_t operator()(const Order &) const; };
+    """
+    time, sides, _ = pb.Format.from_c(header, machine="cortex-m", defines=["N=2"]).record.fields
+    assert (time.notes.units, sides.notes.symbols) == ("ns", (("buy", 0), ("none", 255)))
+
+
 def test_an_assertion_beside_a_trait_still_rejects_the_wrong_machine():
     with pytest.raises(pb.PbioError, match=r"PBIO_BAD_HEADER.*static assertion failed"):
         pb.Format.from_c(TICKS.replace("== 40", "== 48"), "Tick", machine="aarch64")

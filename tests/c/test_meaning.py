@@ -86,7 +86,7 @@ def test_the_macros_of_the_library_are_those_of_the_machine(include, condition) 
             {"struct": "a"},
             "a base",
         ),
-        ("#include <string>\nstruct a { std::string s; };", {"machine": "esp32"}, "'string'"),
+        ("#include <string>\nstruct a { std::string s; };", {"machine": "esp32"}, "'std::string'"),
         ("namespace m { struct a { int x; }; } namespace n { struct a { int y; }; }", {"struct": "a"}, "m::a, n::a"),
     ],
 )

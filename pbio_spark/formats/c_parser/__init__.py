@@ -8,7 +8,7 @@ doubts        what is not understood in a header, and would change a layout
 cursors       a translation unit -> plain values
 targets       the flags for a target, and what clang knows of one
 standard      the headers of the C and C++ libraries, as far as layouts need them
-standard_cpp  those with templates: traits, durations and time points
+standard_cpp  those with templates: traits, limits, durations and time points
 counted_by    the attribute of a flexible array -> the member that counts it
 units         the comment of a member, or the period of a duration -> its unit
 

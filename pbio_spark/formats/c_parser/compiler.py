@@ -46,7 +46,7 @@ _OF_CPP = ("-xc++", "-std=gnu++20", "-Wno-register", "-Wno-narrowing")
 _HEADER_SUFFIXES = (".h", ".hh", ".hpp", ".hxx", ".h++", ".inc", ".inl", ".ipp", ".tpp", ".def", ".c")
 _UNKNOWN_NAME = re.compile(
     r"unknown type name|undeclared|incomplete (\w+ )?type|never completed|return function type|no \w+ named"
-    r"|expected namespace name"
+    r"|expected namespace name|undefined template"
 )
 _BEYOND_A_DECLARATION = re.compile(
     r"static assertion failed|redefinition|conflict|ambiguous|#pragma|'[\w ]*(PACK(?!ET|AGE)|ALIGN|PRAGMA|packed)\w*'"
@@ -57,7 +57,7 @@ _TYPEDEF = re.compile(rb"^[ \t]*typedef\s+\w+\s*\(\s*\*[^;{}#]*", re.MULTILINE)
 """Of a pointer to a function, which has no extent if its result is of an unknown type."""
 _INITIAL_VALUE = re.compile(rb"\s*=[^;]*")
 """Which the extent of a variable lacks if it is invalid."""
-_ASSERTION = re.compile(rb"\bstatic_assert\s*\(")
+_ASSERTION = re.compile(rb"\b(static_assert|\w*STATIC_ASSERT\w*)\s*\(")
 _PARENTHESIS = re.compile(rb'"(?:\\.|[^"\\\n])*"|[()]')
 """Or a string, whose parentheses do not count."""
 _FUNCTIONS = ("CXX_METHOD", "CONSTRUCTOR", "DESTRUCTOR", "CONVERSION_FUNCTION", "FUNCTION_TEMPLATE", "FRIEND_DECL")

@@ -27,6 +27,8 @@ from pbio_spark.formats.c_parser.units import any_unit_at, period_to_unit, unit_
 _PACK = re.compile(rb"^\s*#\s*pragma\s+pack\b", re.MULTILINE)
 _OF_LIBRARY = re.compile(r"(?:const |volatile )*std::(?:__\w+::)?(?:(array|chrono::duration|chrono::time_point)<)?")
 """Each C++ library has its own members in its classes; only these, which have one member, are the same in all."""
+_NO_STRUCT = re.compile(r"std::(?:__\w+::)?(chrono::|(basic_)?string_view)")
+"""An alias of a time or a text is not the struct that a header is about."""
 _UNSIGNED = ("CHAR16", "CHAR32")
 
 
@@ -69,7 +71,7 @@ class Structs:
                 self.declared[spelling] = Declared(
                     one.spelling, spelling, self._record(meant), compilation.is_own(file)
                 )
-                if file == compilation.main:
+                if file == compilation.main and not _NO_STRUCT.match(meant.spelling):
                     self.direct.add(spelling)
 
     def _record(self, type_: ClangType) -> CRecord:

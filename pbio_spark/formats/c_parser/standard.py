@@ -216,12 +216,12 @@ def _in_std(header: str, *names: str) -> str:
 
 _INTEGERS = _each("int@_t uint@_t int_least@_t uint_least@_t int_fast@_t uint_fast@_t").split()
 _OF_C = "assert ctype errno fenv float inttypes limits locale math signal stdarg stdbool stdio stdlib string wchar"
-_OF_CPP = """algorithm any atomic bit bitset charconv compare complex concepts condition_variable deque exception
-filesystem format forward_list fstream functional future initializer_list iomanip ios iosfwd iostream istream
-iterator limits list map memory mutex new numbers numeric optional ostream queue random ranges regex set shared_mutex
-source_location span sstream stack stdexcept streambuf string string_view system_error thread tuple typeindex
-typeinfo unordered_map unordered_set utility valarray variant vector version"""
-"""They declare nothing here: a struct that holds one of their types is no plain struct."""
+_OF_CPP = """any atomic bit bitset charconv compare complex concepts condition_variable deque exception filesystem
+format forward_list fstream future initializer_list iomanip ios iosfwd iostream istream iterator list map memory
+mutex new numbers numeric ostream queue random ranges regex set shared_mutex source_location span sstream stack
+stdexcept streambuf system_error thread tuple typeindex typeinfo unordered_map unordered_set utility valarray variant
+version"""
+"""They declare only traits and limits here: a struct that holds one of their types is no plain struct."""
 
 IMPLIED = "<implied>"
 """What a header may rely on without including it."""
@@ -262,7 +262,7 @@ _HEADERS = {
     "math.h": "#if __FLT_EVAL_METHOD__ == 2\ntypedef long double float_t, double_t;\n"
     "#else\ntypedef float float_t;\ntypedef double double_t;\n#endif\n",
     **{f"c{name}": f"#include <{name}.h>\n#include <cstddef>\n" for name in _OF_C.split()},
-    **dict.fromkeys(_OF_CPP.split(), "#include <type_traits>\n"),
+    **dict.fromkeys(_OF_CPP.split(), "#include <limits>\n"),
     "cinttypes": "#include <cstdint>\n",
     "cstdint": _in_std("stdint.h", *_INTEGERS, "intptr_t", "uintptr_t", "intmax_t", "uintmax_t"),
     "cstddef": _in_std("stddef.h", "size_t", "ptrdiff_t") + "namespace std { enum class byte : unsigned char {}; }\n",

@@ -5,6 +5,8 @@ Where libraries differ, each target gets its usual one: Microsoft's, LLVM's for 
 
 from __future__ import annotations
 
+import re
+
 _UNARY_TRAITS = """abstract aggregate arithmetic array class const empty enum final floating_point fundamental integral
 pod pointer polymorphic scalar signed standard_layout trivial trivially_copyable trivially_destructible union unsigned
 void"""
@@ -49,6 +51,44 @@ template <bool v, class T, class F> using conditional_t = typename conditional<v
     )
 )
 
+_LIMITS = """
+template <class T> struct numeric_limits;
+template <class T> requires (__is_integral(T) && !__is_same(T, bool)) struct numeric_limits<T> {
+    static constexpr bool is_signed = __is_signed(T);
+    static constexpr int digits = 8 * sizeof(T) - is_signed;
+    static constexpr T max() { return ((T(1) << (digits - 1)) - 1) * 2 + 1; }
+    static constexpr T min() { return is_signed ? -max() - 1 : 0; }
+    static constexpr T lowest() { return min(); }
+};
+template <class T> requires (__is_same(T, float) || __is_same(T, double)) struct numeric_limits<T> {
+    static constexpr T max() { return sizeof(T) == 4 ? __FLT_MAX__ : __DBL_MAX__; }
+    static constexpr T lowest() { return -max(); }
+    static constexpr T infinity() { return __builtin_inf(); }
+    static constexpr T quiet_NaN() { return __builtin_nan(""); }
+};
+"""
+
+_ALGORITHM = """
+template <class T> constexpr T min(T a, T b) { return b < a ? b : a; }
+template <class T> constexpr T max(T a, T b) { return a < b ? b : a; }
+"""
+
+_STRING_VIEW = """
+class string_view {
+    size_t length = 0; const char *text = nullptr;
+public:
+    constexpr string_view() = default;
+    constexpr string_view(const char *letters) : text(letters) {}
+};
+"""
+
+_ARRAY = """
+template <class T, size_t N> struct array {
+    T elements[N];
+    constexpr size_t size() const { return N; }
+};
+"""
+
 _RATIO = """
 template <intmax_t N, intmax_t D = 1> struct ratio {};
 using pico = ratio<1, 1000000000000>; using nano = ratio<1, 1000000000>; using micro = ratio<1, 1000000>;
@@ -63,13 +103,18 @@ template <class Rep, class Period = ratio<1>> class duration {
 public:
     using rep = Rep; using period = Period;
     duration() = default;
-    template <class T> constexpr explicit duration(const T &);
+    constexpr explicit duration(Rep count) : ticks(count) {}
+    template <class R, class P> duration(const duration<R, P> &);
+    constexpr Rep count() const { return ticks; }
+    static constexpr duration zero() { return duration(0); }
+    static constexpr duration max() { return duration(numeric_limits<Rep>::max()); }
 };
 template <class Clock, class Duration = typename Clock::duration> class time_point {
     Duration since_epoch;
 public:
     using clock = Clock; using duration = Duration; using rep = typename Duration::rep;
-    constexpr time_point();
+    constexpr explicit time_point(Duration since) : since_epoch(since) {}
+    constexpr time_point() : since_epoch() {}
 };
 using nanoseconds = duration<int64_t, nano>; using microseconds = duration<int64_t, micro>;
 using milliseconds = duration<int64_t, milli>; using seconds = duration<int64_t>;
@@ -95,14 +140,26 @@ using sys_seconds = sys_time<seconds>; using sys_days = sys_time<days>;
 
 
 def _in_std(text: str, *headers: str) -> str:
+    """Make a header of declarations. The user's macros, such as `max` or `N`, are suspended inside it."""
     includes = "".join(f"#include <{name}>\n" for name in ("cstddef", "cstdint", *headers))
-    return f"{includes}namespace std {{\n{text}}}\n"
+    names = sorted(set(re.findall(r"\b[A-Za-z]\w*", text)) - {"defined"})
+    suspend = "".join(f'#pragma push_macro("{name}")\n#undef {name}\n' for name in names)
+    restore = "".join(f'#pragma pop_macro("{name}")\n' for name in names)
+    return f"{includes}{suspend}namespace std {{\n{text}\n}}\n{restore}"
 
 
 CPP_HEADERS = {
-    "array": _in_std("template <class T, size_t N> struct array { T elements[N]; };", "type_traits"),
-    "chrono": _in_std(_CHRONO, "ratio", "type_traits"),
-    "ratio": _in_std(_RATIO),
     "type_traits": _in_std(_TYPE_TRAITS),
+    "limits": _in_std(_LIMITS, "type_traits"),
+    "algorithm": _in_std(_ALGORITHM, "limits"),
+    "array": _in_std(_ARRAY, "limits"),
+    "ratio": _in_std(_RATIO, "limits"),
+    "chrono": _in_std(_CHRONO, "ratio"),
+    "string_view": _in_std(_STRING_VIEW, "limits"),
+    # The sizes of these depend on the library. They stay incomplete, so that they serve functions, but no member.
+    "functional": _in_std("template <class T> struct hash;", "limits"),
+    "optional": _in_std("template <class T> class optional;", "limits"),
+    "string": _in_std("class string;", "string_view"),
+    "vector": _in_std("template <class T, class... Allocator> class vector;", "limits"),
 }
 """The text of each, by the name that `#include` gives."""

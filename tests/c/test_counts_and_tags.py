@@ -146,3 +146,13 @@ def test_versions_of_one_name_are_named_with_their_namespaces(tmp_path):
     table = pb.read_arrow(tmp_path / "log", **options, readerFormat="v1::StatMsg", transforms=[step])
     assert table.column_names == ["head", "quantity"]
     assert table["quantity"].to_pylist() == [5, 2**31 - 1, 7, 2**31 - 1]
+
+
+def test_a_transform_tells_equal_structs_of_two_namespaces_apart(tmp_path):
+    header = "struct H { int v; };" + "".join(f"namespace v{n} {{ struct S {{ H h; int q; }}; }}" for n in (1, 2))
+    writer = "#include <cstdio>\nint main() { v1::S s[] = {{{1}, 5}, {{2}, 7000}}; fwrite(s, sizeof s, 1, stdout); }"
+    (tmp_path / "log").write_bytes(run(needed("g++"), f"{header}\n{writer}", tmp_path))
+    options = {"cHeader": header, "cFrame": "H", "cTag": "v", "cStruct": {1: "v1::S", 2: "v2::S"}}
+    options["transforms"] = [{"from": "v2::S", "to": "v1::S", "changes": {"q": "q / 1000"}}]
+    assert pb.read_arrow(tmp_path / "log", **options, readerFormat="v1::S")["q"].to_pylist() == [5, 7]
+    assert pb.read_arrow(tmp_path / "log", **options, readerFormat="v2::S")["q"].to_pylist()[1] == 7000

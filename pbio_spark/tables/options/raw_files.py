@@ -177,25 +177,36 @@ def _tell_apart(
 ) -> list[RawVersion]:
     """Equal structs have one format. If a transform gives one of them another meaning, its format gets a parent, and so
     is another version. The reader's transform takes precedence over that idle step."""
-    read = {v.pattern: structs[0] for v in versions if len(structs := _list_read(v, names)) == 1}
-    meanings = {pattern: record_to_meaning(struct.format.record) for pattern, struct in read.items()}
-    steps = {text.source: text for text in transforms if meanings.get(text.source, 0) == meanings.get(text.target)}
+    named = _find_qualified(versions)
+    named |= {v.pattern: structs[0] for v in versions if len(structs := _list_read(v, names)) == 1}
+    meanings = {name: record_to_meaning(struct.format.record) for name, struct in named.items()}
+    # Structs are told apart by their identity, since they may be equal, and each may have several names.
+    steps = {id(named[t.source]): t for t in transforms if meanings.get(t.source, 0) == meanings.get(t.target)}
+    formats: dict[int, Format] = {}
 
-    def find_format(pattern: str) -> Format:
-        if (text := steps.pop(pattern, None)) is not None:
-            parent, own = find_format(text.target), formats[pattern]
-            formats[pattern] = evolve(parent, own, changes={}) if parent.transforms or not text.is_idle else own
-        return formats[pattern]
+    def find_format(struct: CStruct) -> Format:
+        if (text := steps.pop(id(struct), None)) is not None:
+            parent = find_format(named[text.target])
+            if parent.transforms or not text.is_idle:
+                formats[id(struct)] = evolve(parent, struct.format, changes={})
+        return formats.get(id(struct), struct.format)
 
     def mark(version: RawVersion) -> RawVersion:
-        if version.layout is None or (own := read.get(version.pattern)) is None:
+        if version.layout is None:
             return version
-        marked = replace(own, format=find_format(version.pattern))
-        structs = tuple(marked if struct is own else struct for struct in version.layout.structs)
+        structs = tuple(replace(struct, format=find_format(struct)) for struct in version.layout.structs)
         return replace(version, layout=replace(version.layout, structs=structs))
 
-    formats = {pattern: struct.format for pattern, struct in read.items()}
     return list(map(mark, versions))
+
+
+def _find_qualified(versions: Sequence[RawVersion]) -> dict[str, CStruct]:
+    """The structs by their names with namespaces, such as `v1::Stat`, unless several have that name."""
+    found: dict[str, list[CStruct]] = {}
+    for struct in (struct for version in versions if version.layout for struct in version.layout.structs):
+        for name in struct.names[1:]:
+            found.setdefault(name, []).append(struct)
+    return {name: structs[0] for name, structs in found.items() if len(structs) == 1}
 
 
 def _entries(value: str) -> dict[str, dict[str, str] | None]:

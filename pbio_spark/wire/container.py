@@ -19,6 +19,7 @@ from __future__ import annotations
 import os
 from codecs import getincrementaldecoder
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from enum import IntEnum
 from functools import partial
@@ -60,6 +61,11 @@ class ItemKind(IntEnum):
     FORMAT = 2
     DATA = 3
     INDEX = 4
+
+
+_FORMAT_WORD = bytes([ItemKind.FORMAT, 0, 0, 12])
+_FORMAT_HEAD = 20
+"""The item of a format with a hashed ID begins with that word, the length of the body, and the ID."""
 
 
 class TruncatedError(PbioError):
@@ -174,6 +180,28 @@ class Scanner:
         is_at_end = self.offset >= size and self.offset >= self.window.size_beyond(self.offset)
         if is_at_end and (error := truncated_frame(self.window.source, self.window.name, self.offset)):
             raise error
+
+    def pass_formats(self, end: int) -> list[Format]:
+        """Learn the formats that follow each other from `offset` on, before `end`, and return the new ones.
+
+        A file may begin with hundreds, its whole history. This stops at any item that needs a closer look by `items`.
+        """
+        added = []
+        with suppress(PbioError):
+            while self.offset + _FORMAT_HEAD <= end:
+                head = self.window.read(self.offset, _FORMAT_HEAD)
+                format_id, length = head[8:], int.from_bytes(head[4:8])
+                after = self.offset + _FORMAT_HEAD + length
+                is_usual = head.startswith(_FORMAT_WORD) and len(legible_id(format_id)) == 12 and length <= CHUNK
+                if not is_usual or after > end or len(body := self.window.read(after - length, length)) < length:
+                    break
+                if format_id not in self.formats:
+                    self.formats[format_id] = form = Format.from_body(body, format_id)
+                    added.append(form)
+                elif self.formats[format_id].body != body:
+                    break
+                self.offset = after
+        return added
 
     def read(self, item: Item) -> bytes:
         """The payload of an item. Raises PBIO_RECORD_TOO_LARGE."""

@@ -214,7 +214,7 @@ class Chunker:
         if cut is not None:
             yield self._damage(0, ordinal, cut, end)
             return
-        position = self._scanner.offset if start == 0 else 0
+        position = self._pass_history(end) if start == 0 else 0
         while True:
             walked = self.walker.walk(self._data, position, self._limits.most_records)
             walked = self._joined(walked, end) if joins else walked
@@ -324,6 +324,11 @@ class Chunker:
         except TruncatedError as error:
             return error
         return None
+
+    def _pass_history(self, end: int) -> int:
+        """Learn the formats that follow the magic, and return the position after them."""
+        self.walker.learn(self._scanner.pass_formats(end))
+        return self._go_to(self._scanner.offset, end)
 
     def _go_to(self, offset: int, end: int) -> int:
         """The position of an offset, which may be after the data read so far."""

@@ -48,10 +48,10 @@ def walk_whole_file(
     """
     if not content.startswith(MAGIC):
         return None
-    scanner = Scanner(content, formats={form.id: form for form in reversed(known)}, search=False)
-    buffer, position = pa.py_buffer(content), len(MAGIC)
+    scanner = Scanner(content, offset=len(MAGIC), formats={form.id: form for form in reversed(known)}, search=False)
+    added = scanner.pass_formats(len(content))
+    buffer, position = pa.py_buffer(content), scanner.offset
     room = min(max_records, len(content) // _LEAST_ITEM)
-    added: list[Format] = []
     runs: list[Walked] = []
     while position < len(content):
         if content[position] == ItemKind.FORMAT:

@@ -24,6 +24,7 @@ from ecode.exports import lazy_exports
 if TYPE_CHECKING:
     from morph.chains.record_route import RecordRoute as RecordRoute
     from morph.chains.steps import Hop as Hop
+    from pbio_spark.engine.columns.arrays import take_rows as take_rows
     from pbio_spark.engine.columns.checksums import checksum_kernel as checksum_kernel
     from pbio_spark.engine.columns.checksums import record_checksums as record_checksums
     from pbio_spark.engine.columns.decode.capacity import RoomError as RoomError

@@ -9,12 +9,20 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
+from pbio_spark.engine.values.lists import bitmap
+
 Mask: TypeAlias = npt.NDArray[np.bool_]
 
 
 def intersect(mask: Mask | None, other: Mask | None) -> Mask | None:
     """None stands for all."""
     return other if mask is None else mask if other is None else mask & other
+
+
+def take_rows(batch: pa.RecordBatch, rows: npt.NDArray[np.int64]) -> pa.RecordBatch:
+    """Select rows by their numbers; a negative one gives nulls. `pa.array` would import pandas for the numbers."""
+    numbers = pa.py_buffer(np.ascontiguousarray(rows, np.int64))
+    return batch.take(pa.Array.from_buffers(pa.int64(), len(rows), [bitmap(rows >= 0), numbers]))
 
 
 def build_symbols(

@@ -15,7 +15,7 @@ from ecode.escaping import valid_text
 from ecode.native.table import address_of
 from morph import Rejection
 from pbio_spark.base.errors import PbioError, after_record
-from pbio_spark.engine.columns import AnyDecoder, Decoded, explain
+from pbio_spark.engine.columns import AnyDecoder, Decoded, explain, take_rows
 from pbio_spark.engine.reading.counters import COUNTERS
 from pbio_spark.engine.reading.decoders import Decoders, KeptDecoders
 from pbio_spark.engine.reading.null_check import forbids_nulls, unexpected_nulls
@@ -164,7 +164,7 @@ class BatchMaker:
         data = pa.concat_batches(batches) if batches else self._nulls()
         taken = row_of[kept]
         if len(taken) != data.num_rows or (np.diff(taken) != 1).any() or (taken[:1] != 0).any():
-            data = data.take(pa.array(taken, mask=taken < 0))
+            data = take_rows(data, taken)
         return self._finish(data, chunk, kept, bad), stop
 
     def _by_decoder(

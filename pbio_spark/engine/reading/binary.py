@@ -20,7 +20,7 @@ import numpy.typing as npt
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.columns import Encoded
+from pbio_spark.engine.columns import Encoded, take_rows
 from pbio_spark.engine.reading.batches import BatchMaker
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.walking.chunks import Chunk
@@ -134,7 +134,7 @@ class ValueReader:
         row_of_value[rows[ordinals[is_good]]] = np.flatnonzero(is_good)
         if count == len(data) and (row_of_value >= 0).all():
             return data
-        return data.take(pa.array(row_of_value, mask=row_of_value < 0))
+        return take_rows(data, row_of_value)
 
 
 class _ValueMaker(BatchMaker):

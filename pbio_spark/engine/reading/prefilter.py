@@ -10,7 +10,7 @@ import numpy.typing as npt
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from pbio_spark.engine.columns import AnyDecoder, CompiledPlan, Decoded, Decoder, Int64s, Stepper
+from pbio_spark.engine.columns import AnyDecoder, CompiledPlan, Decoded, Decoder, Int64s, Stepper, take_rows
 from pbio_spark.engine.pushdown.binding import find_column
 from pbio_spark.engine.pushdown.predicates import AllOf, Path, Predicate, all_of, conditions
 from pbio_spark.engine.pushdown.pruning import leaves, predicate_to_mask
@@ -89,7 +89,7 @@ class _Stage:
         """Which records certainly do not meet the predicate."""
         decoded = self._decoder.decode(starts, ends)
         are_excluded, sound = np.zeros(len(starts), np.bool_), np.flatnonzero(decoded.status == 0)
-        mask = predicate_to_mask(self._predicate, decoded.batch.take(pa.array(sound)))
+        mask = predicate_to_mask(self._predicate, take_rows(decoded.batch, sound))
         are_excluded[sound] = ~mask.fill_null(False).to_numpy(zero_copy_only=False)
         return are_excluded
 

@@ -56,6 +56,15 @@ def test_a_small_read_of_versions_loads_neither_a_compiler_nor_pandas(tmp_path):
     assert {"numba", "llvmlite", "pandas"}.isdisjoint(run(JOB, tmp_path))
 
 
+def test_rows_of_alternating_layouts_are_put_in_order_without_pandas(tmp_path):
+    for number in range(4):
+        fields = dict.fromkeys(["n", "m"] if number % 2 else ["m", "n"], "int64")
+        with pbio.open_writer(tmp_path / f"{number}.ffs", {"r": fields}) as writer:
+            writer.write({"n": number, "m": 0})
+    job = "import sys, pbio_spark as pbio; print(*pbio.read_arrow('*.ffs')['n'].to_pylist(), 'pandas' in sys.modules)"
+    assert run(job, tmp_path) == ["0", "1", "2", "3", "False"]
+
+
 def test_compiling_begins_when_reads_add_up(tmp_path):
     pbio.write(pa.table({"n": range(3_000)}), tmp_path / "t")
     job = """

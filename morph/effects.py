@@ -199,15 +199,14 @@ def unwritten_paths(effects: Effects, record: Record) -> tuple[Path, ...]:
     return tuple(path for path in visible if path in unwritten and path[:-1] not in unwritten)
 
 
-@lru_cache(maxsize=256)
-def origins(programs: tuple[ecode.Program, ...]) -> Mapping[Path, Path]:
+def find_origins(effects: Effects, last: ecode.Program) -> dict[Path, Path]:
     """For fields that transforms in a row take from one field of the input, that field, whose nulls they have.
 
     These are copies, linear functions, and structures whose written parts all come from one structure in these ways.
     """
-    effects, sources = programs_to_effects(programs), dict[Path, Path]()
+    sources: dict[Path, Path] = {}
     around: dict[Path, set[Path | None]] = {}
-    for path, field_ in reversed(list(list_fields(parameter_type(programs[-1], ecode.Mode.OUT)))):
+    for path, field_ in reversed(list(list_fields(parameter_type(last, ecode.Mode.OUT)))):
         effect, of_parts = effects[path], around.get(path, set())
         source = effect.source if isinstance(effect, Copy | Linear) else of_parts.pop() if len(of_parts) == 1 else None
         if source:

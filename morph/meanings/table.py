@@ -128,6 +128,8 @@ class MeaningTable:
         first = record_to_leaves(self.graph.known(route[0].source))
         last = record_to_leaves(self.graph.known(route[-1].target))
         shared = [path for path in (last if paths is None else paths) if path in first and path in last]
+        if not shared:
+            return {}
         changes = {}
         try:
             meanings = self.along(route)

@@ -10,6 +10,7 @@ import math
 from collections.abc import Collection
 from dataclasses import dataclass
 
+from ecode import Program
 from morph.errors import MorphError, Problem
 from morph.transforms import Transform, TransformGraph, nominal_cost
 
@@ -28,8 +29,11 @@ class FlawedStepError(Exception):
     is_refused: bool
 
 
-def raise_if_flawed(graph: TransformGraph, step: Transform, *, max_cost: float, known: Collection[Transform]) -> None:
-    """Raise FlawedStepError if a step does not compile, costs too much, or keeps state and is not `known` as flawed."""
+def compile_step(graph: TransformGraph, step: Transform, *, max_cost: float, known: Collection[Transform]) -> Program:
+    """Return the program of a step.
+
+    Raises FlawedStepError if it does not compile, costs too much, or keeps state and is not `known` as flawed.
+    """
     try:
         program = graph.program(step)
     except MorphError as error:
@@ -41,3 +45,4 @@ def raise_if_flawed(graph: TransformGraph, step: Transform, *, max_cost: float, 
     if program.checked.statics and step not in known:
         reason = f"it keeps state ({', '.join(program.statics)})"
         raise FlawedStepError(step, Problem("MORPH_BAD_TRANSFORM", reason, str(step)), is_refused=False)
+    return program

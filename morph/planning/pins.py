@@ -122,10 +122,10 @@ class PinnedSources:
             findings.outgrown[pin.column] = stored
 
     def _fill_by_name(self, findings: _Findings) -> None:
+        copied = {source.effect.source for source in findings.sources.values() if isinstance(source.effect, Copy)}
         for stored, candidates in findings.candidates.items():
             chosen = self._choose(stored, candidates)
-            copy = Copy(stored)
-            if chosen is not None and not any(source.effect == copy for source in findings.sources.values()):
+            if chosen is not None and stored not in copied:
                 findings.sources[chosen.column] = self._copy(stored, chosen)
 
     def _fill_outgrown(self, findings: _Findings) -> None:

@@ -27,7 +27,7 @@ def crosses_rollback(history: History, route: Route) -> bool:
     return any(history.is_rollback(history.version_of(key)) for key in newer_ends)
 
 
-def cut_idle_loops(history: History, route: Route, check: Callable[[Transform], None]) -> Route:
+def cut_idle_loops(history: History, route: Route, check: Callable[[Transform], object]) -> Route:
     """Remove the idle loops from a route, the longest first. `check` sees each step before its effects are used."""
     for start in range(len(route)):
         for end in range(len(route), start + 1, -1):
@@ -36,7 +36,7 @@ def cut_idle_loops(history: History, route: Route, check: Callable[[Transform], 
     return route
 
 
-def _is_idle_loop(history: History, steps: Route, check: Callable[[Transform], None]) -> bool:
+def _is_idle_loop(history: History, steps: Route, check: Callable[[Transform], object]) -> bool:
     first = steps[0].source
     last = steps[-1].target
     if first.startswith(WAYPOINT) or last.startswith(WAYPOINT):  # An intermediate schema is no version.

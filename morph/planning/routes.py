@@ -34,7 +34,7 @@ from morph.errors import MorphError, Problem
 from morph.history import History
 from morph.meanings.trials import TrialResult
 from morph.planning.conflicts import find_carrier, find_circle_conflicts, find_code_conflict
-from morph.planning.flaws import FlawedStepError, raise_if_flawed
+from morph.planning.flaws import FlawedStepError, compile_step
 from morph.planning.rollbacks import crosses_rollback, cut_idle_loops, judge_jumps
 from morph.transforms import WAYPOINT, Key, Route, Transform, is_in_link
 from morph.units import Path, record_to_fields
@@ -94,7 +94,7 @@ class RouteFinder:
         self.entry = entry
         self._named = named
         self._flaws = flaws
-        self._check = partial(raise_if_flawed, history.graph, max_cost=max_cost, known=flaws)
+        self._compile_step = partial(compile_step, history.graph, max_cost=max_cost, known=flaws)
         self._start = entry[-1].target if entry else key
         self.routes = history.find_routes(self._start, flaws, named)
         if flaws:  # where there is no way around it, a step that cannot run still says what its fields mean
@@ -130,7 +130,7 @@ class RouteFinder:
         def compose(steps: Route) -> ComposedRoute:
             return replace(self._compose(steps), is_detour=True) if is_detour else self._compose(steps)
 
-        shorter = cut_idle_loops(self._history, route, self._check)
+        shorter = cut_idle_loops(self._history, route, self._compile_step)
         shortcut = compose(shorter)
         if len(shorter) == len(route) or self.judge(shortcut, version, ()) is TrialResult.HOLDS:
             return shortcut
@@ -213,8 +213,7 @@ class RouteFinder:
         return composed
 
     def _extend(self, composed: ComposedRoute, step: Transform) -> ComposedRoute:
-        self._check(step)
-        program = self._graph.program(step)
+        program = self._compile_step(step)
         route = (*composed.route, step)
         # A step may be split into parts, with intermediate schemas between them. Its first part gives its direction.
         starts_at_version = not step.source.startswith(WAYPOINT)

@@ -122,7 +122,7 @@ def _make_columns(
 
 def _refine(schema: StoredSchema, kept: int, form: Format, earlier: Sequence[Format], options: Options) -> StoredSchema:
     """A column after the kept ones takes a namesake with more digits, if earlier formats fill that in the same way."""
-    fields = find_new_fields(plan_format(schema, form, options))
+    fields = set(find_new_fields(plan_format(schema, form, options)))
     for place, column in enumerate(schema.columns[kept:], kept):
         if column.field in fields:
             finer = field_to_column(column.column, form, column.field)

@@ -14,7 +14,7 @@ import pyarrow as pa
 
 from ecode.types import Array, Basic, Field, Pointer, Ref, Struct, Type
 from morph.chains.record_route import RecordRoute
-from morph.effects import Copy, Linear, Unwritten, origins
+from morph.effects import Copy, Linear, Unwritten, find_origins
 from morph.planning.format_plan import FormatPlan
 from morph.units import Path
 from pbio_spark.base.errors import PbioError
@@ -33,7 +33,7 @@ class ColumnTracer:
         self._spec = spec
         self._presentation = spec.presentation
         self._reached = plan.reached.flattened() if plan.route else plan.reached
-        self._origins = dict(origins(route.programs) if plan.route else {})
+        self._origins = {} if plan.end is None else find_origins(plan.end.effects, route.transforms[-1].program)
         touched = {path[0] for path in plan.foreign}
         self._untouched = {
             field.name: field for field in plan.record.fields if not (plan.route or field.name in touched)

@@ -5,7 +5,7 @@ Reads call `find_name_doubts`. Writes, subscriptions and code at the sources rea
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -147,8 +147,11 @@ def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, file
     named = history.version_of(key)
     family = history.find_family([named])
     stored = list(catalogue.store or ())
+    known = {form.id: form for formats in (stored, *files.described) for form in formats}
+    with_priors = {format_id for format_id, form in known.items() if prior_ids(form)}
     for formats in files.described:
-        for start in _find_starts(formats, stored, history):
+        continued = (form for form in (*formats, *stored) if form.id in with_priors)
+        for start in _find_starts(formats, continued, history):
             is_counted = name.lower() == OLDEST or any(older.name == named.name for older in start.ancestors)
             if start in family and is_counted:
                 label = history.label(named)
@@ -164,9 +167,9 @@ def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, file
     return []
 
 
-def _find_starts(formats: Sequence[Format], stored: Sequence[Format], history: History) -> Iterator[Version]:
-    """The versions that have a parent, to which neither the formats of a file nor those of the store lead."""
-    continued = {history.version_of(form.id.hex()) for form in (*formats, *stored) if prior_ids(form)}
+def _find_starts(formats: Sequence[Format], with_priors: Iterable[Format], history: History) -> Iterator[Version]:
+    """The versions of a file's formats that have a parent, to which none of the formats `with_priors` leads."""
+    continued = {history.version_of(form.id.hex()) for form in with_priors}
     for form in formats:
         version = history.version_of(form.id.hex())
         if version.parents and version not in continued:

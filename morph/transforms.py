@@ -46,9 +46,6 @@ Key: TypeAlias = str
 """The name of a format, e.g. its ID in hexadecimal. Keys break ties, so use the same keys everywhere."""
 
 
-LOOP = "the transform leads from a record type to itself"
-OTHER_PROGRAMS = "formats of the same record types carry different E-code"
-
 FFS_NAMES = ("new", "old")
 """FFS's names for the arriving record and the record to fill, whichever is older."""
 
@@ -189,7 +186,7 @@ def compile_transform(text: str, new: Record, old: Record, *, is_own: bool = Fal
     for source, target in _likely(text) if is_own else (FFS_NAMES,):
         for record in dict.fromkeys((new, with_masks(new), in_place(new)) if is_own else (new,)):
             try:
-                return _compile(text, {source: record, target: old})
+                return _compile(text, (source, record), (target, old))
             except ecode.EcodeError as error:
                 first = first or (error, (source, target))
     assert first is not None
@@ -218,14 +215,22 @@ def _mend_program(program: ecode.Program, upgrade: Upgrade, *, is_own: bool) -> 
     return program
 
 
+@lru_cache(maxsize=1 << 9)
+def _invert(
+    written: ecode.Program, source: Record, target: Record, upgrade: Upgrade, lacking: tuple[Path, ...]
+) -> ecode.Program:
+    """A stream has a new graph whenever a format appears, and needs the same inverses again."""
+    return invert_transform(written, source, target, dict(complete_upgrade(written, upgrade)), lacking)
+
+
 def _write_by_name(new: Record, old: Record) -> str:
     draft = ProgramDraft(new, old, {})
     return (ProgramDraft(new, old, dict.fromkeys(draft.reshaped)) if draft.reshaped else draft).render()
 
 
-def _compile(text: str, records: Mapping[str, Record]) -> ecode.Program:
-    """The program that fills the second record from the first. Raises the EcodeError of one that returns nothing."""
-    source, target = records.items()
+@lru_cache(maxsize=1 << 10)
+def _compile(text: str, source: tuple[str, Record], target: tuple[str, Record]) -> ecode.Program:
+    """The program that fills one named record from another. Raises the EcodeError of one that returns nothing."""
     params = [ecode.Param(*source), ecode.Param(*target, ecode.Mode.OUT)]
     try:
         return ecode.compile(text, params, None, limits=STEP_LIMITS)
@@ -239,10 +244,10 @@ def _explain_direction(text: str, source: str, new: Record, target: str, old: Re
     """The hint for a program that compiles only the other way round; else empty."""
     rule = f"a transform fills `{target}` from `{source}`, the record that arrives"
     with suppress(ecode.EcodeError):
-        _compile(text, {target: old, source: new})
+        _compile(text, (target, old), (source, new))
         return f"{rule}; this program does the opposite, so swap the sides of its assignments"
     with suppress(ecode.EcodeError):
-        _compile(text, {source: old, target: new})
+        _compile(text, (source, old), (target, new))
         return f"{rule}; this program fits the two types in the other order, so swap them, or its fields"
     return ""
 
@@ -455,16 +460,7 @@ class TransformGraph:
 
     def problems_from(self, routes: Mapping[Key, Route]) -> tuple[Problem, ...]:
         """The problems along the routes: reported ones, and missing descriptions next to a route."""
-        # The transforms that a format carries itself; if it carries none, those of its record type.
-        carried = (one for key in routes for one in self.transforms_of(key) or self.transforms_from(key))
-        transforms = sorted(
-            (hop for hop in carried if not isinstance(hop, ComposedTransform)),
-            key=lambda one: (one.source, one.target, not one.is_own),
-        )
-        places = {*routes, *map(str, transforms)}
-        reported = (problem for problem in self._reported if problem.at in places)
-        missing = self._missing_bodies(sorted({transform.target for transform in transforms}))
-        return (*reported, *missing, *self._odd(transforms))
+        return (*find_damage(self, routes), *self._odd(_list_carried(self, routes)))
 
     def _missing_bodies(self, keys: Collection[Key]) -> Iterator[Problem]:
         for key in keys:
@@ -477,11 +473,11 @@ class TransformGraph:
         """Transforms that are useless, or that other formats of their record type carry with different E-code."""
         for transform in dict.fromkeys(transforms):
             if self.is_loop(transform):
-                yield Problem("MORPH_BAD_TRANSFORM", LOOP, str(transform))
+                yield Problem("MORPH_BAD_TRANSFORM", "the transform leads from a record type to itself", str(transform))
                 continue
             others = sorted(str(one) for one in self._like(transform) if one.ecode != transform.ecode)
             if others:
-                reason = f"{OTHER_PROGRAMS}: {', '.join(others)}"
+                reason = f"formats of the same record types carry different E-code: {', '.join(others)}"
                 yield Problem("MORPH_TRANSFORMS_DISAGREE", reason, str(transform))
 
     def is_loop(self, transform: Transform) -> bool:
@@ -576,9 +572,7 @@ class TransformGraph:
         if transform.ecode == BY_NAME:
             return compile_transform(_write_by_name(new, old), new, old)
         if transform.is_derived:
-            written = self.program(transform.invert())
-            upgrade = complete_upgrade(written, transform.upgrade)
-            return invert_transform(written, new, old, dict(upgrade), transform.lacking)
+            return _invert(self.program(transform.invert()), new, old, transform.upgrade, transform.lacking)
         stored = compile_transform(transform.ecode, new, old, is_own=transform.is_own)
         return _mend_program(stored, transform.upgrade, is_own=transform.is_own)
 
@@ -612,6 +606,21 @@ class TransformGraph:
         """Whether a route may end in a trap while it fills some fields of its last format. Raises what `effects`
         raises."""
         return can_trap([self.program(hop) for hop in route], paths)
+
+
+def find_damage(graph: TransformGraph, keys: Collection[Key]) -> tuple[Problem, ...]:
+    """Return the reported problems of some formats and of their steps, and the missing descriptions next to them."""
+    steps = _list_carried(graph, keys)
+    places = {*keys, *map(str, steps)}
+    reported = (problem for problem in graph._reported if problem.at in places)
+    return (*reported, *graph._missing_bodies(sorted({step.target for step in steps})))
+
+
+def _list_carried(graph: TransformGraph, keys: Collection[Key]) -> list[Transform]:
+    """List the steps that each format carries itself; if it carries none, those of its record type."""
+    carried = (step for key in keys for step in graph.transforms_of(key) or graph.transforms_from(key))
+    written = (step for step in carried if not isinstance(step, ComposedTransform))
+    return sorted(written, key=lambda step: (step.source, step.target, not step.is_own))
 
 
 def find_stored_program(graph: TransformGraph, step: Transform) -> ecode.Program:

@@ -9,10 +9,12 @@ import pyarrow as pa
 
 from morph import PAPER
 from morph.planning.reader import ReaderSpec
+from pbio_spark.engine.columns import SharedPlans
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.planning.bind import bind_request
-from pbio_spark.engine.reading.planning.compile import with_converters
+from pbio_spark.engine.reading.planning.compile import add_converters, compile_converter
+from pbio_spark.engine.reading.planning.match import find_route, match_formats
 from pbio_spark.engine.reading.request import BatchLimits, BoundRequest, ErrorPolicy, ReadRequest, Selection
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation
 from pbio_spark.tables.options.options import Options
@@ -37,7 +39,12 @@ def changed(plan: ReadPlan, **given: Any) -> ReadPlan:
 def plan_read(selection: Selection, formats=(), *, coming=(), **given: Any) -> ReadPlan:
     """The plan of a selection whose request is bound already, with the converters of the `coming` formats."""
     plan = replace(plan_of(selection.schema), selection=selection, formats=tuple(formats), **given)
-    return with_converters(plan, coming, fused=False)
+    return add_converters(match_formats(plan, list(coming)), SharedPlans(), fused=False)
+
+
+def converter_of(plan: ReadPlan, form):
+    """The converter of one format in a plan's units as they are, or its rejection."""
+    return compile_converter(plan, form, find_route(plan, form), SharedPlans(), fused=False)
 
 
 def request_of(targets=(), columns=None, policy=PAPER, **given: Any) -> BoundRequest:

@@ -228,8 +228,8 @@ class _Linker:
         """The suspects in the steps that `link` has written."""
         ambiguous = list(_find_ambiguous_units(self._written))
         # A conversion that mends one step of an ambiguous rule would spoil the others, so none is suggested.
-        places = tuple(f"{'upgrade' if r.is_upgrade else 'changes'}[{'.'.join(r.path)!r}]" for r, _ in ambiguous)
-        others = [one for one in self._suspects if not (one.is_about_units and one.reason.startswith(places))]
+        places = {f"{'upgrade' if r.is_upgrade else 'changes'}[{'.'.join(r.path)!r}]" for r, _ in ambiguous}
+        others = [suspect for suspect in self._suspects if suspect.place not in places]
         return [suspect for _, suspect in ambiguous] + others
 
     def _search(self, start: _Schema, end: _Schema) -> tuple[_Step, ...]:

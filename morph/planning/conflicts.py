@@ -18,9 +18,14 @@ from morph.transforms import Key, Route, Transform, TransformGraph
 from morph.units import Path, record_to_leaves
 
 CIRCLE = "its transforms lead back to its own type with another meaning, and do not show which of the two came first"
-"""The reason of a problem. It arises if a format is evolved from a type without history, not from its parent."""
-CONFLICTING_CODE = "formats of one version carry different E-code"
-"""How the reason of a problem begins if a step has two programs."""
+
+
+class CircleConflict(Problem):
+    """It arises if a format is evolved from a type without history, not from its parent."""
+
+
+class CodeConflict(Problem):
+    """A step has two programs, which may give different values."""
 
 
 class _FieldSummary(NamedTuple):
@@ -36,24 +41,24 @@ def find_carrier(step: Transform) -> Key:
     return step.target if step.is_derived else step.source
 
 
-def find_circle_conflicts(history: History, key: Key) -> Iterator[Problem]:
+def find_circle_conflicts(history: History, key: Key) -> Iterator[CircleConflict]:
     """Report the routes that lead from a format back to its own type, and redefine a field on the way."""
     for circle in history.find_circles(key):
         with suppress(MorphError):  # a route that needs the program reports it
             if not seems_same(history.graph, circle):
-                yield Problem("MORPH_TRANSFORMS_DISAGREE", CIRCLE, key)
+                yield CircleConflict("MORPH_TRANSFORMS_DISAGREE", CIRCLE, key)
 
 
-def find_code_conflict(history: History, step: Transform) -> Problem | None:
+def find_code_conflict(history: History, step: Transform) -> CodeConflict | None:
     """Report the formats whose code for the same step may give other values, if there are any."""
     others = [other for other in history.find_rivals(step) if find_differences(history.graph, (step,), (other,))]
     if not others:
         return None
     reason = (
-        f"{CONFLICTING_CODE}; that of {find_carrier(step)} is used, "
+        f"formats of one version carry different E-code; that of {find_carrier(step)} is used, "
         f"not that of {', '.join(map(find_carrier, others))}. To choose, name a format by its ID"
     )
-    return Problem("MORPH_TRANSFORMS_DISAGREE", reason, str(step))
+    return CodeConflict("MORPH_TRANSFORMS_DISAGREE", reason, str(step))
 
 
 def find_differences(graph: TransformGraph, route: Route, other: Route) -> list[Path]:

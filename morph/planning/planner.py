@@ -25,7 +25,7 @@ from morph.planning.scoring import MAX_CANDIDATES, NO_PROBLEMS, Scorer
 from morph.planning.sources import Fits, SourceFinder
 from morph.planning.type_choice import TypeChooser
 from morph.resolution import Rejection, Resolution
-from morph.transforms import LOOP, OTHER_PROGRAMS, Key, Route, Transform, find_priors
+from morph.transforms import Key, Transform, find_damage, find_priors
 from morph.twins import has_null_elements
 from morph.units import record_to_fields
 
@@ -140,11 +140,12 @@ class FormatPlanner:
         return Decision(plan, binding, problems, self._scorer.with_versions(answer))
 
     def _find_problems(self, key: Key, route_finder: RouteFinder) -> tuple[Problem, ...]:
-        """Report what is wrong with the written steps that lead on from a format."""
-        routes: dict[Key, Route] = {key: ()}
-        for route in route_finder.routes.values():
-            if route and not route[0].is_derived:
-                routes[route[-1].target] = route
-        problems = self._graph.problems_from(routes)
-        # Of loops and of differing programs, `find_conflicts` reports those that matter.
-        return tuple(problem for problem in problems if not problem.reason.startswith((LOOP, OTHER_PROGRAMS)))
+        """Report what is damaged or missing on the written steps that lead on from a format."""
+        if not self._has_damage:
+            return ()
+        written = (route for route in route_finder.routes.values() if route and not route[0].is_derived)
+        return find_damage(self._graph, {key, *(route[-1].target for route in written)})
+
+    @cached_property
+    def _has_damage(self) -> bool:
+        return bool(find_damage(self._graph, self._graph.keys))

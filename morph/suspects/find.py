@@ -31,11 +31,17 @@ _CASTS = [f"{word}) " for word in ("char", "short", "int", "long", "double")]
 
 
 class Suspect(NamedTuple):
-    """Code that is valid, and probably gives a wrong value. The reason begins with its place."""
+    """Code that is valid, and probably gives a wrong value.
+
+    Attributes:
+        reason: it begins with the place.
+        place: the argument whose result has a wrong unit, such as `changes['free']`.
+    """
 
     reason: str
     hint: str
     is_about_units: bool = False
+    place: str = ""
 
     def __str__(self) -> str:
         return f"{self.reason}; {self.hint}"
@@ -131,7 +137,7 @@ def _check_value(place: str, name: str, field: Field, value: Value, text: str | 
             hint += ", with #include <math.h>"
     units = " and ".join(sorted(set(map(str, value))))
     reason = f"{place}: the value has the unit {units}, but the field {name!r} has {wanted}"
-    yield Suspect(reason, f"{hint}; or add 0 to say that the number is right", is_about_units=True)
+    yield Suspect(reason, f"{hint}; or add 0 to say that the number is right", is_about_units=True, place=place)
 
 
 def _spell_conversion(operand: str, factor: float, offset: float, field: Field) -> str:

@@ -12,5 +12,5 @@ def suspects_to_doubts(suspects: Iterable[Suspect], context: str = "") -> list[D
     """`context` goes before each reason."""
     return [
         Doubt("PBIO_UNIT_CONFLICT" if is_about_units else "PBIO_DOUBTFUL_CODE", context + reason, hint, is_new=True)
-        for reason, hint, is_about_units in suspects
+        for reason, hint, is_about_units, _ in suspects
     ]

@@ -25,7 +25,7 @@ from pbio_spark.wire.indexes.sidecar import SplitPoint
 
 if TYPE_CHECKING:
     from pbio_spark.engine.columns import AnyConverter
-    from pbio_spark.engine.reading.planning.resolve import Router
+    from pbio_spark.engine.reading.planning.router import Router
     from pbio_spark.engine.reading.prefilter import Prefilter
     from pbio_spark.engine.reading.unsigned_check import UnsignedColumn
     from pbio_spark.engine.reading.walking.raw import RawLayout
@@ -74,7 +74,7 @@ class ReadPlan:
         store: for formats that files do not describe.
         converters: compiled beforehand, by format ID; the others are compiled when their format appears.
         walk: the kernel that finds records; by default each process gets its own.
-        pushdown: what becomes of the selection's batches; see `with_pushdown`.
+        pushdown: what becomes of the selection's batches; see `planning.prune`.
         prefilters: by format ID, the stages that find the records which are worth decoding.
         stored: by format ID, what the predicate requires of stored fields.
         unsigned: by format ID, the columns whose values may not fit the reader's unsigned fields.

@@ -46,7 +46,7 @@ class Selection:
         request: what the reader wants beyond the fields of records; the planner sets it.
         query: a name for the query, if its columns should be all those of the formats seen in planning: other fields
             then cause a warning.
-        units: of the columns, as far as they are settled; see `with_units`.
+        units: of the columns, as far as they are settled; see `planning.match`.
         unpruned: the reader's columns from fields of records, if `schema` has only those that a query needs.
     """
 

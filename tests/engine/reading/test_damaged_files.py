@@ -8,12 +8,11 @@ import random
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
-from pbio_spark.engine.reading.planning.compile import compile_converter
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
 from pbio_spark.wire import Scanner
 from tests.corpus import CORPUS
 from tests.engine.reading.test_read import DEPTH, content_of, mixed
-from tests.plans import changed, plan_of
+from tests.plans import changed, converter_of, plan_of
 from tests.selection import LONG
 
 FILES = 200_000 if LONG else 1_000
@@ -33,7 +32,7 @@ def readers(content: bytes, presentation: Presentation = DEPTH) -> list[ReadPlan
     found = []
     for form in scanner.formats.values():
         plan = plan_of(record_to_arrow(form.record, presentation), presentation, ids=(form.id,))
-        found.append(changed(plan, converters={form.id: compile_converter(plan, form, fused=False)}))
+        found.append(changed(plan, converters={form.id: converter_of(plan, form)}))
     return found
 
 

@@ -9,7 +9,6 @@ import pytest
 
 from ecode.types import INT32, Field, record
 from pbio_spark.engine.reading.plan import ReadPlan
-from pbio_spark.engine.reading.planning.compile import compile_converter
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import MemoryStore
 from pbio_spark.tables.files import indexing as file_indexes
@@ -20,7 +19,7 @@ from pbio_spark.tables.files.skipping import Skip
 from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.wire import Item, ItemKind
 from pbio_spark.wire.indexes.sidecar import write_sidecar
-from tests.plans import changed, plan_of
+from tests.plans import changed, converter_of, plan_of
 from tests.spark.files.test_hints import FORMATS, FS, SCHEMA, SPLIT, Sample
 
 
@@ -34,7 +33,7 @@ def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture(scope="module")
 def plan() -> ReadPlan:
     made = plan_of(SCHEMA, metadata_column="_m", formats=tuple(FORMATS))
-    return replace(made, converters={form.id: compile_converter(made, form, fused=False) for form in FORMATS})
+    return replace(made, converters={form.id: converter_of(made, form) for form in FORMATS})
 
 
 @pytest.fixture

@@ -25,7 +25,6 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.verify import Walk
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import METADATA_TYPE, FilePart, ReadPlan
-from pbio_spark.engine.reading.planning.compile import compile_converter
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.tables.files import indexing as file_indexes
 from pbio_spark.tables.files.indexing import index_file, index_files
@@ -35,7 +34,7 @@ from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.tables.options.options import Options
 from pbio_spark.wire import FileWriter, ItemKind, Scanner, attribute, items_to_json
 from pbio_spark.wire.indexes.sidecar import _digest, file_index_to_json, read_sidecar, sidecar_path, write_sidecar
-from tests.plans import changed, plan_of
+from tests.plans import changed, converter_of, plan_of
 from tests.selection import LONG
 
 CASES = 50_000 if LONG else 150
@@ -97,7 +96,7 @@ def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture(scope="module")
 def plan() -> ReadPlan:
     made = plan_of(SCHEMA, metadata_column="_m", formats=tuple(FORMATS))
-    return replace(made, converters={form.id: compile_converter(made, form, fused=False) for form in FORMATS})
+    return replace(made, converters={form.id: converter_of(made, form) for form in FORMATS})
 
 
 def outcome(batches: Iterator[pa.RecordBatch]) -> tuple[Rows, str]:

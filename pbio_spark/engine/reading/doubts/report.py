@@ -10,7 +10,7 @@ from dataclasses import replace
 import pyarrow as pa
 
 from morph import Rejection
-from morph.planning.conflicts import CIRCLE
+from morph.planning.conflicts import CIRCLE, CircleConflict
 from morph.units import Path
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.engine.reading.doubts.assumed import find_assumed
@@ -97,7 +97,7 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
                 hint = "let its sender make it with pbio.evolve from one of them"
             yield Doubt("PBIO_TWO_MEANINGS", reason, hint, ".".join(column), labels, is_new=is_new)
         history = query.planner.history
-        is_established = any(problem.reason == CIRCLE for problem in problems)
+        is_established = any(isinstance(problem, CircleConflict) for problem in problems)
         if is_established or any(map(history.meanings.find_changes, history.find_circles(key))):
             label = query.label(key)
             reason = f"{label}: {CIRCLE} (MORPH_TRANSFORMS_DISAGREE)"

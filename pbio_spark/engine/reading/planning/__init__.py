@@ -1,8 +1,12 @@
-"""The steps of `ReadPlanner`, in order. None of them reads a record.
+"""The stages of `ReadPlanner`, in order. None of them reads a record; `summary` is what they know of the input.
 
 bind      looks up the names in a request; `own_transforms` are those of the option `transforms`
-resolve   the route of each format; `reader_programs` are the reader's filter and transform, which see `input_type`
-          (`time_hint` suggests transforms for times that cannot merge)
-compile   units and routes -> converters, pruned for a query
-unfilled  reports columns that nothing fills, by their `column_paths`; `implied_units` those with an unstated unit
+match     settles the units, and gets the route of each format from the `router`, which runs MaxMatch;
+          `reader_programs` are the reader's filter and transform, which see `input_type`
+compile   makes a converter of each route
+check     reports doubts, and the columns that nothing fills (`unfilled`, `column_paths`); `implied_units` finds those
+          that are converted to a unit which nobody has stated
+prune     drops the columns and rows that a query does not need
+
+`table_type` infers the columns if the reader names none, and `time_hint` suggests transforms for times that conflict.
 """

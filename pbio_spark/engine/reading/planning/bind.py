@@ -1,4 +1,4 @@
-"""A `ReadRequest` with names -> a `BoundRequest` with record types and checked transforms. The planner calls it."""
+"""The stage *bind*: a `ReadRequest` with names becomes a `BoundRequest` with record types and checked transforms."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.catalogue import Catalogue, ReaderType
 from pbio_spark.engine.reading.names import is_mentioned
 from pbio_spark.engine.reading.planning.own_transforms import bind_transforms
-from pbio_spark.engine.reading.planning.resolve import merge_formats
+from pbio_spark.engine.reading.planning.table_type import merge_formats
 from pbio_spark.engine.reading.request import BoundRequest, ReadRequest, records_to_targets
 from pbio_spark.engine.reading.version_names import is_end
 from pbio_spark.formats import Format

@@ -1,12 +1,14 @@
-"""The planner's steps: units, routes and converters are added to a plan, which is then pruned for a query."""
+"""The stage *compile*: the route of each format becomes a converter, which tasks run.
+
+Columns that are copied or scaled are decoded directly. Only the others need the machine code of their steps.
+"""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Sequence
 from copy import copy
 from dataclasses import replace
-from itertools import chain
 from typing import TYPE_CHECKING
 
 import pyarrow as pa
@@ -14,30 +16,21 @@ import pyarrow as pa
 import ecode
 from morph import Problem, Rejection, Transform
 from morph.effects import Computed
-from morph.planning.scoring import NO_PROBLEMS
-from morph.units import Units, has_units, record_to_paths
 from pbio_spark.base.errors import PbioError, path_to_text
-from pbio_spark.engine.columns import (
-    Converter,
-    RecordRoute,
-    SharedPlans,
-    split_columns,
-    stored_predicate,
-)
-from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, Predicate, conditions, rewritten
-from pbio_spark.engine.pushdown.pruning import Pushdown, assuming, leaves, pruned
-from pbio_spark.engine.reading.catalogue import order_versions
+from pbio_spark.engine.columns import Converter, RecordRoute, SharedPlans, schema_to_symbols, split_columns
 from pbio_spark.engine.reading.plan import Misfit, ReadPlan, rejection_to_error
-from pbio_spark.engine.reading.planning.resolve import Router
-from pbio_spark.engine.reading.prefilter import Prefilter, split_into_stages
-from pbio_spark.engine.reading.request import BoundRequest
+from pbio_spark.engine.reading.planning.match import Matches, find_route
+from pbio_spark.engine.reading.request import Selection
 from pbio_spark.engine.reading.unsigned_check import find_unsigned_columns, wants_unsigned
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.mapping import ColumnSpec
-from pbio_spark.formats.arrow.metadata import nested_fields, schema_to_units
 
 if TYPE_CHECKING:
     from pbio_spark.engine.columns import AnyConverter
+
+FUSED, FUSED_COLUMN = 1 << 30, 32 << 20
+"""The least bytes of records, and per column, for which fused converters are compiled if not cached. Measured: one
+takes 0.015 s per field to compile, for which the query waits, and then saves 0.1 s per GB (of strings and arrays) to 1
+s per GB (of numbers)."""
 
 MISFITS = ("PBIO_INCOMPATIBLE_TYPE", "PBIO_AMBIGUOUS_NAME")
 """The codes of errors that say that a format does not fit the columns."""
@@ -45,25 +38,40 @@ MISFITS = ("PBIO_INCOMPATIBLE_TYPE", "PBIO_AMBIGUOUS_NAME")
 log = logging.getLogger("pbio_spark.columns")
 
 
-def with_converters(
-    plan: ReadPlan, coming: Iterable[Format], *, fused: bool, is_strict: bool = False, shared: SharedPlans | None = None
+def compile_matches(
+    matches: Matches, read: Sequence[Format], size: int = 0, *, refuses_rejected: bool = False
 ) -> ReadPlan:
-    """A plan with the converters of more formats.
+    """Return the plan with the converters of formats that are new to it.
 
     Args:
-        is_strict: whether a format that reaches no wanted type is an error, PBIO_REJECTED.
+        read: all formats of the input, which together name the values of enumerations.
+        size: the bytes of records that the converters will decode.
+        refuses_rejected: whether a format that reaches no wanted type is an error, PBIO_REJECTED.
 
-    Raises what `compile_converter` raises.
+    Raises PBIO_NAME_COLLISION, and what `compile_converter` raises.
     """
-    coming = list(coming)
-    plan = with_units(plan, coming)
-    converters, shared = dict(plan.converters), shared or plan_to_shared(plan)
-    for form in coming:
+    selection = matches.plan.selection
+    for form in matches.routes:
+        _check_collision(form, selection)
+    wanted_types = [record for _, record in selection.request.reader.types] if selection.request else []
+    types = [form.record for form in read] + wanted_types
+    symbols = {**selection.symbols, **schema_to_symbols(selection.data_schema, types, selection.aliases)}
+    plan = replace(matches.plan, selection=replace(selection, symbols=symbols))
+    fused = is_fused(size, selection.data_schema)
+    return add_converters(
+        Matches(plan, matches.routes), share_plans(plan), fused=fused, refuses_rejected=refuses_rejected
+    )
+
+
+def add_converters(matches: Matches, shared: SharedPlans, *, fused: bool, refuses_rejected: bool = False) -> ReadPlan:
+    """Compile each route for the plan's columns as they are. Raises PBIO_REJECTED and as `compile_converter`."""
+    converters = dict(matches.plan.converters)
+    for form, route in matches.routes.items():
         if form.id not in converters:
-            converters[form.id] = found = compile_converter(plan, form, shared, fused=fused)
-            if is_strict and isinstance(found, Rejection) and not isinstance(found, Misfit):
-                raise rejection_to_error(found)
-    return with_unsigned_columns(replace(plan, converters=converters), coming)
+            converters[form.id] = converter = compile_converter(matches.plan, form, route, shared, fused=fused)
+            if refuses_rejected and isinstance(converter, Rejection) and not isinstance(converter, Misfit):
+                raise rejection_to_error(converter)
+    return with_unsigned_columns(replace(matches.plan, converters=converters), matches.routes)
 
 
 def with_unsigned_columns(plan: ReadPlan, formats: Iterable[Format]) -> ReadPlan:
@@ -72,118 +80,35 @@ def with_unsigned_columns(plan: ReadPlan, formats: Iterable[Format]) -> ReadPlan
         return plan
     unsigned = dict(plan.unsigned)
     for format_ in formats:
-        route = route_in_plan(plan, format_)
+        route = find_route(plan, format_)
         if not isinstance(route, Rejection) and route.plan is not None:
             unsigned[format_.id] = tuple(find_unsigned_columns(plan.selection, route.plan))
     return replace(plan, unsigned=unsigned)
 
 
-def with_pushdown(plan: ReadPlan, pushdown: Pushdown, *, fused: bool) -> ReadPlan:
-    """A plan that decodes only what a query needs. Routes and units stay those of the reader's whole type.
-
-    In a lenient mode all fields are decoded, since any of them may make a record bad.
-    """
-    whole, mode = plan.selection, plan.errors.mode
-    data = whole.data_schema
-    lenient = leaves(data) if mode != "FAILFAST" else ()
-    schema = pruned(whole.schema, {*leaves(pushdown.needed(whole.schema)), *lenient})
-    selection = replace(
-        whole,
-        schema=schema,
-        unpruned=data,
-        corrupt_column=whole.corrupt_column if whole.corrupt_column in schema.names else None,
-        metadata_column=whole.metadata_column if whole.metadata_column in schema.names else None,
-        partition_columns=tuple(name for name in whole.partition_columns if name in schema.names),
-    )
-    rejected = {id_: one for id_, one in plan.converters.items() if isinstance(one, Rejection)}
-    formats = [one.format for one in plan.converters.values() if not isinstance(one, Rejection)]
-    pruned_plan = replace(plan, selection=selection, pushdown=pushdown, converters=rejected)
-    plan = with_converters(pruned_plan, formats, fused=fused, shared=plan_to_shared(plan))
-    predicate = rewritten(pushdown.predicate, lambda one: one if one.path[0] in data.names else TRUE)
-    # `pa.scalar` would import pandas, for which the first batch of each stream would wait.
-    nulls = {one.path: pa.NA for one in conditions(predicate)}
-    if predicate == TRUE or (mode == "PERMISSIVE" and assuming(predicate, nulls) != FALSE):
-        return plan  # the row of a bad record, which has only nulls, may be wanted
-    return _with_predicate(plan, formats, predicate, fused=fused)
+def is_fused(size: int, columns: pa.Schema) -> bool:
+    """Whether so many bytes of records pay for the compilation of fused converters."""
+    return size >= max(FUSED, FUSED_COLUMN * len(columns))
 
 
-def _with_predicate(plan: ReadPlan, formats: Iterable[Format], predicate: Predicate, *, fused: bool) -> ReadPlan:
-    """A plan that skips blocks and records which cannot meet a predicate on fields of records."""
-    spec, shared = plan.selection.columns, SharedPlans()
-    tested, stages = _tested_columns(spec, predicate), split_into_stages(predicate, spec.schema)
-    prefilters, stored = {}, {}
-    for form in formats:
-        route = route_in_plan(plan, form)
-        if isinstance(route, Rejection) or isinstance(plan.converters[form.id], Rejection):
-            continue
-        stored[form.id] = stored_predicate(predicate, form, route, tested)
-        if route.filter is None and route.transform is None:
-            splits = ((stage, split_columns(form, route, _tested_columns(spec, stage[0]))) for stage in stages)
-            prefilters[form.id] = tuple(
-                Prefilter(part, shared.compiled(split.plan, fused=fused and is_ahead), is_ahead)
-                for (part, is_ahead), split in splits
-                if not split.computed
-            )
-    return replace(plan, prefilters=prefilters, stored=stored)
-
-
-def _tested_columns(spec: ColumnSpec, predicate: Predicate) -> ColumnSpec:
-    return replace(spec, schema=pruned(spec.schema, {condition.path for condition in conditions(predicate)}))
-
-
-def with_units(plan: ReadPlan, coming: Iterable[Format]) -> ReadPlan:
-    """A plan in which each column has one unit, which all formats must then reach.
-
-    It is the unit that the reader states, else the one that the column had before, else that of the oldest format that
-    fills it: transforms lead from newer formats to older ones. Raises what `find_route` raises.
-    """
-    plan, selection, request = with_router(plan), plan.selection, plan.selection.request
-    columns = pa.schema([]) if request is not None and request.transform is not None else selection.reader_schema
-    targets = [record for _, record in request.reader.types] if request is not None else []
-    noted, stated = [form for form in coming if has_units(form.record)], schema_to_units(columns)
-    if not (noted or selection.aliases or stated.wanted or selection.units.wanted or any(map(has_units, targets))):
-        return plan
-    paths = [path for path, _ in nested_fields(columns)]
-    if request is not None and (request.filter or request.transform):
-        paths += chain.from_iterable(map(record_to_paths, targets))
-    units = Units(stated.wanted, tuple(selection.aliases.items()), is_complete=True)
-    for target in targets:
-        units = units.adopting(target, paths)
-    plan = _in_units(plan, units.adding(one for one in selection.units.wanted if one[0] in paths))
-    for form in order_versions((), noted, plan.formats, request.transforms if request is not None else ()):
-        route = route_in_plan(plan, form)
-        if not isinstance(route, Rejection):
-            units = plan.selection.units
-            bound = () if route.plan is None else route.plan.units
-            units = units.adding(pair for pair in bound if pair[0] in paths)
-            plan = _in_units(plan, units.adopting(route.reached or form.record, paths))
-    return plan
-
-
-def _in_units(plan: ReadPlan, units: Units) -> ReadPlan:
-    selection = plan.selection
-    request = selection.request
-    if request is not None and request.reader.units != units:
-        request = request.with_reader(units=units)
-    return with_router(replace(plan, selection=replace(selection, units=units, request=request)))
-
-
-def plan_to_shared(plan: ReadPlan) -> SharedPlans:
+def share_plans(plan: ReadPlan) -> SharedPlans:
     """What the converters of a plan can share with others of the same selection."""
     converters = (converter for converter in plan.converters.values() if not isinstance(converter, Rejection))
     return SharedPlans({id(own.compiled): own.compiled for own in converters if own.compiled}.values())
 
 
 def compile_converter(
-    plan: ReadPlan, form: Format, shared: SharedPlans | None = None, *, fused: bool
+    plan: ReadPlan, form: Format, route: RecordRoute | Rejection, shared: SharedPlans, *, fused: bool
 ) -> AnyConverter | Rejection:
-    """The converter of a format, or why there is none. Raises what `find_route` and `route_to_converter` raise.
+    """Return the converter of a format, or why there is none.
 
     Args:
         shared: what it can share with other converters of the plan.
+
+    Raises PBIO_INCOMPATIBLE_TYPE and PBIO_AMBIGUOUS_NAME unless the mode is lenient; PBIO_BAD_PROGRAM.
     """
     try:
-        return _compile_best_route(plan, form, shared or SharedPlans(), fused=fused)
+        return _compile_or_reroute(plan, form, route, shared, fused=fused)
     except PbioError as error:
         if plan.errors.mode == "FAILFAST" or error.code not in MISFITS:
             raise
@@ -191,12 +116,13 @@ def compile_converter(
         return Misfit(form.id.hex(), form.name, (), 0, (), error.reason, error=copy(error))
 
 
-def _compile_best_route(plan: ReadPlan, form: Format, shared: SharedPlans, *, fused: bool) -> AnyConverter | Rejection:
+def _compile_or_reroute(
+    plan: ReadPlan, form: Format, route: RecordRoute | Rejection, shared: SharedPlans, *, fused: bool
+) -> AnyConverter | Rejection:
+    """Only the compiler can tell that a stored step is too large. The format is then matched again without it."""
     unusable: dict[Transform, Problem] = {}
-    while True:
-        route = choose_route(plan, form, unusable)
-        if isinstance(route, Rejection):
-            return route
+    while not isinstance(route, Rejection):
+        warn_of_route(plan, route)
         if conflict := plan.selection.units.conflict(route.reached or form.record):
             raise PbioError(
                 "PBIO_INCOMPATIBLE_TYPE",
@@ -222,6 +148,8 @@ def _compile_best_route(plan: ReadPlan, form: Format, shared: SharedPlans, *, fu
             problem = Problem("MORPH_BAD_TRANSFORM", f"it cannot be compiled: {error.message}", str(last))
             log.warning("%s %s: %s; taking the next best route", form.name, form.id.hex(), problem)
             unusable[last] = problem
+            route = find_route(plan, form, unusable)
+    return route
 
 
 def _route_to_converter(
@@ -237,36 +165,25 @@ def _route_to_converter(
     return route_to_converter(form, route, plan.selection.columns, shared, fused=fused).sharing(shared)
 
 
-def choose_route(
-    plan: ReadPlan, form: Format, unusable: Mapping[Transform, Problem] = NO_PROBLEMS
-) -> RecordRoute | Rejection:
-    """`route_in_plan` for a route that records will take: its warnings are logged."""
-    route = route_in_plan(plan, form, unusable)
-    warn_once(plan, () if isinstance(route, Rejection) else route.warnings)
-    return route
-
-
-def warn_once(plan: ReadPlan, warnings: Iterable[str]) -> None:
-    for warning in warnings:
+def warn_of_route(plan: ReadPlan, route: RecordRoute) -> None:
+    """Log the warnings of a route that records will take, each once for the plan's query."""
+    for warning in route.warnings:
         if warning not in plan.told:
             plan.told.add(warning)
             log.warning("%s", warning)
 
 
-def route_in_plan(
-    plan: ReadPlan, form: Format, unusable: Mapping[Transform, Problem] = NO_PROBLEMS
-) -> RecordRoute | Rejection:
-    """The best route of a format among the formats that a plan knows. Raises what `find_route` raises."""
-    return RecordRoute() if plan.selection.request is None else find_router(plan).find_route(form, unusable)
-
-
-def find_router(plan: ReadPlan) -> Router:
-    """That of a plan, unless its request or its formats have changed since."""
-    selection, router = plan.selection, plan.router
-    if router is not None and router.request is selection.request and router.formats is plan.formats:
-        return router
-    return Router(selection.request or BoundRequest(), plan.formats, plan.store, selection.aliases, selection.defaults)
-
-
-def with_router(plan: ReadPlan) -> ReadPlan:
-    return plan if plan.selection.request is None else replace(plan, router=find_router(plan))
+def _check_collision(form: Format, selection: Selection) -> None:
+    """Raise PBIO_NAME_COLLISION if a special column has the name of a field that no alias renames."""
+    special = {selection.corrupt_column, selection.metadata_column, *selection.partition_columns} - {None}
+    renamed = {name for column, name in selection.aliases.items() if "." not in column and column not in special}
+    taken = special - renamed
+    for field in form.record.fields:
+        if field.name in taken and not field.notes.hidden:
+            raise PbioError(
+                "PBIO_NAME_COLLISION",
+                f"the column {field.name!r} is a field of the records, but the source adds a column of that name",
+                format=form.name,
+                hint=f'rename the field with the option fieldAliases, {{"other name": "{field.name}"}}; or rename the '
+                "column with metadataColumn or columnNameOfCorruptRecord; or rename the folders of the files",
+            )

@@ -8,15 +8,16 @@ error only if it looks like a mistake. What only some formats lack is a warning,
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import lru_cache
 from itertools import accumulate
 from typing import NoReturn
 
 from ecode.escaping import valid_text
 from ecode.suggest import did_you_mean
 from ecode.types import Record
-from morph import Rejection, Route, edit_script
+from morph import Rejection, edit_script
 from morph.evolution.lineages import labels_of
 from morph.evolution.renames import suspected_renames
 from morph.transforms import ComposedTransform, record_to_meaning
@@ -34,6 +35,7 @@ from pbio_spark.engine.reading.planning.column_paths import (
     struct_at,
     suggestion,
 )
+from pbio_spark.engine.reading.planning.match import find_route
 from pbio_spark.engine.reading.request import ReadRequest, Selection
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
@@ -43,6 +45,9 @@ from pbio_spark.formats.merge import merge
 
 log = logging.getLogger("pbio_spark.source")
 
+_suspect_renames = lru_cache(maxsize=1 << 10)(suspected_renames)
+"""The warning asks about each null column of each format, and one answer has all columns of a format."""
+
 
 @dataclass(slots=True)
 class Unfilled:
@@ -50,14 +55,12 @@ class Unfilled:
 
     Attributes:
         catalogue: numbers the versions, as it does for `readerFormat`.
-        hops_of: finds the transforms on the route of a format.
         is_open: unknown formats may appear, and fill what known ones do not.
         told: warnings already given.
     """
 
     request: ReadRequest
     catalogue: Catalogue
-    hops_of: Callable[[ReadPlan, Format], Route]
     is_open: bool = False
     told: set[str] = field(default_factory=set)
 
@@ -79,8 +82,6 @@ class Unfilled:
 
         Raises PBIO_UNFILLED.
         """
-        if self.request.on_unfilled == "ignore":
-            return
         self._check_names(plans, [form for _, form in pairs])
         if has_all:
             self._check_programs(pairs)  # an unused program may be why a column is empty
@@ -227,7 +228,9 @@ class Unfilled:
             return
         known = {form.id.hex(): form for form in (*self.catalogue.formats, *request.described, *formats)}
         history = formats_to_history(tuple(known.values()), request.transforms)
-        used = {hop.invert() if hop.is_derived else hop for plan, form in pairs for hop in self.hops_of(plan, form)}
+        routes = (find_route(plan, form) for plan, form in pairs)
+        hops = {hop for route in routes if not isinstance(route, Rejection) for hop in route.hops}
+        used = {hop.invert() if hop.is_derived else hop for hop in hops}
         read = {history.version_of(form.id.hex()) for form in formats}
         for transform in (
             transform
@@ -328,11 +331,11 @@ def _renamed(path: str, form: Format, selection: Selection) -> str | None:
     """What a missing column may be called in a format."""
     targets = [record for _, record in selection.request.reader.types] if selection.request is not None else []
     for record in targets:
-        if (name := suspected_renames(form.record, record).get(path)) is not None:
+        if (name := _suspect_renames(form.record, record).get(path)) is not None:
             return name
     if targets:
         return None
     try:
-        return suspected_renames(form.record, arrow_to_record(selection.data_schema, form.name)).get(path)
+        return _suspect_renames(form.record, arrow_to_record(selection.data_schema, form.name)).get(path)
     except PbioError:  # columns that no record can have
         return None

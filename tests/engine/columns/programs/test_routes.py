@@ -16,8 +16,7 @@ from morph.chains.record_route import RecordRoute
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import CORRUPT_TYPE, METADATA_TYPE, FilePart, ReadPlan
-from pbio_spark.engine.reading.planning.compile import compile_converter
-from pbio_spark.engine.reading.planning.resolve import Router
+from pbio_spark.engine.reading.planning.router import Router
 from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
@@ -27,7 +26,7 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import merge
 from pbio_spark.formats.store import MemoryStore
 from pbio_spark.wire import FileWriter
-from tests.plans import changed, plan_of, request_of
+from tests.plans import changed, converter_of, plan_of, request_of
 
 REV0 = record("Load", [Field("total", FLOAT64), Field("host", STRING)])
 REV1 = record("Load", [Field("n", INT32), Field("mean", FLOAT64), Field("host", STRING)])
@@ -288,5 +287,5 @@ def test_columns_that_can_never_be_are_refused_while_planning() -> None:
     plan = changed(reading(REV0, formats), schema=pa.schema([("host", pa.int32())]))
     for form in formats:
         with pytest.raises(PbioError, match="PBIO_INCOMPATIBLE_TYPE") as caught:
-            compile_converter(plan, form, fused=False)
+            converter_of(plan, form)
         assert caught.value.field == "$.host"

@@ -42,13 +42,12 @@ from pbio_spark.engine.columns.programs.arguments import (
 from pbio_spark.engine.columns.programs.converter import FilterConverter, ProgramConverter
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
-from pbio_spark.engine.reading.planning.compile import compile_converter
 from pbio_spark.engine.reading.request import BoundRequest, ProgramContext
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.wire import FileWriter
-from tests.plans import plan_of, request_of
+from tests.plans import converter_of, plan_of, request_of
 
 EVENT = record("event", [Field("x", INT64), Field("s", STRING)])
 OUT = record("out", [Field("n", INT64), Field("sum", INT64), Field("text", STRING)])
@@ -71,7 +70,7 @@ def plan(request: BoundRequest, forms: tuple[Format, ...] = FORMS[:1], **more: A
     schema = pa.schema([]) if request.transform is None else record_to_arrow(OUT)
     schema = schema.append(pa.field("_place", pa.struct([("ordinal", pa.int64())])))
     made = plan_of(schema, request=request, metadata_column="_place", mode="DROPMALFORMED", **more)
-    return replace(made, converters={form.id: compile_converter(made, form, fused=False) for form in forms})
+    return replace(made, converters={form.id: converter_of(made, form) for form in forms})
 
 
 def stateful(given: ReadPlan, statics: dict[str, Any]) -> ReadPlan:

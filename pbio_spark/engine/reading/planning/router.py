@@ -22,13 +22,12 @@ Here an old reader meets a format whose `cm` has replaced `m`:
 >>> router.find_route(old).text
 'direct'
 
-Two functions use the same plans without reading records. `merge_formats` infers the columns of a table from them, and
 `find_references` says which version each column is bound to, which a stream stores in its offset.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -38,11 +37,10 @@ from morph.chains.record_route import NamedProgram
 from morph.effects import Unwritten, effect_to_assignment
 from morph.grafts import Donor, graft
 from morph.history import History
-from morph.planning.columns import field_to_kind, fold, record_to_folded
-from morph.planning.conflicts import CIRCLE, CONFLICTING_CODE
+from morph.planning.columns import field_to_kind
+from morph.planning.conflicts import CircleConflict, CodeConflict
 from morph.planning.format_plan import FormatPlan
 from morph.planning.new_fields import find_new_fields
-from morph.planning.partial_types import without_fields
 from morph.planning.planner import FormatPlanner
 from morph.planning.scoring import NO_PROBLEMS
 from morph.units import Path, field_at, record_to_fields, struct_at
@@ -51,12 +49,11 @@ from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.names import new_columns
 from pbio_spark.engine.reading.planning.reader_programs import ReaderPrograms, compile_reader_programs
-from pbio_spark.engine.reading.planning.time_hint import suggest_time_transforms
 from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.names import record_to_counts
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.merge import join_spellings, merge
+from pbio_spark.formats.merge import merge
 from pbio_spark.formats.store import FormatStore
 
 
@@ -164,8 +161,7 @@ def make_planner(request: BoundRequest, catalogue: Catalogue) -> FormatPlanner |
 
 def _is_doubt(problem: Problem) -> bool:
     """Whether `reading.doubts` reports a problem, which leaves the meaning of a column open."""
-    is_between_formats = problem.reason == CIRCLE or problem.reason.startswith(CONFLICTING_CODE)
-    return is_between_formats or problem.code == "MORPH_MISSING_BODY"
+    return isinstance(problem, CircleConflict | CodeConflict) or problem.code == "MORPH_MISSING_BODY"
 
 
 def _plan_to_route(plan: FormatPlan, history: History) -> RecordRoute:
@@ -221,53 +217,6 @@ def find_references(router: Router, formats: Sequence[Format], *, were_unbound: 
                 computed = (path for path, source in plan.foreign.items() if not effect_to_assignment(source.effect))
                 keys |= dict.fromkeys(computed, format_.id.hex())
     return keys
-
-
-def merge_formats(
-    request: BoundRequest,
-    formats: Sequence[Format],
-    catalogue: Catalogue,
-    is_needed: Callable[[str], bool] | None = None,
-    apart: Iterable[str] | None = None,
-) -> Record:
-    """The record type of the table of some formats: their fields, each in the form that its column is bound to.
-
-    Args:
-        is_needed: of an outermost field. The others are left out if they conflict.
-        apart: the names that stay beside their spellings in another letter case; by default, all.
-
-    Raises PBIO_CANNOT_MERGE.
-    """
-    records = versions = [format_.record for format_ in formats]
-    dropped: list[str] = []
-    request = replace(request, table=None, read=(*formats, *request.read)).with_reader(columns=None, is_inferring=True)
-    if len(set(records)) > 1 and (planner := make_planner(request, catalogue)) is not None:
-        plans = [planner.plan(format_.id.hex()).plan for format_ in formats]
-        records = [_select_stored_fields(plan).reached for plan in plans]  # which give the order of the columns
-        records += [plan.reached for plan in plans if plan.foreign.keys() - record_to_fields(plan.record).keys()]
-        dropped = [path[-1] for plan in plans for path in _list_dropped(plan)]
-    while True:  # each round leaves out one conflicting field that the query does not need
-        try:
-            return merge(records) if apart is None else join_spellings(merge(records), versions, (*apart, *dropped))
-        except PbioError as error:
-            paths = ((field.name,) for record in records for field in record.fields)
-            path = next((path for path in paths if f"{error.field}.".replace("[]", "").startswith(f"$.{path[0]}.")), ())
-            if not path or is_needed is None or is_needed(path[0]):
-                error.hint = suggest_time_transforms(formats) or error.hint
-                raise
-            records = [without_fields(record, [path]) for record in records]
-
-
-def _list_dropped(plan: FormatPlan) -> list[Path]:
-    """The columns that a step keeps from the record's field in another letter case."""
-    fields = record_to_folded(plan.record)
-    return [path for path, source in plan.foreign.items() if fold(path) in fields and not source.effect.sources]
-
-
-def _select_stored_fields(plan: FormatPlan) -> FormatPlan:
-    """The plan for only those columns that the record has as fields."""
-    fields = record_to_fields(plan.record)
-    return replace(plan, sources={path: source for path, source in plan.foreign.items() if path in fields})
 
 
 def _can_merge(record: Record, reference: Record, path: Path) -> bool:

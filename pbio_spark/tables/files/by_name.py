@@ -20,8 +20,8 @@ from pbio_spark.tables.files.indexing import index_files
 from pbio_spark.tables.files.partitions import infer_partition_columns
 from pbio_spark.tables.files.planning import FileScan, files_to_read, plan_partitions, scan_to_schema
 from pbio_spark.tables.files.prefetch import Prefetcher
+from pbio_spark.tables.files.scan_planner import ScanPlanner
 from pbio_spark.tables.files.splits import read_split
-from pbio_spark.tables.files.table import plan_read
 from pbio_spark.tables.options.options import Options, declared_formats
 from pbio_spark.tables.query.schema import formats_with_records
 from pbio_spark.wire.indexes.sidecar import FileIndex
@@ -82,7 +82,7 @@ def _plan_tables(scan: FileScan, track: _Track, on_refusal: _OnRefusal) -> dict[
         own = FileScan(replace(options, format_name=(name,), on_unfilled="ignore"), scan.files[:1], (index,), formats)
         try:  # with one file, the plan compiles no kernels that only a large table repays
             schema = scan_to_schema(own, folders)
-            return plan_read(own, schema, is_projection=False, pushdown=Pushdown(schema))
+            return ScanPlanner().plan(own, schema, is_projection=False, pushdown=Pushdown(schema))
         except PbioError as error:
             raise error.at(format=name) from None
 

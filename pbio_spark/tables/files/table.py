@@ -10,23 +10,20 @@ from functools import partial
 import pyarrow as pa
 
 from ecode.native.lazy import deferring_for
-from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.pruning import Pushdown
-from pbio_spark.engine.reading.doubts.names import FileHistories
-from pbio_spark.engine.reading.plan import METADATA_TYPE, ReadPlan
-from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.engine.reading.request import ReadRequest
+from pbio_spark.engine.reading.plan import METADATA_TYPE
 from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS, Follower, Scan
 from pbio_spark.tables.files.indexing import HEAD, index_heads, indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile
-from pbio_spark.tables.files.partitions import folder_names, partition_schema, with_tested_folders
+from pbio_spark.tables.files.partitions import folder_names, partition_schema
 from pbio_spark.tables.files.planning import FileScan, files_to_read, plan_partitions, scan_files, scan_to_schema
 from pbio_spark.tables.files.raw import list_with_layouts
 from pbio_spark.tables.files.read_listing import scan_to_listing
+from pbio_spark.tables.files.scan_planner import ScanPlanner
 from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.tables.options.options import Options, declared_formats, refuse_inference
 from pbio_spark.tables.query.reader_types import ReaderTypes
-from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
+from pbio_spark.tables.query.request import options_to_catalogue
 from pbio_spark.tables.query.schema import formats_with_records, is_wanted, with_special_columns
 from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker, refuse_given_columns, stream_hints
 from pbio_spark.tables.task_sizes import gains_by_threads
@@ -42,6 +39,7 @@ class FileTable:
         self.snapshot: FileScan | None = None
         self._tracker: SchemaTracker | None = None
         self._listed_at = 0.0
+        self._planner = ScanPlanner()
 
     def schema(self) -> pa.Schema:
         """Raises what `files_to_read`, `scan_files`, `scan_to_schema` and `SchemaTracker` raise."""
@@ -72,16 +70,18 @@ class FileTable:
         parallelism: int = 0,
         snapshot: tuple[Sequence[ListedFile], float] | None = None,
     ) -> Scan:
-        """Raises what `scan_files`, `ReadPlanner.plan` and `plan_partitions` raise."""
+        """Raises what `scan_files`, `ScanPlanner.plan` and `plan_partitions` raise."""
         options, indexed, listed_at = self._options, self.snapshot, self._listed_at
         if indexed is None:
             now = time.time()
             files, listed_at = snapshot or (files_to_read(self._paths, options), now)
             indexed = scan_files(files, options, schema, pushdown)
         # Executors get machine code, and a compressed file that was not walked may have any size.
-        may_defer = parallelism in (IN_THREADS, FIRST_ROWS) and indexed.is_whole
+        is_in_process = parallelism in (IN_THREADS, FIRST_ROWS)
+        may_defer = is_in_process and indexed.is_whole
+        planner = self._planner if is_in_process else ScanPlanner()
         with deferring_for(sum(file.size for file in indexed.files) if may_defer else None):
-            plan = plan_read(indexed, schema, is_projection=is_projection, pushdown=pushdown)
+            plan = planner.plan(indexed, schema, is_projection=is_projection, pushdown=pushdown)
         partitions = plan_partitions(indexed.files, indexed.file_indexes, options, plan, parallelism)
         tasks = [(splits, [split.file.path for split in splits]) for splits in partitions]
         opened = {path for _, paths in tasks for path in paths}
@@ -133,37 +133,3 @@ def _estimate_records(file_index: FileIndex, options: Options) -> int:
         return wanted * max(file_index.size, HEAD) // HEAD
     # Nothing was walked, as in a framed log.
     return file_index.size // max([1, *(form.base_length for form in file_index.formats)])
-
-
-def plan_read(scan: FileScan, schema: pa.Schema, *, is_projection: bool, pushdown: Pushdown) -> ReadPlan:
-    """The plan of reading the files of a scan, compiled and checked.
-
-    Args:
-        is_projection: the user named the columns.
-        pushdown: what the query needs of them.
-
-    Raises what `ReadPlanner.plan` raises.
-    """
-    schema = with_tested_folders(schema, scan.files, scan.options.predicate, scan.options.partition_type_inference)
-    request = options_to_request(
-        scan.options, schema, is_projection=is_projection, pushdown=pushdown, folders=folder_names(scan.files)
-    )
-    try:
-        return _plan(scan, request)
-    except PbioError as error:
-        needed = schema if request.pushdown is None else request.pushdown.needed(schema)
-        if error.code in ("PBIO_INCOMPATIBLE_TYPE", "PBIO_REJECTED") and not is_projection and needed != schema:
-            # The whole table has no answer, for example because of the units of a column that the query leaves out.
-            return plan_read(scan, needed, is_projection=False, pushdown=pushdown)
-        if error.code != "PBIO_UNFILLED" or scan.is_whole:
-            raise
-        scan = scan.walked()  # expensive, but it may find a format that fills the column
-        return _plan(scan, replace(request, is_open=not scan.is_whole))
-
-
-def _plan(scan: FileScan, request: ReadRequest) -> ReadPlan:
-    size, counts = sum(file.size for file in scan.files), scan.counts if scan.is_whole else None
-    planner = ReadPlanner(request, options_to_catalogue(scan.options))
-    return planner.plan(
-        InputSummary(scan.formats, scan.described, size, counts, files=FileHistories(scan.file_indexes))
-    )

@@ -64,7 +64,6 @@ def rows() -> Iterator[Row]:
     for size in SIZES[:3]:
         yield chain(size)
     yield from histories.compare_queries()
-    yield from histories.time_planning()
 
 
 class Records:

@@ -11,7 +11,7 @@ from morph.evolution.names import LONGEST_GUESSED
 from morph.evolution.renames import MOST_GUESSED, NEAREST
 from morph.shortform.writer import STEP_LIMITS
 from pbio_spark.connectors.bp5.data import arrays, zfp
-from pbio_spark.engine.reading.walking import raw_frames
+from pbio_spark.engine.reading.walking import raw
 from pbio_spark.engine.values.inference import MOST_FIELDS
 from pbio_spark.explore.survey import MOST_COMPARED, MOST_FIELDS_COMPARED
 from pbio_spark.formats.arrow.schema import MAX_COLUMNS, MAX_NESTING
@@ -39,7 +39,7 @@ does not leave it out. A single record beyond a limit is a bad record, which the
 {EXPANSION} times the stored size of the file \
 if that is more; decompress the file to read a larger one | `PBIO_RECORD_TOO_LARGE` |
 | the values of a record | 16 MB, or 64 times its size if that is more | `PBIO_RECORD_EXPANDS` |
-| a record of a framed log | {raw_frames.LONGEST >> 20} MB; a greater `cLength` makes the frame invalid | \
+| a record of a framed log | {raw.LONGEST >> 20} MB; a greater `cLength` makes the frame invalid | \
 `PBIO_BAD_ITEM` |
 | the window of zstd or xz | {WINDOW >> 20} MB, as of `zstd --long=27` | `PBIO_BAD_COMPRESSION` |
 | the arrays of a BP5 variable in one row | {(arrays.MOST_BYTES + 1) >> 30} GB | `PBIO_ARRAY_TOO_LARGE` |

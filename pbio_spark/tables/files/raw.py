@@ -77,6 +77,8 @@ def raw_file_index(
             layout = layout.of_file(source, file.path)
         except PbioError as error:
             return unknown, error
+        if (unknown_tag := layout.explain_tag(file.path)) is not None:
+            return unknown, unknown_tag
         if layout.framing is not None:
             return replace(unknown, points=_boundaries(source, file, layout, options, may_walk=walk)), None
         size = file.size if frames is None else frames.size
@@ -84,7 +86,8 @@ def raw_file_index(
     if frames is None and (doubt := layout.doubt_size(size)):  # a task checks a compressed file
         report_doubt(doubt, options.strict, place=file.path)
     points = _points(layout, size, frames, min(options.max_partition_bytes or STEP, STEP))
-    return FileIndex(size, file.modified, layout.formats, (layout.count(size),), points, True, frames=frames), None
+    counts = tuple(layout.count(size) if number == layout.number else 0 for number in range(len(layout.structs)))
+    return FileIndex(size, file.modified, layout.formats, counts, points, True, frames=frames), None
 
 
 def _warn_of_erased_tail(source: BinaryIO, name: str, layout: RawLayout, records: int) -> None:

@@ -10,7 +10,7 @@ from typing import Any, NoReturn
 
 from ecode.types import Basic
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.walking.raw import Framing, RawLayout
+from pbio_spark.engine.reading.walking.raw import Framing, RawLayout, StructChoice
 from pbio_spark.formats.c.constants import with_constants
 from pbio_spark.formats.c.header import CHeader, CStruct
 from pbio_spark.formats.c.structs import header_to_struct
@@ -30,7 +30,7 @@ def options_to_layout(header: CHeader, options: Mapping[str, Any], name: str | N
     """
     options = _with_numbers(with_letter_tags(options, header), header)
     _check(options)
-    given, skip, count = options.get("c_struct"), options.get("skip_bytes"), options.get("record_count")
+    given = options.get("c_struct")
     records = replace(header, has_length="c_length" in options)
     if isinstance(given, Mapping):
         structs = [header_to_struct(replace(records, struct=struct)) for struct in dict.fromkeys(given.values())]
@@ -46,17 +46,50 @@ def options_to_layout(header: CHeader, options: Mapping[str, Any], name: str | N
     structs = [
         replace(own, flexible=replace(own.flexible, trailer=trailer)) if own.flexible else own for own in structs
     ]
-    framed = replace(header, struct=options.get("c_frame", header.struct))
-    framing = _framing(frame or structs[0], framed, structs, options) if _FRAMING & options.keys() else None
+    taken = [*structs, *filter(None, (frame, top))]
     if top is None:
-        layout = RawLayout(tuple(structs), skip or 0, count, None, framing)
-    else:
-        from pbio_spark.engine.reading.walking.raw_expressions import compile_file_header
+        framing = _framing(header, dict(enumerate(structs)), frame, None, options)
+        return RawLayout(
+            tuple(structs), options.get("skip_bytes") or 0, options.get("record_count"), None, framing
+        ), taken
+    return _with_file_header(header, structs, frame, top, options), taken
 
-        own = replace(header, struct=options["c_file_header"])
-        skip, count = (with_constants(n, own, top.paths) if isinstance(n, str) else n for n in (skip, count))
-        layout = RawLayout(tuple(structs), header=compile_file_header(top, skip, count), framing=framing)
-    return layout, [*structs, *filter(None, (frame, top))]
+
+def _with_file_header(
+    header: CHeader, structs: list[CStruct], frame: CStruct | None, top: CStruct, options: Mapping[str, Any]
+) -> RawLayout:
+    """The layout of files that begin with the struct `top`.
+
+    If that chooses the struct of the records, each file is read as if `cStruct` named that one alone.
+    """
+    from pbio_spark.engine.reading.walking.raw_expressions import Operands, compile_file_header
+
+    own = replace(header, struct=options["c_file_header"])
+    given = {"skipBytes": options.get("skip_bytes", top.size), "recordCount": options.get("record_count")}
+    of_header = {
+        option: with_constants(value, own, top.paths) if isinstance(value, str) else str(value)
+        for option, value in given.items()
+        if value is not None
+    }
+
+    def reads_only_file(key: str) -> bool:
+        frames = [frame] if frame else structs
+        return all(Operands(one, top).reads_only_file(options.get(key, "")) for one in frames)
+
+    of_records = {"cLength": with_constants(options["c_length"], own)} if reads_only_file("c_length") else {}
+    # With a frame and a length, the walk can pass over the records of an unknown tag, and count them.
+    is_chosen = "c_tag" in options and (frame is None or ("c_length" not in options and reads_only_file("c_tag")))
+    if not is_chosen:
+        framing = _framing(header, dict(enumerate(structs)), frame, top, options)
+        return RawLayout(tuple(structs), header=compile_file_header(top, of_header, of_records), framing=framing)
+    file_header = compile_file_header(top, of_header, {**of_records, "cTag": with_constants(options["c_tag"], own)})
+    untagged = {key: value for key, value in options.items() if key != "c_tag"}
+    framings = [
+        _framing(replace(header, struct=name), {number: structs[number]}, frame, top, untagged)
+        for number, name in enumerate(dict.fromkeys(options["c_struct"].values()))
+    ]
+    choices = tuple(StructChoice(tag, number, framings[number]) for tag, number in _number_tags(options).items())
+    return RawLayout(tuple(structs), header=replace(file_header, choices=choices), framing=framings[0])
 
 
 def _with_numbers(options: Mapping[str, Any], header: CHeader) -> dict[str, Any]:
@@ -87,25 +120,48 @@ def _lacks_frame(struct: CStruct, frame: CStruct) -> bool:
     return not is_alike and own[0].offset == 0 and {place.name for place in own}.isdisjoint(frame.paths)
 
 
-def _framing(frame: CStruct, header: CHeader, structs: list[CStruct], options: Mapping[str, Any]) -> Framing:
+def _number_tags(options: Mapping[str, Any]) -> dict[int, int]:
+    """The number of the struct of each tag."""
+    by_tag = options["c_struct"] if "c_tag" in options else {}
+    names = list(dict.fromkeys(by_tag.values()))
+    return {tag: names.index(name) for tag, name in by_tag.items()}
+
+
+def _framing(
+    header: CHeader,
+    structs: Mapping[int, CStruct],
+    frame: CStruct | None,
+    top: CStruct | None,
+    options: Mapping[str, Any],
+) -> Framing | None:
+    """The walk over records of some structs, by their numbers; None if records only follow each other.
+
+    Args:
+        frame: the struct of `cFrame`. Without it, the only struct is its own frame.
+        top: the struct of `cFileHeader`.
+    """
+    if not _FRAMING & options.keys():
+        return None
+    from pbio_spark.engine.reading.walking.raw_expressions import Operands
     from pbio_spark.engine.reading.walking.raw_walk import compile_framing
 
-    for struct in structs:
+    frame = frame or structs[min(structs)]
+    for struct in structs.values():
         if struct.size < max(frame.size, 1):
             reason = f"{struct.name} has {struct.size} bytes, fewer than the frame"
             _refuse(reason, "each struct describes its record from the first byte: begin it with the frame")
         if _lacks_frame(struct, frame):
             message = "%s does not seem to begin with the frame, but is read from there: make %s its first member"
             log.warning(message, struct.name, frame.name)
-    by_tag = options["c_struct"] if "c_tag" in options else {}
-    names = list(dict.fromkeys(by_tag.values()))
-    tags = {tag: names.index(name) for tag, name in by_tag.items()}
+    framed = replace(header, struct=options.get("c_frame", header.struct))
     expressions = {
-        option: with_constants(options[key], header, frame.paths)
+        option: with_constants(options[key], framed, frame.paths)
         for key, option in _EXPRESSIONS.items()
         if key in options
     }
-    return compile_framing(frame, structs, tags, expressions, options.get("c_checksum"), options.get("c_trailer", 0))
+    checksum, trailer = options.get("c_checksum"), options.get("c_trailer", 0)
+    operands, tags = Operands(frame, top), _number_tags(options)
+    return compile_framing(operands, frame.size, structs, tags, expressions, checksum, trailer)
 
 
 def _check(options: Mapping[str, Any]) -> None:
@@ -113,8 +169,9 @@ def _check(options: Mapping[str, Any]) -> None:
     if has_tags != ("c_tag" in options):
         hint = 'give both, as in cTag="kind" and cStruct={"1": "position", "2": "status"}; from_pbio takes one struct'
         _refuse("the option 'cTag' and tags in the option 'cStruct' need each other", hint)
-    if has_tags and "c_frame" not in options:
-        _refuse("option 'cTag' needs cFrame", "name the struct with which every record begins")
+    if has_tags and "c_frame" not in options and "c_file_header" not in options:
+        hint = "name the struct with which every record begins; or, for a tag such as file.version, give cFileHeader"
+        _refuse("option 'cTag' needs cFrame", hint)
     if "c_frame" in options and not _EXPRESSIONS.keys() & options.keys():
         _refuse("option 'cFrame' needs cSync, cLength or cTag", "give expressions over its members, or leave it out")
     for key, option in (("skip_bytes", "skipBytes"), ("record_count", "recordCount")):

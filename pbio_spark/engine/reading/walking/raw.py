@@ -40,16 +40,51 @@ TAIL_HINT = "truncatedTail=ignore reads the whole records"
 """Only for files whose ends are known not to pass for records."""
 SCRATCH = 64
 """The bytes of memory that compiled expressions work in."""
+FILE_HEADER = SCRATCH
+"""The place after them that holds the address of the file's header, which expressions read as `file`."""
+LONGEST = 64 << 20
+"""The longest record of a framed log; a greater length is corruption."""
+PIECE = 1 << 20
+"""The most bytes in one entry of junk."""
 
 
 @dataclass(frozen=True, slots=True)
 class FileHeader:
-    """The struct at the start of each file, and the kernel that computes `skipBytes` and `recordCount` from it."""
+    """The struct at the start of each file, and the kernel that computes some options from it.
+
+    Attributes:
+        options: those whose values the kernel stores, in this order. `cTag` and `cLength` are among them if they read
+            only the header.
+        choices: the structs among which such a `cTag` chooses.
+    """
 
     name: str
     size: int
     kernel: Kernel
-    has_count: bool
+    options: tuple[str, ...]
+    choices: tuple[StructChoice, ...] = ()
+
+    def evaluate(self, data: Bytes, file: str) -> dict[str, int]:
+        """The value of each option for the header of a file. Raises PBIO_NOT_FFS."""
+        scratch, results = np.zeros(FILE_HEADER // 8 + 1, np.int64), np.zeros(len(self.options), np.int64)
+        scratch[FILE_HEADER // 8] = address_of(data)
+        failed = self.kernel(1, Table([data, scratch, results]))
+        values = dict(zip(self.options, results.tolist(), strict=True))
+        faults = [f"{self.options[failed - 1]} has no value"] if failed else []
+        faults += [f"{name} is {values[name]}" for name in ("skipBytes", "recordCount") if values.get(name, 0) < 0]
+        if faults:
+            reason = f"the file does not begin with a valid {self.name}: {faults[0]}"
+            raise PbioError("PBIO_NOT_FFS", reason, file=file, hint=SIZE_HINT)
+        return values
+
+
+@dataclass(frozen=True, slots=True)
+class StructChoice:
+    """What a file holds if its header gives a tag: records of one struct, by its number, and how they are framed."""
+
+    tag: int
+    number: int
+    framing: Framing | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +96,7 @@ class Framing:
         step: their size, if they lie at multiples of it also after corruption.
         tables: of a checksum.
         hint: for bytes that are no record.
+        file_header: the bytes that the kernel reads as `file`; see `RawLayout.of_file`.
     """
 
     size: int
@@ -69,6 +105,7 @@ class Framing:
     step: int = 0
     tables: bytes = b""
     hint: str = JUNK_HINT
+    file_header: bytes = b""
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,10 +113,12 @@ class RawLayout:
     """What a file of raw records holds, or a binary value with one.
 
     Attributes:
-        structs: of the records; several only with `framing`. Chunks number formats by their places here.
+        structs: of the records; several only with `framing` or `header`. Chunks number formats by their places here.
         skip: the bytes before the first record.
         records: how many there are; None if they reach the end of the file.
-        header: gives `skip` and `records` for each file; see `of_file`.
+        header: gives the other attributes for each file; see `of_file`.
+        number: of the struct that all records have, if there is no `framing`.
+        unknown_tag: what the header of a file says, if that chooses no struct.
     """
 
     structs: Sequence[CStruct]
@@ -87,15 +126,22 @@ class RawLayout:
     records: int | None = None
     header: FileHeader | None = None
     framing: Framing | None = None
+    number: int = 0
+    unknown_tag: int | None = None
 
     @property
     def formats(self) -> tuple[Format, ...]:
         return tuple(struct.format for struct in self.structs)
 
     @property
+    def struct(self) -> CStruct:
+        """Of records without a frame."""
+        return self.structs[self.number]
+
+    @property
     def size(self) -> int:
         """Of a record without a frame, in bytes."""
-        return self.structs[0].size
+        return self.struct.size
 
     @property
     def is_plain(self) -> bool:
@@ -107,16 +153,29 @@ class RawLayout:
         if (header := self.header) is None:
             return self
         source.seek(0)
-        data, results = np.empty(header.size, np.uint8), np.zeros(SCRATCH // 8, np.int64)
-        if read_into(source, data) < header.size:
-            return replace(self, header=None, skip=header.size, records=0 if not source.tell() else None)
-        status = header.kernel(1, Table([data, results]))
-        skip, records = results[:2].tolist()
-        if status or skip < 0 or records < 0:
-            reason = "has no value" if status else f"is {min(skip, records)}"
-            reason = f"the file does not begin with a valid {header.name}: skipBytes or recordCount {reason}"
-            raise PbioError("PBIO_NOT_FFS", reason, file=name, hint=SIZE_HINT)
-        return replace(self, header=None, skip=skip, records=records if header.has_count else None)
+        data = np.zeros(header.size, np.uint8)
+        is_complete = read_into(source, data) == header.size
+        framing = self.framing and replace(self.framing, file_header=data.tobytes())
+        if not is_complete:
+            return RawLayout(self.structs, header.size, None if source.tell() else 0, framing=framing)
+        values, number = header.evaluate(data, name), 0
+        if header.choices:
+            choice = next((choice for choice in header.choices if choice.tag == values["cTag"]), None)
+            if choice is None:
+                return RawLayout(self.structs, records=0, framing=framing, unknown_tag=values["cTag"])
+            number = choice.number
+            framing = choice.framing and replace(choice.framing, file_header=data.tobytes())
+        if framing is not None and framing.step and "cLength" in values:
+            framing = replace(framing, step=min(max(values["cLength"], 1), LONGEST))
+        return RawLayout(self.structs, values["skipBytes"], values.get("recordCount"), framing=framing, number=number)
+
+    def explain_tag(self, file: str) -> PbioError | None:
+        """The error of a file whose header chooses no struct; None for any other file."""
+        if self.unknown_tag is None:
+            return None
+        reason = f"by the file's header, cTag is {self.unknown_tag}, for which cStruct has no struct"
+        hint = f"add the tag {self.unknown_tag} to cStruct; or mode=DROPMALFORMED leaves such files out"
+        return PbioError("PBIO_BAD_ITEM", reason, file=file, offset=0, hint=hint)
 
     def count(self, length: int) -> int:
         """The whole records in so many bytes of a file."""
@@ -140,7 +199,7 @@ class RawLayout:
             after = f", {length - self.skip} after skipBytes" if self.skip else ""
             reason = f"the file has {length} bytes{after}, which is no multiple of the record's {self.size} bytes"
             reason, hint = f"{reason}: {length - end} are left over", f"{SIZE_HINT}; {SHAPE_HINT}"
-        offset, name = end if length > self.skip else 0, self.structs[0].format.name
+        offset, name = end if length > self.skip else 0, self.struct.format.name
         return TruncatedError("PBIO_TRUNCATED", reason, file=file, offset=offset, format=name, hint=hint)
 
     def doubt_size(self, length: int) -> Doubt | None:
@@ -151,7 +210,7 @@ class RawLayout:
         if missing <= 0 or remainder:
             return None
         reason = (
-            f"{self.structs[0].name} has {self.size} bytes, but the {self.records} records of recordCount would fill "
+            f"{self.struct.name} has {self.size} bytes, but the {self.records} records of recordCount would fill "
             f"the file if it had {self.size + missing}"
         )
         hint = (
@@ -216,7 +275,7 @@ class RawChunker:
     def __init__(self, source: BinaryIO, name: str, layout: RawLayout, limits: BatchLimits) -> None:
         self.formats = list(layout.formats)
         self._source, self._name, self.layout = source, name, layout
-        self._most = max(min(limits.most_records, limits.most_bytes // layout.size), 1)
+        self._limits = limits
 
     @cached_property
     def _layout(self) -> RawLayout:
@@ -232,16 +291,21 @@ class RawChunker:
             check_raw(source, self._name)
         layout = self._layout
         end = min(end, source.seek(0, os.SEEK_END))
+        if (unknown := layout.explain_tag(self._name)) is not None:
+            yield unreadable_chunk(source, unknown, end)
+            return
         first, stop = layout.count(start), layout.count(end)
-        buffer = np.empty(max(min(self._most, stop - first), 1) * layout.size, np.uint8)
-        whole = _chunk(buffer, np.arange(0, len(buffer) + 1, layout.size))
-        is_whole = start == 0 and stop <= self._most and self._misfit(end) is None
+        max_records = max(min(self._limits.most_records, self._limits.most_bytes // layout.size), 1)
+        buffer = np.empty(max(min(max_records, stop - first), 1) * layout.size, np.uint8)
+        whole = _chunk(buffer, np.arange(0, len(buffer) + 1, layout.size), layout.number)
+        is_whole = start == 0 and stop <= max_records and self._misfit(end) is None
         source.seek(layout.offset(first))
         while first < stop:
             count = read_into(source, buffer[: (stop - first) * layout.size]) // layout.size
             if not count:
                 return  # the file has shrunk, which the caller finds out
-            chunk = whole if count == len(whole.ends) else _chunk(buffer, layout.size * np.arange(count + 1))
+            is_full = count == len(whole.ends)
+            chunk = whole if is_full else _chunk(buffer, layout.size * np.arange(count + 1), layout.number)
             yield replace(chunk, offset=layout.offset(first), ordinal=first, is_whole=is_whole and count == stop)
             first += count
         if not is_whole and (error := self._misfit(end)) is not None:
@@ -262,7 +326,7 @@ class RawChunker:
         return cut or (None if is_inside else layout.misfit(min(end, length), self._name))
 
 
-def torn_chunk(source: BinaryIO, error: TruncatedError, ordinal: int, end: int) -> Chunk:
+def torn_chunk(source: BinaryIO, error: PbioError, ordinal: int, end: int) -> Chunk:
     """The bytes from the place of an error up to an offset, as a chunk of damage."""
     offset = min(error.offset or 0, end)
     source.seek(offset)
@@ -271,13 +335,18 @@ def torn_chunk(source: BinaryIO, error: TruncatedError, ordinal: int, end: int) 
     return replace(chunk, offset=offset, ordinal=ordinal, is_valid=np.array([False]), left_out=(len(rest), None))
 
 
+def unreadable_chunk(source: BinaryIO, error: PbioError, size: int) -> Chunk:
+    """A whole file as a chunk of damage, which holds only its first bytes."""
+    return replace(torn_chunk(source, error, 0, min(size, PIECE)), left_out=(size, None))
+
+
 def values_to_chunk(data: Bytes, edges: Int64s, layout: RawLayout, ordinal: int) -> Chunk:
     """Binary values between edges in memory, each of which should be one raw record."""
     chunk, is_valid = _chunk(data, edges), np.diff(edges) == layout.skip + layout.size
     return replace(chunk, starts=chunk.starts + layout.skip, is_valid=is_valid, ordinal=ordinal)
 
 
-def _chunk(data: Bytes, edges: Int64s) -> Chunk:
+def _chunk(data: Bytes, edges: Int64s, number: int = 0) -> Chunk:
     addresses, count = address_of(data) + edges, len(edges) - 1
-    formats, is_valid = np.zeros(count, np.int32), np.ones(count, np.bool_)
+    formats, is_valid = np.full(count, number, np.int32), np.ones(count, np.bool_)
     return Chunk(data, 0, edges[:-1], addresses[:-1], addresses[1:], formats, is_valid, 0)

@@ -10,6 +10,7 @@ import os
 from collections.abc import Iterator
 from dataclasses import replace
 from enum import IntEnum
+from functools import cached_property
 from typing import BinaryIO
 
 import numpy as np
@@ -19,19 +20,23 @@ from ecode.native.table import address_of
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import FIRST_WINDOW, JUNK, Chunk, read_into
-from pbio_spark.engine.reading.walking.raw import SCRATCH, TAIL_HINT, RawLayout, check_raw, torn_chunk
+from pbio_spark.engine.reading.walking.raw import (
+    FILE_HEADER,
+    SCRATCH,
+    TAIL_HINT,
+    RawLayout,
+    check_raw,
+    torn_chunk,
+    unreadable_chunk,
+)
 from pbio_spark.engine.reading.walking.raw_unpacking import reject_overcounted
 from pbio_spark.wire import TruncatedError
 from pbio_spark.wire.container import truncated_frame
 
-LONGEST = 64 << 20
-"""The longest record; a greater length is corruption."""
-PIECE = 1 << 20
-"""The most bytes in one entry of junk."""
 SURE, CERTAIN = 3, 12
 """The points (see `raw_walk`) of a place where reading resumes, and of one where a file is split."""
 WINDOW = 4 << 20
-NUMBER, POINTS, LEAST, MOST, CARRIER = (SCRATCH + 8 * place for place in range(5))
+NUMBER, POINTS, LEAST, MOST, CARRIER = (FILE_HEADER + 8 * place for place in range(1, 6))
 """Where in `scratch` the function `measure` leaves its other results, and the walk a record with others in it."""
 TABLES, CLEARED = 2 * SCRATCH, 1024
 """The place there of a checksum's tables; without one, of so many lengths that covered no records."""
@@ -39,10 +44,11 @@ TABLES, CLEARED = 2 * SCRATCH, 1024
 log = logging.getLogger("pbio_spark.source")
 
 TABLE = (
-    *("position", "is_lost", "count", "data", "length", "left", "stop", "sure", "is_growing", "scratch"),
+    *("position", "is_lost", "count", "data", "length", "left", "stop", "sure", "is_growing", "step", "scratch"),
     *("positions", "ends", "formats", "are_valid"),
 )
-"""The entries of the walk. `data` has `length` of the `left` bytes that may be looked at; it ends at `stop`."""
+"""The entries of the walk. `data` has `length` of the `left` bytes that may be looked at; it ends at `stop`.
+After corruption, a record may begin at each multiple of `step`."""
 
 
 class FrameStop(IntEnum):
@@ -67,6 +73,10 @@ class FrameChunker:
         self.is_split = self.is_growing = self._has_warned = False
         self._source, self._name, self.layout, self._limits = source, name, layout, limits
 
+    @cached_property
+    def _layout(self) -> RawLayout:
+        return self.layout.of_file(self._source, self._name)
+
     def chunks(self, start: int, end: int, ordinal: int | None, *, joins: bool = False) -> Iterator[Chunk]:
         """The entries from the start of a record, or 0, up to an offset; a torn last record is a chunk of damage.
 
@@ -76,7 +86,10 @@ class FrameChunker:
         if start == 0:
             check_raw(source, name)
         size = source.seek(0, os.SEEK_END)
-        layout, end = self.layout.of_file(source, name), min(end, size)
+        layout, end = self._layout, min(end, size)
+        if (unknown := layout.explain_tag(name)) is not None:
+            yield unreadable_chunk(source, unknown, end)
+            return
         start = max(start, layout.skip)
         most = None if layout.records is None else max(layout.records - ordinal, 0)
         for chunk in self._walk(start, end, size if self.is_split else end, most):
@@ -111,10 +124,13 @@ class FrameChunker:
 
     def _walk(self, offset: int, stop: int, bound: int, most: int | None, *, is_lost: bool = False) -> Iterator[Chunk]:
         """At most so many entries that begin before `stop`, by the bytes before `bound`."""
-        framing, limits = self.layout.framing, self._limits
+        framing, limits = self._layout.framing, self._limits
         assert framing is not None
         sure = CERTAIN if is_lost else SURE
         scratch = np.frombuffer(bytearray(TABLES) + (framing.tables or bytes(8 * CLEARED)), np.int64)
+        file_header = np.frombuffer(framing.file_header, np.uint8)
+        scratch[FILE_HEADER // 8] = address_of(file_header)
+        step = framing.step or 1
         buffer = np.empty(max(min(WINDOW, limits.most_bytes, bound - offset), FIRST_WINDOW), np.uint8)
         position = length = 0
         why = FrameStop.MORE
@@ -132,7 +148,7 @@ class FrameChunker:
             room_for = min(limits.most_records, most or limits.most_records, length // framing.size + 2)
             positions, ends = np.empty(room_for, np.int64), np.empty(room_for, np.int64)
             formats, are_valid = np.empty(room_for, np.int32), np.empty(room_for, np.bool_)
-            window = (buffer, length, bound - offset, stop - offset, sure, int(self.is_growing), scratch)
+            window = (buffer, length, bound - offset, stop - offset, sure, int(self.is_growing), step, scratch)
             table = Table([position, int(is_lost), 0, *window, positions, ends, formats, are_valid])
             why = FrameStop(framing.kernel(room_for, table))
             position, is_lost, count = table[0], bool(table[1]), table[2]

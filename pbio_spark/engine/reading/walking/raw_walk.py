@@ -11,22 +11,25 @@ A checksum, or a fixed distance between records, needs no such guess: see `_BY_P
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 
 from ecode.native import Kernel, compile_kernel, loads
 from pbio_spark.engine.reading.walking.chunks import JUNK, OTHER_TAG
-from pbio_spark.engine.reading.walking.raw import Framing
+from pbio_spark.engine.reading.walking.raw import LONGEST, PIECE, Framing
 from pbio_spark.engine.reading.walking.raw_checksums import RecordChecksum, checksum_to_function, checksum_to_tables
-from pbio_spark.engine.reading.walking.raw_expressions import asks_for_equality, expressions_to_functions, find_constant
+from pbio_spark.engine.reading.walking.raw_expressions import (
+    Operands,
+    asks_for_equality,
+    expressions_to_functions,
+    find_constant,
+)
 from pbio_spark.engine.reading.walking.raw_frames import (
     CARRIER,
     CERTAIN,
     CLEARED,
     LEAST,
-    LONGEST,
     MOST,
     NUMBER,
-    PIECE,
     POINTS,
     SURE,
     TABLE,
@@ -88,7 +91,7 @@ def judge(data, length, left, place, scratch):
         return -2
     if size == 0 or is_erased(data + place, size):
         return 0
-    if STEP > 1 and size >= {ERASED} and end + FRAME <= length and is_erased(data + end - {ERASED}, {ERASED} + FRAME):
+    if HAS_STEP and size >= {ERASED} and end + FRAME <= length and is_erased(data + end - {ERASED}, {ERASED} + FRAME):
         return 0
     if UNCHECKED > 0 and end + FRAME <= length and not is_synced(data + end, scratch):
         for lost in range(1, min(UNCHECKED + 1, size)):  # of the bytes after the checksum
@@ -124,12 +127,12 @@ def kernel(most, table):
         if size == 0 or (size == -1 and is_growing == 0):
             # Where the length of a bad record leads, one sound record is enough.
             expected = position + measure(data + position, scratch) if size == 0 and is_lost == 0 else -1
-            end = position + STEP * (1 - is_lost)
-            while end < min(position + {PIECE}, stop if STEP > 1 else left):
+            end = position + step * (1 - is_lost)
+            while end < min(position + {PIECE}, stop if step > 1 else left):
                 state = prove(data, length, left, end, 1 if end == expected else sure, scratch)
                 if state > 0 or state == -2 or (state == -1 and is_growing != 0):
                     break
-                end += STEP
+                end += step
             end = min(end, left)
         if state == -2 or (size == -1 and (is_growing != 0 or end == left)):
             why = {FrameStop.MORE:d} if state == -2 else {FrameStop.TORN:d}
@@ -290,8 +293,9 @@ def kernel(most, table):
 
 
 def compile_framing(
-    frame: CStruct,
-    structs: Sequence[CStruct],
+    operands: Operands,
+    frame_size: int,
+    structs: Mapping[int, CStruct],
     tags: Mapping[int, int],
     expressions: Mapping[str, str],
     checksum: RecordChecksum | None,
@@ -300,35 +304,42 @@ def compile_framing(
     """The walk over records that begin with a frame. Raises PBIO_BAD_OPTION.
 
     Args:
+        structs: those that the records may have, by their numbers.
         tags: the number of the struct of each tag.
         expressions: those of `cSync`, `cLength` and `cTag` that are given.
         trailer: the bytes that follow a struct without `cLength`.
     """
-    functions = expressions_to_functions(frame, expressions) + _measure(structs, tags, expressions, trailer)
-    has_sync, has_length = "cSync" in expressions, "cLength" in expressions
+    functions = expressions_to_functions(operands, expressions) + _measure(structs, tags, expressions, trailer)
+    has_length = "cLength" in expressions
+    # A condition on the file's header alone holds at every byte, so it recognises no record.
+    has_sync = "cSync" in expressions and not operands.reads_only_file(expressions["cSync"])
     if checksum is not None:
         source = functions + checksum_to_function(checksum, TABLES) + _COMMON + _BY_PROOF
         unchecked = max(-checksum.place - checksum.width // 8, 0)
-        kernel = _compile(source, FRAME=frame.size, STEP=1, PROOF=checksum.width // 8, UNCHECKED=unchecked)
-        return Framing(frame.size, kernel, True, tables=checksum_to_tables(checksum))
-    sizes = {struct.size + trailer for struct in structs}
-    if has_length:
-        length = find_constant(frame, expressions["cLength"])
+        kernel = _compile(source, FRAME=frame_size, HAS_STEP=False, PROOF=checksum.width // 8, UNCHECKED=unchecked)
+        return Framing(frame_size, kernel, True, tables=checksum_to_tables(checksum))
+    sizes = {struct.size + trailer for struct in structs.values()}
+    if has_length and operands.reads_only_file(expressions["cLength"]):
+        sizes = {LONGEST}  # until `RawLayout.of_file` knows the one size of a file's records
+    elif has_length:
+        length = find_constant(operands, expressions["cLength"])
         sizes = set() if length is None else {min(max(length, 1), LONGEST)}
-    if has_sync and len(sizes) == 1 and not asks_for_equality(frame, expressions["cSync"]):
+    if has_sync and len(sizes) == 1 and not asks_for_equality(operands, expressions["cSync"]):
         source = f"{functions}@within\ndef is_sound(at, size, scratch):\n    return True\n\n{_COMMON}{_BY_PROOF}"
-        kernel = _compile(source, FRAME=frame.size, STEP=min(sizes), PROOF=CERTAIN, UNCHECKED=0)
-        return Framing(frame.size, kernel, True, min(sizes))
+        kernel = _compile(source, FRAME=frame_size, HAS_STEP=True, PROOF=CERTAIN, UNCHECKED=0)
+        return Framing(frame_size, kernel, True, min(sizes))
     source = functions + _COMMON + _BY_POINTS
-    kernel = _compile(source, FRAME=frame.size, HAS_SYNC=has_sync, MAY_COVER=has_sync and has_length)
-    return Framing(frame.size, kernel, has_sync)
+    kernel = _compile(source, FRAME=frame_size, HAS_SYNC=has_sync, MAY_COVER=has_sync and has_length)
+    return Framing(frame_size, kernel, has_sync)
 
 
 def _compile(source: str, **constants: int) -> Kernel:
     return compile_kernel(re.sub(rf"\b({'|'.join(constants)})\b", lambda name: str(constants[name[0]]), source))
 
 
-def _measure(structs: Sequence[CStruct], tags: Mapping[int, int], expressions: Mapping[str, str], trailer: int) -> str:
+def _measure(
+    structs: Mapping[int, CStruct], tags: Mapping[int, int], expressions: Mapping[str, str], trailer: int
+) -> str:
     """The function that gives the length of the record at a frame; 0 if the frame is not valid."""
 
     def choose(number: int) -> str:
@@ -348,7 +359,7 @@ def _measure(structs: Sequence[CStruct], tags: Mapping[int, int], expressions: M
         lines += [f"    if tag == {tag}: {choose(number)}" for tag, number in tags.items()]
         lines += ["    points = 1 if number < 0 else 2"]
     else:
-        lines += [f"    {choose(0)}", "    points = 1"]
+        lines += [f"    {choose(min(structs))}", "    points = 1"]
     if "cLength" in expressions:
         lines += ["    if not cLength(at, scratch):", "        return 0", "    size = load_int64(scratch)"]
         lines += ["    points += 1 if points == 2 and least <= size <= most else 0"]

@@ -58,6 +58,7 @@ class Inventory:
         places: how many of each kind were read: `file`, `channel`, `format store`.
         problems: what could not be counted, and why.
         declared: the formats of ULog files, which declare topics that they do not log.
+        united: the names of the C structs that `formatName` makes one table, and so versions of one record.
     """
 
     formats: dict[bytes, Format] = field(default_factory=dict)
@@ -68,6 +69,7 @@ class Inventory:
     places: Counter[str] = field(default_factory=Counter)
     problems: list[tuple[str, PbioError]] = field(default_factory=list)
     declared: set[bytes] = field(default_factory=set)
+    united: tuple[str, ...] = ()
 
     def add(self, formats: Iterable[Format]) -> None:
         for form in formats:
@@ -121,6 +123,8 @@ def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | 
         raise inventory.problems[0][1] if inventory.problems else nothing
     if parsed.format_name or parsed.format_id:
         inventory.keep(_choose_formats(inventory.formats.values(), parsed))
+    if parsed.c_header is not None:
+        inventory.united = parsed.format_name
     return inventory
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
@@ -47,19 +47,24 @@ class VersionStep:
         return find_successors(self.changes, *self.records)
 
 
-def steps_of(lineage: Lineage, *, only_declared: bool = False) -> Iterator[VersionStep]:
-    """Each version follows those that its transforms lead to; without any, the one before it of its name."""
+def steps_of(lineage: Lineage, *, only_declared: bool = False, united: Sequence[str] = ()) -> Iterator[VersionStep]:
+    """Each version follows those that its transforms lead to; without any, the one before it of its name.
+
+    Args:
+        united: names that count as one.
+    """
     by_key = {one.key: one for one in lineage.types}
     latest: dict[str, Relative] = {}
     for new in lineage.types:
         olds = [by_key[key] for key in new.older if key != new.key and by_key[key].name]
-        for old in olds or ([latest[new.name]] if new.name in latest else []):
+        name = united[0] if new.name in united else new.name
+        for old in olds or ([latest[name]] if name in latest else []):
             transform = None if lineage.graph is None else _find_transform(lineage.graph, old, new)
             if old.record is not None and new.record is not None and (transform or not only_declared):
                 records = old.record, new.record
                 changes = _list_changes(lineage.graph, (old.key, new.key), records, transform)
                 yield VersionStep(old, new, changes, TypeNames(*records), records, transform)
-        latest[new.name] = new
+        latest[name] = new
 
 
 def _find_transform(graph: TransformGraph, old: Relative, new: Relative) -> Transform | None:
@@ -76,11 +81,12 @@ def _list_changes(
     return field_changes(*records, {} if graph is None else known_renames(graph, *keys))
 
 
-def families_of(lineage: Lineage) -> list[list[Relative]]:
-    """The record types that share a name or are linked by transforms, oldest first."""
+def families_of(lineage: Lineage, united: Sequence[str] = ()) -> list[list[Relative]]:
+    """The record types that share a name, have one of the `united` names, or are linked by transforms, oldest first."""
     from networkx.utils import UnionFind
 
     linked = UnionFind()
+    linked.union(*(("name", name) for name in united))
     for one in lineage.types:
         linked.union(one.key, *one.older, *([("name", one.name)] if one.name else []))
     families: dict[object, list[Relative]] = {}

@@ -78,7 +78,7 @@ class FormatSurvey:
         logged = tuple(version for version in versions if not unlogged >= {version.key, *version.others})
         self.lineage = Lineage(logged or versions, graph=self.graph)
         self.labels = labels_of(self.lineage.types)
-        self.families = [[one for one in family if one.name] for family in families_of(self.lineage)]
+        self.families = [[one for one in family if one.name] for family in families_of(self.lineage, inventory.united)]
 
     def formats(self) -> Iterator[tuple[Relative, Format]]:
         """Each format after its version. One without records is left out if its variant with nulls has them."""
@@ -101,7 +101,7 @@ class FormatSurvey:
 
     @cached_property
     def _unweighed_steps(self) -> list[VersionStep]:
-        return list(steps_of(self.lineage))
+        return list(steps_of(self.lineage, united=self.inventory.united))
 
     @cached_property
     def undeclared(self) -> list[StepEntries]:

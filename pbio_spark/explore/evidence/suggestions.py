@@ -135,7 +135,10 @@ def suggest_entries(family: StepEntries, survey: FormatSurvey) -> Iterator[dict[
 
     Renames need no types, and so also serve later versions. If a name changes its meaning, every step names its types,
     so that each version is on one side of that change. An entry that some records do not need has `formatName`.
+    Records of several names need such steps too, since only a transform leads from one name to another.
     """
+    if any(step.old.name != step.new.name for step, _ in family):
+        return _name_types([step for step, _ in family], survey)
     loose, order = dict[frozenset[Path], tuple[Finding, dict[str, Any]]](), TopologicalSorter[Path]()
     findings = [(finding, entry) for step, entry in family for finding in step.findings if not finding.is_doubtful]
     for finding, entry in sorted(findings, key=lambda pair: pair[0].scale is None):

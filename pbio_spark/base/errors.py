@@ -43,7 +43,7 @@ CODES: dict[str, str] = {
     # doubts: warnings, and errors under `strict`
     "PBIO_AMBIGUOUS_VERSION": "Written rows fit two versions, in which a column has different meanings.",
     "PBIO_AMBIGUOUS_MACHINE": "The values of a C struct depend on the machine that wrote them, which is not named.",
-    "PBIO_DOUBTFUL_LAYOUT": "A C struct may lack members, as a comment in its header or the length of a file suggests.",
+    "PBIO_DOUBTFUL_LAYOUT": "A C struct may not fit its records, as a comment in its header or a length suggests.",
     "PBIO_TAG_CONFLICT": "Written columns were read as a version in which they mean something else than in the target.",
     "PBIO_HISTORY_LOST": "Rows are written without a history or a unit that they, or the rows that they replace, had.",
     "PBIO_HISTORY_CHANGED": "A write changes what stored rows, `latest`, `oldest` or a number mean in its target.",

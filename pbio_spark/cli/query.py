@@ -44,6 +44,7 @@ _FLAGS = {
     "c_tag": ("EXPR", "The kind of a record, by its frame."),
     "c_checksum": ("NAME|JSON", "The checksum of each record, or @FILE."),
     "c_trailer": ("BYTES", "The bytes at the end of a record that no array takes."),
+    "c_short_records": ("fail|null|zero", "What becomes of the members that a short record lacks."),
     "c_file_header": ("NAME", "The struct at the start of each file."),
     "record_count": ("EXPR", "The number of raw records in each file."),
     "machine": ("NAME", "The machine that wrote the raw records."),

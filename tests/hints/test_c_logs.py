@@ -19,6 +19,8 @@ UNION = "struct r { unsigned char a; union { int b; float c; }; };"
 BY_ORDER = f"#ifdef __LITTLE_ENDIAN__\n#pragma pack(1)\n#endif\n{HEADER}"
 AFTER_MACROS = [f"{macro}\nvoid f(void);\n{HEADER}" for macro in ("PACK_BEGIN;", "PACK_BEGIN();")]
 ENUM = "enum e { ONE = 1 }; struct r { unsigned char a; enum e b; };"
+SIZED = "struct head { unsigned char size; }; struct r { unsigned char size, a, b; };"
+BY_SIZE = {"cFrame": "head", "cStruct": "r", "cLength": "size"}
 
 
 def read_log(header, data, text="", **options):
@@ -126,6 +128,16 @@ HINTS = [
         for pattern in (r"such as (\S+)", r" or (\S+),")
     ),
     Hint(read_versions, "json.dumps: (.*)", ROW, '{"v1/*": 5}'),
+    Hint(log(SIZED, b"\3\1\2\2\1", **BY_SIZE), r"cShortRecords=null", {"size": [3, 2], "a": [1, 1], "b": [2, None]}),
+    Hint(log(SIZED, b"\2\1", **BY_SIZE), r"cShortRecords=zero", {"size": [2], "a": [1], "b": [0]}),
+    Hint(log(SIZED, b"\4\1cc", **BY_SIZE, cTrailer=2), r"cShortRecords=null", {"size": [4], "a": [1], "b": [None]}),
+    Hint(log(SIZED, b"\3\1\2\4\1\2\3", **BY_SIZE), r"cShortRecords=null", {"size": [3, 4], "a": [1, 1], "b": [2, 2]}),
+    Hint(
+        log(SIZED, b"\7\3\1\2", cFileHeader="head", cTag="file.size", cStruct='{"1": "r"}'),
+        r"add the tag (\d+)",
+        {"size": [3], "a": [1], "b": [2]},
+        remedy=r'cStruct={"\1": "r"}',
+    ),
     Hint(read_flights, r"ignoreCorruptFiles=\w+", [0, 1]),
 ]
 

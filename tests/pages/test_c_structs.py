@@ -31,5 +31,5 @@ def test_the_blocks_run(spark, tmp_path, monkeypatch) -> None:
             assert (ran.returncode, ran.stderr) == (0, "")
             assert following == ("text", ran.stdout)
         elif language == "python":  # Spark's processes have another working directory
-            example = re.sub(r'"(?=logs/|v1\.h)', f'"{tmp_path}/', text)
+            example = re.sub(r'"(?=logs/|v1\.h|fleet\.h|uploads|checkpoint"|samples")', f'"{tmp_path}/', text)
             run_examples([(language, example), following], names)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -57,6 +58,10 @@ class BatchMaker:
         self._forbids_nulls = forbids_nulls(self._data_schema)
         self._needs_places = plan.selection.metadata_column is not None
         self._lanes: dict[int, Lane] = {}
+        structs = () if part.raw is None else part.raw.structs
+        padded = [struct.size for struct in structs if struct.short_records and plan.selection.has(struct.format)]
+        self._max_step = max(plan.limits.most_bytes // max(padded), 1) if padded else sys.maxsize
+        """How many entries are decoded at once, since short records grow to the size of their struct."""
 
     def chunk_to_batches(self, chunk: Chunk) -> Iterator[pa.RecordBatch]:
         """The rows of a chunk: one batch, or several if the records exceed the size of one."""
@@ -65,7 +70,7 @@ class BatchMaker:
             return
         first, step = 0, len(chunk.positions)
         while first < len(chunk.positions):
-            stop = min(first + step, len(chunk.positions))
+            stop = min(first + min(step, self._max_step), len(chunk.positions))
             if self._decoders.is_ordered:
                 # Programs that keep state see the records in order, whatever their formats are.
                 others = np.flatnonzero(chunk.formats[first:stop] != chunk.formats[first])

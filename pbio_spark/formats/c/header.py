@@ -10,7 +10,7 @@ from typing import Any, Literal, TypedDict
 from ecode.suggest import suggest_names
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.formats.c.unpacking import FlexibleArray, Unpacking
+from pbio_spark.formats.c.unpacking import FlexibleArray, ShortRecords, Unpacking
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.machine import MACHINES, Machine, machine_named
 from pbio_spark.storage.files import opened
@@ -52,6 +52,7 @@ class CStruct:
         chosen: those of `union_members` and `skip_fields` that it has.
         paths: of the members that were met, for suggestions.
         name: in the header.
+        short_records: how records are read that lack its last bytes; None if they are bad records.
         to_image: makes the record, in place of `unpacking`, of a message that no struct describes.
         plain_chars: the paths of the numbers of type `char`, whose sign depends on the machine.
         doubts: about the text of its header.
@@ -65,6 +66,7 @@ class CStruct:
     paths: tuple[str, ...]
     name: str
     flexible: FlexibleArray | None = None
+    short_records: ShortRecords | None = None
     to_image: Callable[[bytes], bytes] | None = None
     plain_chars: tuple[str, ...] = ()
     doubts: tuple[Doubt, ...] = ()

@@ -71,6 +71,27 @@ class ElementCount:
 
 
 @dataclass(frozen=True, slots=True)
+class NullMask:
+    """The bits at an offset in the format's record. Each is set if a record has fewer bytes than its `min_lengths`."""
+
+    offset: int
+    min_lengths: tuple[int, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class ShortRecords:
+    """How a record that is shorter than its struct is read: the missing bytes are zeros.
+
+    Attributes:
+        trailer: the bytes at the end of each record that are no member, and that `min_lengths` do not count.
+        masks: make the missing members null; empty if they are zero.
+    """
+
+    trailer: int
+    masks: tuple[NullMask, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class FlexibleArray:
     """The last member of a struct, which takes the rest of its record. In the format it is a dynamic array.
 

@@ -52,6 +52,7 @@ from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.partitions import FolderSpellings, partition_schema
 from pbio_spark.tables.files.planning import Split, pack
 from pbio_spark.tables.files.raw import list_with_layouts
+from pbio_spark.tables.files.record_lengths import RecordLengths
 from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.reader_types import ReaderTypes
@@ -127,6 +128,13 @@ class FileStream(Follower):
     def _catalogue(self) -> Catalogue:
         return options_to_catalogue(self._options)
 
+    @cached_property
+    def _lengths(self) -> RecordLengths:
+        """It begins with a sample of today's files, since an earlier run may have read those of an older version."""
+        lengths = RecordLengths(self._options)
+        lengths.check((file, 0) for file in sample_files(self._list_files()))
+        return lengths
+
     def initial_offset(self) -> Offset:
         return progress_to_json(Progress())
 
@@ -196,6 +204,8 @@ class FileStream(Follower):
                 error.hint = "the record was renamed: add its name to formatName, or a restarted stream leaves it out"
                 raise error
         splits = [self._split(*place) for place in self._follower.places(progress, is_latest=is_latest)]
+        if any(split.file.raw and split.file.raw.length_checks for split in splits):
+            self._lengths.check((replace(split.stat.file, version=split.file.version), split.start) for split in splits)
         opener = _Finder(self._paths, self._options).open
         read = partial(read_splits, options=self._options, opener=opener, is_stream=True)
         groups = pack(splits, self._options)

@@ -27,6 +27,7 @@ class ReadOptions(TypedDict, total=False):
     cTag: str | None
     cChecksum: Mapping[str, Any] | str | None
     cTrailer: int | str | None
+    cShortRecords: Literal["fail", "null", "zero"] | None
     cFileHeader: str | None
     recordCount: int | str | None
     cIncludePath: Sequence[str] | None

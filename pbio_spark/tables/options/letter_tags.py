@@ -41,9 +41,16 @@ def with_letter_tags(options: Mapping[str, Any], header: CHeader) -> Mapping[str
 
 def _find_tag_member(path: str, options: Mapping[str, Any], header: CHeader) -> CField | None:
     """Return the member that `cTag` names, or None for any other expression."""
-    if "c_frame" not in options:
-        return None
-    return find_member(header_to_declared(replace(header, struct=options["c_frame"])).record, path)
+
+    def find(option: str, path: str) -> CField | None:
+        if option not in options:
+            return None
+        return find_member(header_to_declared(replace(header, struct=options[option])).record, path)
+
+    first, _, rest = path.partition(".")
+    if first.strip() == "file" and find("c_frame", "file") is None:
+        return find("c_file_header", rest)
+    return find("c_frame", path)
 
 
 def _to_array_tag(tag: int | str, path: str, size: int) -> int:

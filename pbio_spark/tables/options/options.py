@@ -170,14 +170,23 @@ class Options:
         values.size_from_zero,
         None,
         *READS,
-        doc="The bytes at the end of a record that no array takes; by default those of a checksum there. "
+        doc="The bytes at the end of a record that no array takes, and with `cShortRecords` no member; by default "
+        "those of a checksum there. "
         "Without `cLength`, they follow the struct.",
+    )
+    c_short_records: Literal["fail", "null", "zero"] = option(
+        values.one_of("fail", "null", "zero"),
+        "fail",
+        *READS,
+        doc="What becomes of [a record that is shorter than its struct](c-logs.md#short-records) by `cLength`: a bad "
+        "record; one whose missing members are null; or one whose missing bytes are zeros, as in MAVLink 2.",
     )
     c_file_header: str | None = option(
         values.text,
         None,
         *READS,
-        doc="The struct at the start of each file. `skipBytes` and `recordCount` may be expressions over its members.",
+        doc="The struct at the start of each file. `skipBytes` and `recordCount` may be expressions over its members, "
+        "and `cTag`, `cLength` and `cSync` may [read them](c-logs.md#the-files-header) as `file.version`.",
     )
     record_count: int | str | None = option(
         values.count_or_expression,

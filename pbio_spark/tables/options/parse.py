@@ -84,6 +84,7 @@ OF_FILES = frozenset(
 OF_RAW = (
     *("c_struct", "c_include_path", "c_defines", "c_union_members", "c_skip_fields", "c_enums_as", "skip_bytes"),
     *("c_frame", "c_sync", "c_length", "c_tag", "c_checksum", "c_trailer", "c_file_header", "record_count"),
+    "c_short_records",
 )
 """The options that need `cHeader`."""
 

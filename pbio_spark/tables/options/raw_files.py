@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 OF_HEADERS = (
     *("cHeader", "cStruct", "machine", "skipBytes"),
     *("cIncludePath", "cDefines", "cUnionMembers", "cSkipFields", "cEnumsAs"),
-    *("cFrame", "cSync", "cLength", "cTag", "cChecksum", "cTrailer", "cFileHeader", "recordCount"),
+    *("cFrame", "cSync", "cLength", "cTag", "cChecksum", "cTrailer", "cShortRecords", "cFileHeader", "recordCount"),
 )
 """The options that describe raw records, each of which a pattern may have for itself."""
 

@@ -10,10 +10,13 @@ from typing import Any, NoReturn
 
 from ecode.types import Basic
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.walking.raw import Framing, RawLayout, StructChoice
+from pbio_spark.engine.reading.walking.raw import Framing, LengthCheck, RawLayout, StructChoice
 from pbio_spark.formats.c.constants import with_constants
 from pbio_spark.formats.c.header import CHeader, CStruct
+from pbio_spark.formats.c.members import find_member_ends
+from pbio_spark.formats.c.null_masks import with_null_masks
 from pbio_spark.formats.c.structs import header_to_struct
+from pbio_spark.formats.c.unpacking import ShortRecords
 from pbio_spark.tables.options.letter_tags import with_letter_tags
 
 _EXPRESSIONS = {"c_sync": "cSync", "c_length": "cLength", "c_tag": "cTag"}
@@ -41,18 +44,59 @@ def options_to_layout(header: CHeader, options: Mapping[str, Any], name: str | N
         header_to_struct(replace(as_numbers, struct=options[option])) if option in options else None
         for option in ("c_frame", "c_file_header")
     )
-    checksum = options.get("c_checksum")
-    trailer = options.get("c_trailer", max(-checksum.place, 0) if checksum else 0)
-    structs = [
-        replace(own, flexible=replace(own.flexible, trailer=trailer)) if own.flexible else own for own in structs
-    ]
-    taken = [*structs, *filter(None, (frame, top))]
+    structs = [_with_trailer(struct, options) for struct in structs]
     if top is None:
         framing = _framing(header, dict(enumerate(structs)), frame, None, options)
-        return RawLayout(
-            tuple(structs), options.get("skip_bytes") or 0, options.get("record_count"), None, framing
-        ), taken
-    return _with_file_header(header, structs, frame, top, options), taken
+        skip = options.get("skip_bytes") or 0
+        layout = RawLayout(tuple(structs), skip, options.get("record_count"), framing=framing)
+    else:
+        layout = _with_file_header(header, structs, frame, top, options)
+    checks = tuple(_make_length_check(struct, frame, options) for struct in structs)
+    if options.get("c_short_records") == "null":  # only now, since expressions read the structs without masks
+        structs = [with_null_masks(struct, header.machine) for struct in structs]
+    layout = replace(layout, structs=tuple(structs), length_checks=checks if any(checks) else ())
+    return layout, [*structs, *filter(None, (frame, top))]
+
+
+def _allows_short(options: Mapping[str, Any]) -> bool:
+    return bool(options.get("c_short_records", "fail") != "fail")
+
+
+def _measure_trailer(options: Mapping[str, Any]) -> int:
+    """The bytes at the end of a record that belong to `cTrailer` or `cChecksum`."""
+    checksum = options.get("c_checksum")
+    return int(max(options.get("c_trailer", 0), -checksum.place if checksum else 0))
+
+
+def _with_trailer(struct: CStruct, options: Mapping[str, Any]) -> CStruct:
+    """The struct with what it must know of the ends of its records."""
+    trailer = _measure_trailer(options)
+    if _allows_short(options):
+        struct = replace(struct, short_records=ShortRecords(trailer))
+    else:
+        trailer = options.get("c_trailer", trailer)
+    return replace(struct, flexible=struct.flexible and replace(struct.flexible, trailer=trailer))
+
+
+def _measure_frame(struct: CStruct, frame: CStruct | None, options: Mapping[str, Any]) -> int:
+    """The bytes that the walk needs of each record: those of `cFrame`, or else those that expressions read."""
+    from pbio_spark.engine.reading.walking.raw_expressions import measure_frame
+
+    return frame.size if frame else measure_frame(struct, (options.get(key, "") for key in _EXPRESSIONS))
+
+
+def _make_length_check(struct: CStruct, frame: CStruct | None, options: Mapping[str, Any]) -> LengthCheck | None:
+    """None if the struct is meant for records of several lengths, or has no more than their frame."""
+    if "c_length" not in options or _allows_short(options) or struct.flexible is not None:
+        return None
+    ends = find_member_ends(struct)
+    last = max(ends, key=ends.__getitem__)
+    if ends[last] <= _measure_frame(struct, frame, options):
+        return None
+    checksum = options.get("c_checksum")
+    after_checksum = max(-checksum.place - checksum.width // 8, 0) if checksum else 0
+    trailer = _measure_trailer(options)
+    return LengthCheck(struct.name, struct.format.id, struct.size, last, ends[last], trailer, after_checksum)
 
 
 def _with_file_header(
@@ -145,7 +189,9 @@ def _framing(
     from pbio_spark.engine.reading.walking.raw_expressions import Operands
     from pbio_spark.engine.reading.walking.raw_walk import compile_framing
 
-    frame = frame or structs[min(structs)]
+    first = structs[min(structs)]
+    frame_size = _measure_frame(first, frame, options) if _allows_short(options) else (frame or first).size
+    frame = frame or first
     for struct in structs.values():
         if struct.size < max(frame.size, 1):
             reason = f"{struct.name} has {struct.size} bytes, fewer than the frame"
@@ -161,7 +207,7 @@ def _framing(
     }
     checksum, trailer = options.get("c_checksum"), options.get("c_trailer", 0)
     operands, tags = Operands(frame, top), _number_tags(options)
-    return compile_framing(operands, frame.size, structs, tags, expressions, checksum, trailer)
+    return compile_framing(operands, frame_size, structs, tags, expressions, checksum, trailer)
 
 
 def _check(options: Mapping[str, Any]) -> None:
@@ -174,6 +220,9 @@ def _check(options: Mapping[str, Any]) -> None:
         _refuse("option 'cTag' needs cFrame", hint)
     if "c_frame" in options and not _EXPRESSIONS.keys() & options.keys():
         _refuse("option 'cFrame' needs cSync, cLength or cTag", "give expressions over its members, or leave it out")
+    if _allows_short(options) and "c_length" not in options:
+        hint = "give the length of a record, by its frame or by the file's header; or leave the option out"
+        _refuse("option 'cShortRecords' needs cLength", hint)
     for key, option in (("skip_bytes", "skipBytes"), ("record_count", "recordCount")):
         if isinstance(options.get(key), str) and "c_file_header" not in options:
             reason = f"option {option!r} cannot be {options[key][:80]!r} without cFileHeader"

@@ -130,6 +130,12 @@ READS = {
     "cFileHeader": ("r", "raw", {"cHeader": BYTE}, {"n": [1]}),
     "cSync": ("n == 1", "raw", {"cHeader": BYTE, "mode": "DROPMALFORMED"}, {"n": [1]}),
     "cTrailer": (1, "raw", {"cHeader": BYTE, "cSync": "n < 2"}, {"n": [0]}),
+    "cShortRecords": (
+        "null",
+        "raw",
+        {"cHeader": "struct r { int8_t n, m; };", "cLength": "1"},
+        {"n": [0, 1], "m": [None, None]},
+    ),
     "cChecksum": ({"algorithm": "xor", "width": 8}, "raw", {"cHeader": BYTE, "cLength": "2"}, "PBIO_BAD_ITEM"),
     "cLength": ("2", "raw", {"cHeader": BYTE}, {"n": [0]}),
     "cTag": ("n", "raw", {"cHeader": BYTE, "cStruct": {1: "r"}, "cFrame": "r", "cLength": "1"}, {"n": [1]}),

@@ -36,6 +36,10 @@ _MANY_RECORDS = 16
 SIZE_HINT = "check the packing of the struct (#pragma pack, packed), machine and skipBytes"
 SHAPE_HINT = "a file with a trailer needs recordCount, and one with several kinds of record cFrame"
 JUNK_HINT = "check cSync, cLength, cTag, cChecksum and the frame's packing; mode=DROPMALFORMED passes over such bytes"
+SHORT_HINT = (
+    "if members were only appended, declare the newest struct and give cShortRecords=null; "
+    "or, if the sender drops trailing zeros, give cShortRecords=zero"
+)
 TAIL_HINT = "truncatedTail=ignore reads the whole records"
 """Only for files whose ends are known not to pass for records."""
 SCRATCH = 64
@@ -109,6 +113,26 @@ class Framing:
 
 
 @dataclass(frozen=True, slots=True)
+class LengthCheck:
+    """What the lengths of the records of a struct are compared with, to find out whether it is the wrong one.
+
+    Attributes:
+        format_id: tells apart the structs of one name.
+        members_end: the offset after `last_member`, which is less than `size` if padding follows.
+        trailer: the bytes of a checksum or trailer at the end of a record.
+        after_checksum: how many of these follow the checksum.
+    """
+
+    name: str
+    format_id: bytes
+    size: int
+    last_member: str
+    members_end: int
+    trailer: int
+    after_checksum: int
+
+
+@dataclass(frozen=True, slots=True)
 class RawLayout:
     """What a file of raw records holds, or a binary value with one.
 
@@ -119,6 +143,7 @@ class RawLayout:
         header: gives the other attributes for each file; see `of_file`.
         number: of the struct that all records have, if there is no `framing`.
         unknown_tag: what the header of a file says, if that chooses no struct.
+        length_checks: for each struct, unless there are none; None for one that fits records of any length.
     """
 
     structs: Sequence[CStruct]
@@ -128,6 +153,7 @@ class RawLayout:
     framing: Framing | None = None
     number: int = 0
     unknown_tag: int | None = None
+    length_checks: tuple[LengthCheck | None, ...] = ()
 
     @property
     def formats(self) -> tuple[Format, ...]:
@@ -229,19 +255,15 @@ class RawLayout:
             return junk_to_error(len(record), self.framing.hint if self.framing else JUNK_HINT)
         struct = self.structs[number]
         form = struct.format
-        if not status and (overcounted := explain_count(struct, record)) is not None:
-            return overcounted
+        if not status and self.framing is not None:
+            return explain_count(struct, record) or _explain_length(struct, len(record))
         if not status:  # no kernel has seen it
             skipped = f" after the {self.skip} of skipBytes" if self.skip else ""
             reason = f"the value has {len(record)} bytes, but the record has {struct.size}{skipped}"
-            if self.framing is not None:
-                reason = f"the record has {len(record)} bytes by cLength, but its struct has {struct.size}"
-                reason += (
-                    f" and its trailer {trailer}" if (trailer := struct.flexible and struct.flexible.trailer) else ""
-                )
             return PbioError("PBIO_BAD_RECORD", reason, format=form.name, hint=SIZE_HINT)
         data = np.frombuffer(record if self.framing else record[-struct.size :], np.uint8)
-        edges = address_of(data) + np.array([0, len(data) if struct.flexible or struct.to_image else struct.size])
+        has_own_length = struct.flexible or struct.short_records or struct.to_image
+        edges = address_of(data) + np.array([0, len(data) if has_own_length else struct.size])
         memory, starts, ends = unpack_structs(struct, data, edges[:1], edges[1:])
         image = memory[: ends[0] - starts[0]].tobytes()
         error = explain(header_to_bytes(form, len(image)) + image, form, plan, status, encoding, "", 0)
@@ -250,6 +272,20 @@ class RawLayout:
             error.hint = "cEnumsAs=number reads the numbers"
         error.hint = f"{error.hint}; if the record should be valid, {SIZE_HINT}"
         return error
+
+
+def _explain_length(struct: CStruct, length: int) -> PbioError:
+    """The error of a record of a framed log that is too short."""
+    reason = f"the record has {length} bytes by cLength"
+    if struct.short_records is not None:
+        reason += f", too few for its frame and a trailer of {struct.short_records.trailer}"
+        hint = "check cLength, cChecksum and cTrailer"
+    else:
+        reason += f", but its struct has {struct.size}"
+        if struct.flexible is not None and struct.flexible.trailer:
+            reason += f" and its trailer {struct.flexible.trailer}"
+        hint = SIZE_HINT if struct.to_image else f"{SIZE_HINT}; or, {SHORT_HINT}"
+    return PbioError("PBIO_BAD_RECORD", reason, format=struct.format.name, hint=hint)
 
 
 def junk_to_error(size: int, hint: str = JUNK_HINT) -> PbioError:

@@ -6,7 +6,7 @@ The functions read the struct where it lies in a file, bit fields included.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import NoReturn
 
@@ -23,10 +23,12 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import number_at
 from pbio_spark.engine.reading.walking.raw import FILE_HEADER, SCRATCH, FileHeader
 from pbio_spark.formats.c.header import CStruct
-from pbio_spark.formats.c.unpacking import BitField, ByteCopy, Nested, Unpacking
+from pbio_spark.formats.c.members import find_member_ends, has_place, locate_member
+from pbio_spark.formats.c.unpacking import BitField, Unpacking
 
 _STRUCT, _FILE = "members", "file"
 _WORD = re.compile(r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|\.\s*\w+|\w+""")
+_PATH = re.compile(r"(?<![\w.'])\w+(?:\s*\.\s*\w+)*")
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +86,13 @@ def compile_file_header(struct: CStruct, of_header: Mapping[str, str], of_record
     return FileHeader(struct.name, struct.size, compile_kernel(source), options)
 
 
+def measure_frame(struct: CStruct, expressions: Iterable[str]) -> int:
+    """How many bytes of a struct hold its first member and all members that some expressions read."""
+    paths = {re.sub(r"\s", "", path) for text in expressions for path in _PATH.findall(text)}
+    ends = find_member_ends(struct)
+    return max([min(ends.values(), default=1), *(ends[path] for path in paths & ends.keys())])
+
+
 def find_constant(operands: Operands, text: str) -> int | None:
     """The value of an expression that is the same for all records."""
     result = _to_result(operands, text)
@@ -115,7 +124,7 @@ def _to_program(operands: Operands, text: str) -> ecode.Program:
 
 
 def _list_members(struct: CStruct) -> list[str]:
-    return [field.name for field in struct.format.record.fields if not (field.notes.hidden or _is_open(field))]
+    return [field.name for field in struct.format.record.fields if has_place(field)]
 
 
 def _suggest_operands(operands: Operands, text: str) -> str:
@@ -157,10 +166,6 @@ def _to_function(operands: Operands, option: str, text: str) -> str:
     return f"{function}@within\ndef {option}(at, scratch):\n    return {call} < {FIRST_TRAP}\n\n\n"
 
 
-def _is_open(field: Field) -> bool:
-    return isinstance(field.type, Array) and field.type.is_dynamic
-
-
 class _Result:
     """The sink of an expression's value."""
 
@@ -170,13 +175,7 @@ class _Result:
 
 @dataclass(frozen=True, slots=True)
 class _Site:
-    """A member in the bytes of a struct.
-
-    Attributes:
-        size: of one element there.
-        unpacking: of a struct, or of a number in the other byte order; None if it lies as in the format.
-        bits: if it is a bit field of the struct at the address.
-    """
+    """A member in the bytes of a struct, as a `MemberPlace` at an address."""
 
     type: Type
     address: str
@@ -199,15 +198,8 @@ class _StructBinding:
     def field(self, emitter: Emitter, site: _Site, field: Field) -> _Site:
         assert isinstance(site.type, Ref)
         laid = next(member for member in self._layouts[site.type.name].fields if member.name == field.name)
-        for step in () if site.unpacking is None else site.unpacking.steps:
-            match step:
-                case ByteCopy(source, target, size) if target <= laid.offset < target + size:
-                    return _Site(field.type, f"{site.address} + {source + laid.offset - target}", laid.size)
-                case BitField() if step.target == laid.offset:
-                    return _Site(field.type, site.address, laid.size, bits=step)
-                case Nested(source, target, _, inner) if target == laid.offset:
-                    return _Site(field.type, f"{site.address} + {source}", inner.size, inner)
-        return _Site(field.type, f"{site.address} + {laid.offset}", laid.size)
+        place = locate_member(laid, site.unpacking)
+        return _Site(field.type, f"{site.address} + {place.offset}", place.size, place.unpacking, place.bits)
 
     def element(self, emitter: Emitter, site: _Site, array: Array, index: str) -> _Site:
         return replace(site, type=array.element, address=f"{site.address} + {site.size} * ({index})")

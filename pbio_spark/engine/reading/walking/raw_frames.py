@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from enum import IntEnum
 from functools import cached_property
+from io import BytesIO
 from typing import BinaryIO
 
 import numpy as np
@@ -122,6 +123,15 @@ class FrameChunker:
                 boundary = chunk.offset + int(chunk.ends[records[-1]]) - address_of(chunk.data)
         return boundary
 
+    def find_lengths(self, size: int, *, is_lost: bool) -> set[tuple[int, int]]:
+        """The numbers of the structs and the lengths of the valid records in the first bytes of the source."""
+        self.is_growing = self._has_warned = True  # the last record may be cut, and the file's task will warn
+        found: set[tuple[int, int]] = set()
+        for chunk in self._walk(0, size, size, self._layout.records, is_lost=is_lost):
+            keys = ((chunk.ends - chunk.starts) * len(self.formats) + chunk.formats)[chunk.is_valid]
+            found.update((key % len(self.formats), key // len(self.formats)) for key in np.unique(keys).tolist())
+        return found
+
     def _walk(self, offset: int, stop: int, bound: int, most: int | None, *, is_lost: bool = False) -> Iterator[Chunk]:
         """At most so many entries that begin before `stop`, by the bytes before `bound`."""
         framing, limits = self._layout.framing, self._limits
@@ -160,3 +170,27 @@ class FrameChunker:
             if count:
                 places = positions[:count], positions[:count] + address_of(buffer), ends[:count]
                 yield Chunk(buffer[:length], offset, *places, formats[:count], are_valid[:count], 0)
+
+
+def sample_lengths(source: BinaryIO, layout: RawLayout, start: int, end: int | None, size: int) -> set[tuple[int, int]]:
+    """The numbers of the structs and the lengths of the records in so many bytes at each end of a part of a file.
+
+    Args:
+        layout: as `RawLayout.of_file` gives it.
+        start: the start of a record, or 0.
+        end: None if only the start can be read quickly.
+    """
+
+    def sample(offset: int, size: int, *, is_lost: bool) -> set[tuple[int, int]]:
+        source.seek(offset)
+        data = source.read(size)
+        return FrameChunker(BytesIO(data), "", layout, BatchLimits()).find_lengths(len(data), is_lost=is_lost)
+
+    assert layout.framing is not None
+    start = max(start, layout.skip)
+    if end is not None and end - start <= 2 * size:
+        return sample(start, max(end - start, 0), is_lost=False)
+    found = sample(start, size, is_lost=False)
+    if end is not None and layout.framing.has_sync and not layout.framing.step and layout.records is None:
+        found |= sample(end - size, size, is_lost=True)
+    return found

@@ -11,6 +11,7 @@ import numpy.typing as npt
 from ecode.native.table import address_of
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.chunks import Chunk
+from pbio_spark.engine.reading.walking.raw_short import fill_masks, pad_records
 from pbio_spark.formats.c.header import CStruct
 from pbio_spark.formats.c.unpacking import BitField, ByteCopy, ElementCount, Nested, Unpacking
 from pbio_spark.formats.machine import ByteOrder
@@ -21,6 +22,15 @@ Int64s: TypeAlias = npt.NDArray[np.int64]
 
 def unpack_structs(struct: CStruct, data: Bytes, starts: Int64s, ends: Int64s) -> tuple[Bytes, Int64s, Int64s]:
     """Memory with records of a struct's format, and where they start and end, for ascending addresses in `data`."""
+    memory, firsts, lasts = _unpack_whole(struct, *pad_records(struct, data, starts, ends))
+    if struct.short_records is not None and struct.short_records.masks:
+        assert struct.unpacking is not None
+        records = memory[: len(starts) * struct.unpacking.length].reshape(len(starts), -1)
+        fill_masks(struct.short_records, records, ends - starts)
+    return memory, firsts, lasts
+
+
+def _unpack_whole(struct: CStruct, data: Bytes, starts: Int64s, ends: Int64s) -> tuple[Bytes, Int64s, Int64s]:
     unpacking, flexible, order = struct.unpacking, struct.flexible, struct.format.byte_order
     if struct.to_image is not None:
         spans = zip(starts - address_of(data), ends - address_of(data), strict=True)
@@ -71,18 +81,30 @@ def reject_overcounted(structs: Sequence[CStruct], chunk: Chunk) -> None:
             continue
         entries = np.flatnonzero((chunk.formats == number) & chunk.is_valid)
         if len(entries):
-            room = chunk.ends[entries] - chunk.starts[entries] - struct.size - struct.flexible.trailer
-            counts = read_counts(struct.flexible.counted_by, chunk.data, chunk.positions[entries])
-            chunk.is_valid[entries] = counts <= room // struct.flexible.size
+            counts, room = _measure_array(struct, chunk.data, chunk.starts[entries], chunk.ends[entries])
+            chunk.is_valid[entries] = counts <= room
+
+
+def _measure_array(struct: CStruct, data: Bytes, starts: Int64s, ends: Int64s) -> tuple[Int64s, Int64s]:
+    """Return how many elements `counted_by` announces in each record, and how many the record has room for."""
+    flexible = struct.flexible
+    assert flexible is not None
+    assert flexible.counted_by is not None
+    data, starts, ends = pad_records(struct, data, starts, ends)
+    room = (ends - starts - struct.size - flexible.trailer) // flexible.size
+    return read_counts(flexible.counted_by, data, starts - address_of(data)), room
 
 
 def explain_count(struct: CStruct, record: bytes) -> PbioError | None:
     """Return the error of a record that `reject_overcounted` has marked, and None for any other."""
     flexible = struct.flexible
-    if flexible is None or flexible.counted_by is None or len(record) < struct.size + flexible.trailer:
+    if flexible is None or flexible.counted_by is None:
         return None
-    room = (len(record) - struct.size - flexible.trailer) // flexible.size
-    (count,) = read_counts(flexible.counted_by, np.frombuffer(record, np.uint8), np.zeros(1, np.int64))
+    if len(record) < flexible.trailer + (0 if struct.short_records else struct.size):
+        return None
+    data = np.frombuffer(record, np.uint8)
+    edges = address_of(data) + np.array([0, len(data)])
+    (count,), (room,) = _measure_array(struct, data, edges[:1], edges[1:])
     reason = f"{flexible.counted_by.path} is {count}, but the record's {len(record)} bytes hold only {room} elements"
     hint = "check cLength, cTrailer and the member that counted_by names; or mode=DROPMALFORMED leaves the record out"
     return PbioError("PBIO_BAD_RECORD", reason, format=struct.format.name, hint=hint) if count > room else None

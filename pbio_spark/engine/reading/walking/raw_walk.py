@@ -344,10 +344,10 @@ def _measure(
 
     def choose(number: int) -> str:
         struct = structs[number]
-        least = struct.size + (struct.flexible.trailer if struct.flexible else trailer * ("cLength" not in expressions))
-        return (
-            f"number = {number}; least = {least}; most = {LONGEST if struct.flexible else least + max(SPARE, trailer)}"
-        )
+        whole = struct.size + (struct.flexible.trailer if struct.flexible else trailer * ("cLength" not in expressions))
+        least = whole if struct.short_records is None else f"FRAME + {struct.short_records.trailer}"
+        most = LONGEST if struct.flexible else whole + max(SPARE, trailer)
+        return f"number = {number}; least = {least}; whole = {whole}; most = {most}"
 
     is_synced = "cSync(at, scratch) and load_int64(scratch) != 0" if "cSync" in expressions else "True"
     lines = ["@within", "def is_synced(at, scratch):", f"    return {is_synced}", "", ""]
@@ -355,14 +355,14 @@ def _measure(
     lines += ["    if not is_synced(at, scratch):", "        return 0"]
     if "cTag" in expressions:
         lines += ["    if not cTag(at, scratch):", "        return 0", "    tag = load_int64(scratch)"]
-        lines += [f"    number = {OTHER_TAG}; least = 0; most = 0"]
+        lines += [f"    number = {OTHER_TAG}; least = 0; whole = 0; most = 0"]
         lines += [f"    if tag == {tag}: {choose(number)}" for tag, number in tags.items()]
         lines += ["    points = 1 if number < 0 else 2"]
     else:
         lines += [f"    {choose(min(structs))}", "    points = 1"]
     if "cLength" in expressions:
         lines += ["    if not cLength(at, scratch):", "        return 0", "    size = load_int64(scratch)"]
-        lines += ["    points += 1 if points == 2 and least <= size <= most else 0"]
+        lines += ["    points += 1 if points == 2 and whole <= size <= most else 0"]
     else:
         lines += ["    size = least"]
     results = ((NUMBER, "number"), (POINTS, "points"), (LEAST, "least"), (MOST, "most"))

@@ -1,0 +1,96 @@
+"""The doubt that a struct is not the one of its records, which the lengths in samples of a framed log can raise.
+
+Say that a struct has 16 bytes and the checksum 2.
+
+| lengths of the records | what that suggests |
+| --- | --- |
+| 18, or 16 | nothing: the struct ends before the checksum, or declares it |
+| 24 and 30 | nothing: the struct declares the first members of every record |
+| 17 | the last member is a byte of the checksum |
+| 18 and 24 | two versions, of which the longer one may have its members at other places |
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from contextlib import suppress
+
+from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.walking.raw import SHORT_HINT, LengthCheck
+from pbio_spark.engine.reading.walking.raw_frames import sample_lengths
+from pbio_spark.storage.compressed import Decompressed
+from pbio_spark.storage.files import opened
+from pbio_spark.storage.pool import at_once
+from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.tables.options.options import Options
+from pbio_spark.tables.query.schema import is_wanted
+
+SAMPLE = 32 << 10
+"""How many bytes are sampled at each end of a file, unless its structs are large."""
+
+_APPENDED = "if members were only appended, declare the newest struct and give cShortRecords=null"
+_OWN_STRUCTS = "or give each version its own struct, with cTag or with patterns in cHeader"
+
+
+class RecordLengths:
+    """The lengths that a query has met for each struct. It reports one doubt for a struct at most."""
+
+    def __init__(self, options: Options) -> None:
+        self._options = options
+        self._files: dict[LengthCheck, dict[int, str]] = {}
+        """For each length, the first file that had it."""
+        self._doubted: set[LengthCheck] = set()
+
+    def check(self, parts: Iterable[tuple[ListedFile, int]]) -> None:
+        """Sample files, each from a place where a record starts, or from 0. Raises the doubt if the query is strict."""
+        parts = [(file, start) for file, start in parts if self._list_checks(file)]
+        is_remote = any("://" in file.path for file, _ in parts)
+        samples = at_once(self._sample, parts) if is_remote else map(self._sample, parts)
+        for (file, _), sample in zip(parts, samples, strict=True):
+            for check, length in sample:
+                self._files.setdefault(check, {}).setdefault(length, file.path)
+        for check, files in self._files.items():
+            if check not in self._doubted and (found := _find_doubt(check, files)) is not None:
+                doubt, path = found
+                report_doubt(doubt, self._options.strict, place=path)
+                self._doubted.add(check)
+
+    def _list_checks(self, file: ListedFile) -> dict[int, LengthCheck]:
+        """The checks of the structs that the query reads, by the numbers of these."""
+        if file.raw is None:
+            return {}
+        pairs = enumerate(zip(file.raw.length_checks, file.raw.formats, strict=False))
+        return {number: check for number, (check, form) in pairs if check and is_wanted(form, self._options)}
+
+    def _sample(self, part: tuple[ListedFile, int]) -> list[tuple[LengthCheck, int]]:
+        """The lengths at both ends of a part; in a compressed file, at its start. Errors are left to its task."""
+        file, start = part
+        assert file.raw is not None
+        checks = self._list_checks(file)
+        size = max(SAMPLE, *(4 * check.size for check in checks.values()))
+        with suppress(PbioError, OSError), opened(file.path) as source:
+            end = None if isinstance(source, Decompressed) else file.size
+            found = sample_lengths(source, file.raw.of_file(source, file.path), start, end, size)
+            return [(checks[number], length) for number, length in found if number in checks]
+        return []
+
+
+def _find_doubt(check: LengthCheck, files: dict[int, str]) -> tuple[Doubt, str] | None:
+    """The doubt about a struct whose records have some lengths, and a file that shows its cause."""
+    lengths = sorted(files)
+    for length in lengths:
+        if length - check.trailer < check.members_end < length - check.after_checksum:
+            reason = (
+                f"{check.name} ends inside the checksum or trailer of records of {length} bytes, so "
+                f"{check.last_member} is read from that"
+            )
+            return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, f"{SHORT_HINT}; {_OWN_STRUCTS}", is_new=True), files[length]
+    filled = [length for length in lengths[:-1] if {length, length - check.trailer} & {check.size, check.members_end}]
+    if not filled:
+        return None
+    reason = (
+        f"{check.name} exactly fills records of {filled[0]} bytes, but others have {lengths[-1]}: they may be of "
+        "another version, whose members lie elsewhere"
+    )
+    return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, f"{_APPENDED}; {_OWN_STRUCTS}", is_new=True), files[lengths[-1]]

@@ -95,6 +95,22 @@ def test_letters_are_the_bytes_of_the_tag_in_the_order_of_the_file(log, member):
     assert table["code"].to_pylist() == list(range(300))
 
 
+def test_the_letters_of_a_file_s_header_choose_its_struct_and_digits_take_quotes(tmp_path):
+    header = "struct top { char magic[4]; }; struct one { short n; }; struct two { int n; };"
+    writer = """#include <stdio.h>
+    int main(int count, char **said) {
+        struct one one = {1};
+        struct two two = {2};
+        fwrite(said[1], sizeof(struct top), 1, stdout);
+        return !(*said[1] == 'L' ? fwrite(&one, sizeof one, 1, stdout) : fwrite(&two, sizeof two, 1, stdout));
+    }"""
+    for magic in ("LOG1", "2024"):
+        (tmp_path / f"{magic}.log").write_bytes(run(needed("gcc"), f"{header}\n{writer}", tmp_path, magic))
+    options = {"cHeader": header, "cFileHeader": "top", "cTag": "file.magic", "formatName": "one,two"}
+    table = pb.read_arrow(tmp_path / "*.log", **options, cStruct={"LOG1": "one", "'2024'": "two"})
+    assert table["n"].to_pylist() == [2, 1]
+
+
 def test_a_constant_takes_precedence_over_its_letters(log):
     header = "#define NOTE 0x5A524D23\n" + RADAR.replace("char type[4]", "uint32_t type")
     assert len(pb.read_arrow(log, **{**FRAMES, "cHeader": header, "cStruct": {"NOTE": "note"}})) == 300

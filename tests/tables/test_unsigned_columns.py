@@ -98,4 +98,4 @@ def test_spark_refuses_unsigned_and_takes_the_hinted_values(spark, log):
         from_pbio("value", "n INT", UNSIGNED)
     for kind, wanted in (("decimal", [TIME, LAST]), ("long", [TIME])):
         frame = spark.read.format("pbio").options(cHeader=HEADER, unsignedLongAs=kind, mode="DROPMALFORMED")
-        assert [row.time for row in frame.load(str(log), columns="time").collect()] == wanted
+        assert [row.time for row in frame.load(str(log), cSkipFields="marks").collect()] == wanted

@@ -155,7 +155,7 @@ def _tested(condition: Condition, column: pa.Array) -> pa.BooleanArray:
             return pc.invert((pc.less_equal if op == ">" else pc.less)(column, _constants(values, column.type)[0]))
         if op not in _COMPARISONS:
             column = pc.if_else(pc.is_nan(column), math.nan, pc.add(column, 0.0))
-            values = tuple(math.nan if math.isnan(value) else value + 0.0 for value in values)
+            values = tuple(math.nan if math.isnan(value) else value for value in values)
     constants = _constants(values, column.type)
     if op in _COMPARISONS:
         return pc.call_function(_COMPARISONS[op], [column, constants[0]])
@@ -170,6 +170,7 @@ def _constants(values: tuple[Any, ...], type_: pa.DataType) -> pa.Array:
     # `pa.array` imports pandas, which takes half as long as the rest of a small job.
     if pa.types.is_integer(type_) or pa.types.is_float64(type_):
         numbers = np.array(values, np.float64 if pa.types.is_float64(type_) else str(type_))
+        numbers += 0  # -0.0 becomes 0.0, since the cache takes the two for one key
         return pa.Array.from_buffers(type_, len(values), [None, pa.py_buffer(numbers)])
     is_decimal = pa.types.is_decimal(type_)
     return pa.array([Decimal(f"{value}e-{type_.scale}") for value in values] if is_decimal else values, type_)

@@ -234,3 +234,9 @@ def test_the_command_line(pbio, table, tmp_path):
     assert pbio("convert", table, "-o", tmp_path / "a.parquet", "--columns", "seq", "--predicate", "seq < 2").code == 0
     assert pq.read_table(tmp_path / "a.parquet").to_pydict() == {"seq": [0, 1]}
     assert "PBIO_UNKNOWN_COLUMN" in pbio("cat", table, "--predicate", "sek = 1").err
+
+
+def test_a_comparison_with_negative_zero_leaves_later_predicates_right(tmp_path):
+    pb.write(pa.table({"x": [0.0, 1.0]}), tmp_path / "t")
+    assert pb.read_arrow(tmp_path / "t", predicate="x <= '-0.0' or x > 0.5")["x"].to_pylist() == [0.0, 1.0]
+    assert pb.read_arrow(tmp_path / "t", predicate="x != '0.0'")["x"].to_pylist() == [1.0]

@@ -4,6 +4,7 @@ edits         how one record type becomes another
 names         what the names of two fields have in common
 renames       fields that may have changed only their names
 changes       the changes of fields, and what old readers lose by them
+moves         fields that go into another structure
 declared      the changes that a transform shows, with their `formulas`
 suggest       two record types -> the `changes` to start from
 complete      `changes` and E-code beside them -> a complete program

@@ -11,13 +11,14 @@ load: rescaled, load = busy / 100
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 
 from ecode.types import Record
 from morph.effects import Effect, Unwritten, find_exact_source
-from morph.evolution.changes import OF_MEANING, ChangeKind, FieldChange, field_changes, value_changes
+from morph.evolution.changes import OF_MEANING, ChangeKind, FieldChange, field_changes
 from morph.evolution.formulas import line_to_formula, program_to_formulas
+from morph.evolution.moves import find_successors, with_moves
 from morph.evolution.renames import known_renames
 from morph.meanings.frozen import GuessedLink, guess_links
 from morph.meanings.table import MeaningTable
@@ -39,7 +40,7 @@ def declared_changes(graph: TransformGraph, transform: Transform) -> tuple[Field
     table = MeaningTable(graph, {})
     origins = {link.path: origin for origin, link in links.items()}
     changes = field_changes(old, new, known_renames(graph, transform.target, transform.source))
-    changes = tuple(_move(changes, origins, old, new))
+    changes = tuple(with_moves(changes, origins, old, new))
     olds, news, successors = record_to_fields(old), record_to_fields(new), find_successors(changes, old, new)
     formulas: dict[Path, str] = {}
     meanings: list[FieldChange] = []
@@ -65,19 +66,6 @@ def declared_changes(graph: TransformGraph, transform: Transform) -> tuple[Field
     )
 
 
-def find_successors(changes: Iterable[FieldChange], old: Record, new: Record) -> dict[Path, Path]:
-    """For each field of the old type that the new one still has, its path there. Raises MORPH_TOO_COMPLEX."""
-    moves = {change.path: change for change in changes if change.kind in (ChangeKind.RENAMED, ChangeKind.REMOVED)}
-    news, successors = record_to_fields(new), dict[Path, Path]()
-    for path, field in record_to_fields(old).items():
-        later, around = moves[path].new if path in moves else field, successors.get(path[:-1], ())
-        if path in moves and moves[path].moved_to:
-            successors[path] = moves[path].moved_to
-        elif later is not None and len(around) == len(path) - 1 and (*around, later.name) in news:
-            successors[path] = (*around, later.name)
-    return successors
-
-
 def _is_line(table: MeaningTable, transform: Transform, origin: Path, link: GuessedLink) -> bool:
     """Whether the factor and the offset of a link say what the step does. A seeming copy must be shown to be one."""
     if math.isnan(link.factor):
@@ -95,21 +83,3 @@ def _list_operands(effect: Effect, new: Record) -> str:
     """A formula that only names what it reads."""
     visible = record_to_fields(new)
     return f"f({', '.join('.'.join(path) for path in visible if path in effect.sources)})"
-
-
-def _move(
-    changes: tuple[FieldChange, ...], origins: Mapping[Path, Path], old: Record, new: Record
-) -> Iterator[FieldChange]:
-    """The changes with the renames that types cannot show: into another structure, or to the name of another field."""
-    paired, olds, news = find_successors(changes, old, new), record_to_fields(old), record_to_fields(new)
-    moved = {path: origin for path, origin in origins.items() if paired.get(path) != origin}
-    taken = set(moved.values())
-    displaced = [path for path, later in paired.items() if later in taken and path not in moved]
-    freed = [paired[path] for path in moved if path in paired and paired[path] not in taken]
-    mistaken = {*moved, *displaced}
-    yield from (change for change in changes if change.path not in (mistaken if change.old else taken))
-    for path, origin in moved.items():
-        yield FieldChange(ChangeKind.RENAMED, path, olds[path], news[origin], moved_to=origin)
-        yield from value_changes(path, olds[path], news[origin])
-    yield from (FieldChange(ChangeKind.REMOVED, path, olds[path], None) for path in displaced)
-    yield from (FieldChange(ChangeKind.ADDED, path, None, news[path]) for path in freed)

@@ -14,13 +14,20 @@ from collections.abc import Mapping
 
 from ecode.types import Record
 from morph.evolution.changes import NO_RENAMES, ChangeKind, field_changes
+from morph.evolution.moves import Moves, guess_moves
 from morph.evolution.renames import Renames
 from morph.shortform.writer import ProgramDraft, Take
+from morph.units import record_to_fields
 
 
-def suggest_changes(old: Record, new: Record, renames: Renames = NO_RENAMES) -> dict[str, str | None]:
+def suggest_changes(
+    old: Record, new: Record, renames: Renames = NO_RENAMES, moves: Moves | None = None
+) -> dict[str, str | None]:
     """The renames that transforms show or that names and units suggest, and None for each old field that
     nothing else fills.
+
+    Args:
+        moves: the fields that are in another structure now; by default they are guessed from their names.
 
     Raises MORPH_TOO_COMPLEX.
     """
@@ -30,6 +37,9 @@ def suggest_changes(old: Record, new: Record, renames: Renames = NO_RENAMES) -> 
         if change.kind is ChangeKind.RENAMED and change.new is not None
     }
     sources = {path: tuple(names.get(path[: depth + 1], name) for depth, name in enumerate(path)) for path in names}
+    if moves is None:
+        moves = guess_moves(record_to_fields(old), record_to_fields(new), {*sources, *sources.values()})
+    sources |= moves
     draft = ProgramDraft(new, old, {path: Take(source) for path, source in sources.items()})
     return {".".join(path): None if path in draft.gaps else ".".join(sources[path]) for path in (*sources, *draft.gaps)}
 

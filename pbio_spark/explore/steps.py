@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING
 from ecode.types import Field, Record
 from morph import Lineage, MorphError, Transform, TransformGraph
 from morph.evolution.changes import OF_MEANING, ChangeKind, FieldChange, field_changes
-from morph.evolution.declared import declared_changes, find_successors
+from morph.evolution.declared import declared_changes
 from morph.evolution.lineages import Relative
+from morph.evolution.moves import find_successors
 from morph.evolution.renames import known_renames
 from morph.units import Path
 from pbio_spark.formats.type_names import TypeNames

@@ -13,6 +13,7 @@ from ecode.types import Basic, Kind, Ref
 from morph import Lineage, MorphError, Transform
 from morph.evolution.changes import field_changes
 from morph.evolution.lineages import Relative, history_to_lineage, labels_of
+from morph.evolution.moves import with_moves
 from morph.evolution.suggest import changes_to_json
 from morph.history import History
 from morph.twins import count_nullable
@@ -28,7 +29,13 @@ from pbio_spark.explore.evidence.findings import (
 )
 from pbio_spark.explore.evidence.profiles import ENOUGH, Profiles
 from pbio_spark.explore.evidence.samples import Profiler
-from pbio_spark.explore.evidence.suggestions import StepEntries, findings_to_renames, select_entry, steps_to_entries
+from pbio_spark.explore.evidence.suggestions import (
+    StepEntries,
+    findings_to_moves,
+    findings_to_renames,
+    select_entry,
+    steps_to_entries,
+)
 from pbio_spark.explore.inventory import Advance, Inventory
 from pbio_spark.explore.readings import Reading, readings_by
 from pbio_spark.explore.steps import VersionStep, families_of, steps_of
@@ -127,8 +134,10 @@ class FormatSurvey:
             if step.transform:
                 yield step
             else:
-                renames = findings_to_renames(step.records[0], findings := next(weighed))
-                yield replace(step, findings=findings, changes=field_changes(*step.records, renames))
+                findings = next(weighed)
+                changes = field_changes(*step.records, findings_to_renames(step.records[0], findings))
+                changes = tuple(with_moves(changes, findings_to_moves(findings), *step.records))
+                yield replace(step, findings=findings, changes=changes)
 
     def spell(self, version: Relative) -> object:
         """For `from` or `to`: its type, which also serves files without the version; its ID if that is ambiguous."""

@@ -10,8 +10,12 @@ from enum import StrEnum
 from itertools import product
 from statistics import median_low
 
+import numpy as np
+
 from morph.evolution.changes import is_alike
+from morph.evolution.moves import guess_moves
 from morph.evolution.names import ABBREVIATED, Words, compare_names, find_prefixes, split_name
+from morph.planning.columns import fold
 from morph.units import Path
 from pbio_spark.explore.evidence.profiles import VARIED, Profile, Profiles
 from pbio_spark.explore.evidence.scales import (
@@ -39,6 +43,7 @@ MOST_PAIRS = 40_000
 
 class FindingKind(StrEnum):
     RENAMED = "renamed"
+    SPLIT = "split"
     SCALED = "other scale"
     MARKER = "null marker"
     JUMP = "still jumps"
@@ -55,18 +60,26 @@ class Finding:
     evidence: str
     scale: Rescaling | None = None
     is_doubtful: bool = False
+    moved_to: Path = ()
 
     @property
     def new_path(self) -> Path:
-        return (*self.path[:-1], self.new.field.name)
+        return self.moved_to or (*self.path[:-1], self.new.field.name)
 
 
 def find_undeclared(old: Profiles, new: Profiles) -> list[Finding]:
     """Between two versions that no transform links."""
     pairs = {path: (old[path], new[path]) for path in old if path in new}
     renames = list(_doubt_by_values(list(_find_renames(old, new)), old, new))
+    moves = list(_find_moves(renames, old, new))
+    places = {move.path: move.moved_to for move in moves}
+    renames = [*_tell_splits([rename for rename in renames if rename.path not in places], old, new), *moves]
     pairs |= {rename.path: (rename.old, rename.new) for rename in renames if not rename.is_doubtful}
-    markers = (marker for path, pair in pairs.items() for marker in _find_marker(path, *pair))
+    markers = (
+        replace(marker, moved_to=places.get(path, ()))
+        for path, pair in pairs.items()
+        for marker in _find_marker(path, *pair)
+    )
     return [*renames, *_find_jumps(old, new, FindingKind.SCALED), *markers]
 
 
@@ -106,11 +119,11 @@ def compose_findings(old: Profiles, new: Profiles, between: Sequence[Finding]) -
                 last = finding.new_path
                 scales += [finding.scale] if finding.scale else []
         if last in new:
+            moved_to = () if last[:-1] == path[:-1] else last
             if (scale := compose_scales(scales)) or last != path:
-                yield Finding(
-                    FindingKind.SCALED if last == path else FindingKind.RENAMED, path, before, new[last], "", scale
-                )
-            yield from _find_marker(path, before, new[last])
+                kind = FindingKind.SCALED if last == path else FindingKind.RENAMED
+                yield Finding(kind, path, before, new[last], "", scale, moved_to=moved_to)
+            yield from (replace(marker, moved_to=moved_to) for marker in _find_marker(path, before, new[last]))
 
 
 def find_remaining_jumps(old: Profiles, transformed: Profiles) -> Iterator[Finding]:
@@ -186,6 +199,47 @@ def _doubt_by_values(renames: Sequence[Finding], old: Profiles, new: Profiles) -
         yield rename
 
 
+def _find_moves(renames: Sequence[Finding], old: Profiles, new: Profiles) -> Iterator[Finding]:
+    """A field that keeps its name in another structure, as `lat` in `gps.lat`, is weighed like any rename."""
+    renamed = {path for rename in renames if not rename.is_doubtful for path in (rename.path, rename.new_path)}
+    old_fields, new_fields = ({path: profile.field for path, profile in side.items()} for side in (old, new))
+    for path, new_path in guess_moves(old_fields, new_fields, renamed).items():
+        if weighed := _weigh_rename(path, new_path, old, new, set()):
+            _, move = weighed
+            yield replace(move, evidence=f"moved to {'.'.join(new_path)}; {move.evidence}", moved_to=new_path)
+
+
+def _tell_splits(renames: Sequence[Finding], old: Profiles, new: Profiles) -> Iterator[Finding]:
+    """`bytes` is not renamed to `bytes_in` if `bytes_out` is new too, and neither is clearly the old field."""
+    explained = {rename.new_path for rename in renames if not rename.is_doubtful}
+    added = [path for path in new if path not in old]
+    for rename in renames:
+        parts = [
+            path
+            for path in added
+            if path[:-1] == rename.path[:-1] and (path == rename.new_path or path not in explained)
+            if _extends_name(path[-1], rename.path[-1]) and is_alike(rename.old.field, new[path].field)
+        ]
+        is_part = len(parts) > 1 and rename.new_path in parts
+        if is_part and (rename.is_doubtful or _fits_sum_better(rename, [new[path] for path in parts])):
+            evidence = f"{' and '.join(map('.'.join, parts))} may each be a part of it"
+            yield replace(rename, kind=FindingKind.SPLIT, evidence=evidence, scale=None, is_doubtful=True)
+        else:
+            yield rename
+
+
+def _extends_name(longer: str, name: str) -> bool:
+    return set(split_name(name)[0]) < set(split_name(longer)[0])
+
+
+def _fits_sum_better(rename: Finding, parts: Sequence[Profile]) -> bool:
+    """Whether the sums of the parts of each record are much closer to the old values than the renamed field is."""
+    if not (rename.old.is_measurement and all(0 < len(part.measured) == parts[0].count for part in parts)):
+        return False
+    sums = Profile(rename.new.field, [np.sum([part.measured for part in parts], axis=0).tolist()])
+    return 2 * rename.old.measure_distance(sums) < rename.old.measure_distance(rename.new)
+
+
 def _weigh_rename(
     path: Path, new_path: Path, old: Profiles, new: Profiles, prefixes: set[Words]
 ) -> tuple[int, Finding] | None:
@@ -216,7 +270,7 @@ def _weigh_rename(
         reasons += [f"but {'other' if has_values else 'too few'} values, so check the unit"] * (not is_sure)
     if is_sure and not (scale or shares_unit) and states_two_units(before, after):
         reasons, is_sure = [*reasons, "but the names state different units"], False
-    if path[-1].lower() == new_path[-1].lower() and not is_sure:  # readers take them for one name anyway
+    if fold(path) == fold(new_path) and not is_sure:  # readers take them for one name anyway
         scale, is_sure = None, True
     finding = Finding(FindingKind.RENAMED, path, before, after, "; ".join(reasons), scale, not is_sure)
     return 2 * likeness + shares_unit + 3 * (bool(scale) or (is_varied and distance < CLOSE)), finding

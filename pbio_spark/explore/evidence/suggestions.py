@@ -11,6 +11,7 @@ from morph import MorphError
 from morph.comparison.convertible import shape
 from morph.evolution.changes import ChangeKind
 from morph.evolution.complete import complete_transform
+from morph.evolution.moves import Moves
 from morph.evolution.renames import Renames
 from morph.evolution.suggest import suggest_changes
 from morph.shortform.expressions import path_to_text
@@ -30,8 +31,12 @@ StepEntries = list[tuple[VersionStep, dict[str, Any]]]
 
 def findings_to_renames(old: Record, findings: Iterable[Finding]) -> Renames:
     """For every field, so that none is guessed."""
-    renames = (finding for finding in findings if finding.kind is FindingKind.RENAMED)
+    renames = (finding for finding in findings if finding.kind is FindingKind.RENAMED and not finding.moved_to)
     return dict.fromkeys(record_to_paths(old)) | {rename.path: rename.new.field.name for rename in renames}
+
+
+def findings_to_moves(findings: Iterable[Finding]) -> Moves:
+    return {move.path: move.moved_to for move in findings if move.kind is FindingKind.RENAMED and move.moved_to}
 
 
 def findings_to_entry(
@@ -39,7 +44,8 @@ def findings_to_entry(
 ) -> dict[str, Any]:
     """`changes` and `upgrade`. What they cannot say is left out, and a field whose scale they cannot say is None."""
     findings = [finding for finding in findings if not finding.is_doubtful]
-    changes, upgrade = suggest_changes(old, new, findings_to_renames(old, findings)), dict[str, str | None]()
+    changes = suggest_changes(old, new, findings_to_renames(old, findings), findings_to_moves(findings))
+    upgrade: dict[str, str | None] = {}
 
     def compiles(more_changes: dict[str, str | None], more_upgrade: dict[str, str]) -> bool:
         try:

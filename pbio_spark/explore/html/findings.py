@@ -24,7 +24,9 @@ def findings(survey: FormatSurvey) -> Markup:
 
 
 def _row(step: VersionStep, finding: Finding, suggestion: str | None) -> Markup:
-    name = ".".join(finding.path) + f" → {finding.new.field.name}" * (finding.path != finding.new_path)
+    name = ".".join(finding.path)
+    if finding.path != finding.new_path and finding.kind is not FindingKind.SPLIT:
+        name += f" → {'.'.join(finding.moved_to) or finding.new.field.name}"
     chip = tag("span.chip.lossy" if finding.kind is FindingKind.RENAMED else "span.chip.rejected", str(finding.kind))
     versions = tag("span.soft", f"{step.old.label} to {step.new.label}")
     title = tag("div.what", chip, tag("b", tag("code", name)), versions)

@@ -29,8 +29,20 @@ from morph.shortform.fills import Changes, check_gaps, explain_expression, parse
 from morph.shortform.inverse import compile_upgrade, draft_upgrade, find_field
 from morph.shortform.upgrades import imply_upgrade
 from morph.shortform.writer import NO_SOURCE, ProgramDraft, Take
+from morph.suspects.find import Concern
 from morph.transforms import Upgrade, compile_transform
 from morph.units import Path
+
+
+class StepWarning(NamedTuple):
+    """A likely mistake in an expression."""
+
+    reason: str
+    hint: str
+    concern: Concern
+
+    def __str__(self) -> str:
+        return f"{self.reason}; {self.hint}"
 
 
 class CompleteTransform(NamedTuple):
@@ -46,7 +58,7 @@ def complete_transform(
     changes: Changes | None,
     ecode: str | None = None,
     upgrade: Changes | None = None,
-    warn: Callable[[str], object] = str,
+    warn: Callable[[StepWarning], object] = str,
     doubt: Callable[[Path, ScaleDoubt], object] | None = None,
 ) -> CompleteTransform:
     """E-code that fills every field of `old` from `new`: as `changes` says, by `ecode`, or from the field of its name.
@@ -55,7 +67,7 @@ def complete_transform(
     The upgrade is the given one, and the inverses that the analysis of the program would not find.
 
     Args:
-        warn: gets a sentence for each likely mistake in an expression.
+        warn: gets each likely mistake in an expression.
         doubt: if given, gets those that may give wrong values in its place, each with the field that is filled.
 
     Raises MORPH_BAD_CHANGES, MORPH_BAD_TRANSFORM, MORPH_TOO_COMPLEX.
@@ -85,20 +97,20 @@ def _rewrite(
     argument: str,
     source: Record,
     target: Record,
-    warn: Callable[[str], object],
+    warn: Callable[[StepWarning], object],
     doubt: Callable[[Path, ScaleDoubt], object] | None,
 ) -> dict[Path, Exact | None]:
     entries = rewrite_exactly(changes, argument, source, target)
     for path, exact in entries.items():
         place = f"{argument}[{'.'.join(path)!r}]"
+        concern = Concern(path, argument == "upgrade")
         for reason, hint in exact.doubts if exact else ():
-            placed = ScaleDoubt(f"{place}: {reason}", hint)
             if doubt is None:
-                warn(str(placed))
+                warn(StepWarning(f"{place}: {reason}", hint, concern))
             else:
-                doubt(path, placed)
-        for warning in exact.warnings if exact else ():
-            warn(f"{place}: {warning}")
+                doubt(path, ScaleDoubt(f"{place}: {reason}", hint))
+        for reason, hint in exact.warnings if exact else ():
+            warn(StepWarning(f"{place}: {reason}", hint, concern))
     return entries
 
 
@@ -127,7 +139,7 @@ def _blame_expression(
         raise
 
 
-def _warn_of_new_names(draft: ProgramDraft, old: Record, new: Record, warn: Callable[[str], object]) -> None:
+def _warn_of_new_names(draft: ProgramDraft, old: Record, new: Record, warn: Callable[[StepWarning], object]) -> None:
     for target, source in draft.copies.items():
         before, after = find_field(old, target).notes, find_field(new, source).notes
         names = [name for name, _ in after.symbols if name not in dict(before.symbols)]
@@ -136,10 +148,9 @@ def _warn_of_new_names(draft: ProgramDraft, old: Record, new: Record, warn: Call
                 ".".join(target),
                 f"{'.'.join(source)} == {names[0]} ? {before.symbols[0][0]} : {'.'.join(source)}",
             )
-            warn(
-                f"the old field {name!r} lacks the value {names[0]!r}, which makes a bad record; give it a default, "
-                f"or an expression such as {example!r}"
-            )
+            reason = f"the old field {name!r} lacks the value {names[0]!r}, which makes a bad record"
+            hint = f"give it a default, or an expression such as {example!r}"
+            warn(StepWarning(reason, hint, Concern(target, is_inherited=False)))
 
 
 def _to_texts(entries: Mapping[Path, Exact | None]) -> Changes:

@@ -42,12 +42,12 @@ from ecode.types import Basic, Field, Kind, Record, Struct, references
 from morph.analysis.slots import list_fields, list_prefixes
 from morph.comparison.convertible import shape
 from morph.errors import MorphError
-from morph.evolution.complete import complete_transform
+from morph.evolution.complete import StepWarning, complete_transform
 from morph.evolution.entries import Entry, EntryRule, infer_fields, move_fields, parse_rules
 from morph.evolution.waypoints import STRUCTURE, Fields, fields_to_record, record_to_bare_fields
 from morph.history import History
 from morph.shortform.writer import ProgramDraft, Take
-from morph.suspects.find import Suspect, check_step
+from morph.suspects.find import Concern, Suspect, check_step
 from morph.transforms import BY_NAME, WAYPOINT, ComposedTransform, Key, Route, Transform
 from morph.twins import count_nullable
 from morph.units import Path, record_to_leaves, units_differ
@@ -58,14 +58,12 @@ class Links(NamedTuple):
 
     Attributes:
         unused: the fields whose rules fit none of the types.
-        warnings: about the expressions, and about units that had to be guessed.
-        suspects: what `check_step` finds in the steps.
+        findings: the likely mistakes in the steps, each with its written step.
     """
 
     transforms: list[Transform]
     unused: list[str]
-    warnings: list[str]
-    suspects: list[Suspect]
+    findings: list[tuple[Transform, StepWarning | Suspect]]
 
 
 @dataclass(frozen=True, eq=False)
@@ -110,18 +108,18 @@ def link_types(
     graph = history.graph
     keys = [max(version.keys, key=lambda key: count_nullable(graph.known(key))) for version in history.versions]
     rules = list(parse_rules(entries, list(map(graph.known, keys))))
-    transforms, fitting, warnings = list[Transform](), set[EntryRule](), list[str]()
-    suspects: list[Suspect] = []
+    transforms: list[Transform] = []
+    fitting: set[EntryRule] = set()
+    findings: list[tuple[Transform, StepWarning | Suspect]] = []
     scopes = scopes or ("",) * len(entries)
     for name in sorted(names):
         own = [rule for rule in rules if scopes[rule.entry] in ("", name)]
         linker = _Linker(name, {key: graph.known(key) for key in keys if graph.known(key).name == name}, own)
         transforms += linker.link(history, f"// {_digest((entries, keys))}") if linker.fitting else ()
         fitting |= linker.fitting
-        warnings += linker.warnings
-        suspects += linker.list_suspects()
+        findings += linker.list_findings()
     unused = [".".join(r.path) for r in rules if not (r.is_upgrade or scopes[r.entry] or r in fitting)]
-    return Links(transforms, unused, warnings, suspects)
+    return Links(transforms, unused, findings)
 
 
 class _Linker:
@@ -132,9 +130,11 @@ class _Linker:
     """
 
     def __init__(self, name: str, records: Mapping[Key, Record], rules: Sequence[EntryRule]) -> None:
-        self._name, self._rules, self.warnings = name, rules, list[str]()
-        self._suspects: list[Suspect] = []
-        self._written: list[_Step] = []
+        self._name = name
+        self._rules = rules
+        self._warnings: list[tuple[Transform, StepWarning]] = []
+        self._suspects: list[tuple[Transform, Suspect]] = []
+        self._written: dict[Transform, _Step] = {}
         self._find_steps, self._make_step, self._to_transform = (
             cache(self._search),
             cache(self._apply),
@@ -224,13 +224,13 @@ class _Linker:
         differing = self._fields[old].keys() ^ self._fields[new].keys()
         return sum(explained.isdisjoint(list_prefixes(path)) for path in differing)
 
-    def list_suspects(self) -> list[Suspect]:
-        """The suspects in the steps that `link` has written."""
+    def list_findings(self) -> list[tuple[Transform, StepWarning | Suspect]]:
+        """The likely mistakes in the steps that `link` has written."""
         ambiguous = list(_find_ambiguous_units(self._written))
         # A conversion that mends one step of an ambiguous rule would spoil the others, so none is suggested.
-        places = {f"{'upgrade' if r.is_upgrade else 'changes'}[{'.'.join(r.path)!r}]" for r, _ in ambiguous}
-        others = [suspect for suspect in self._suspects if suspect.place not in places]
-        return [suspect for _, suspect in ambiguous] + others
+        unmendable = {suspect.concern for _, suspect in ambiguous}
+        others = [(step, one) for step, one in self._suspects if not (one.is_about_units and one.concern in unmendable)]
+        return [*self._warnings, *ambiguous, *others]
 
     def _search(self, start: _Schema, end: _Schema) -> tuple[_Step, ...]:
         """The steps that give one schema as many fields of another as the rules can."""
@@ -328,17 +328,19 @@ class _Linker:
         changes |= {".".join(path): rule.text for path, rule in down.items()}
         upgrade = {".".join(rule.path): rule.text for rule in reversed(step.rules) if rule.is_upgrade}
         upgrade |= {".".join(path): ".".join(path) for path in down if path in new.paths}  # it has both, and keeps each
-        self.warnings += self._warn_of_guesses(step)
+        warnings = list(self._warn_of_guesses(step))
         try:
-            written = complete_transform(old.record, new.record, changes, None, upgrade or None, self.warnings.append)
+            written = complete_transform(old.record, new.record, changes, None, upgrade or None, warnings.append)
         except MorphError as error:
             reason = f"the step for {', '.join(map('.'.join, down)) or self._name} is wrong: {error.reason}"
             raise MorphError("MORPH_BAD_TRANSFORM", reason, self._name, error.hint) from error
-        self._written.append(step)
-        self._suspects += check_step(old.record, new.record, changes, None, upgrade)
-        return Transform(new.key, old.key, written.ecode, is_own=True, upgrade=written.upgrade)
+        transform = Transform(new.key, old.key, written.ecode, is_own=True, upgrade=written.upgrade)
+        self._written[transform] = step
+        self._warnings += ((transform, _ask_for_types(warning, new)) for warning in warnings)
+        self._suspects += ((transform, one) for one in check_step(old.record, new.record, changes, None, upgrade))
+        return transform
 
-    def _warn_of_guesses(self, step: _Step) -> Iterator[str]:
+    def _warn_of_guesses(self, step: _Step) -> Iterator[StepWarning]:
         """Of each field that only an intermediate schema has, if an expression converts its guessed unit."""
         fields = {**step.new.fields, **step.old.fields}
         for rule in (rule for rule in step.rules if not rule.is_rename):
@@ -346,14 +348,22 @@ class _Linker:
             is_converted = any(units_differ(*pair) for pair in combinations(units.values(), 2))
             for path, unit in units.items() if is_converted else ():
                 if unit and not self._type_counts[path]:
-                    remedy = "if it had another, give the entries `from` and `to`"
-                    yield f"no file has the field {'.'.join(path)!r}, so its unit is taken to be {unit}; {remedy}"
+                    reason = f"no file has the field {'.'.join(path)!r}, so its unit is taken to be {unit}"
+                    hint = "if it had another, give the entries `from` and `to`"
+                    yield StepWarning(reason, hint, Concern(rule.path, rule.is_upgrade))
 
 
-def _find_ambiguous_units(steps: Iterable[_Step]) -> Iterator[tuple[EntryRule, Suspect]]:
+def _ask_for_types(warning: StepWarning, new: _Schema) -> StepWarning:
+    """A field that is only copied, and keeps its name, can get an expression only in an entry that names its types."""
+    if warning.concern.is_inherited or warning.concern.field not in new.paths:
+        return warning
+    return warning._replace(hint=f"{warning.hint} in an entry with `from` and `to`")
+
+
+def _find_ambiguous_units(steps: Mapping[Transform, _Step]) -> Iterator[tuple[Transform, Suspect]]:
     """Find the expressions that meet a field in two units. They compute with stored numbers, which fit only one."""
     units: dict[tuple[EntryRule, Path], set[str]] = {}
-    for step in steps:
+    for step in steps.values():
         fields = {**step.new.fields, **step.old.fields}
         expressions = (rule for rule in step.rules if rule.reads and not rule.is_rename)
         for rule in expressions:
@@ -364,7 +374,8 @@ def _find_ambiguous_units(steps: Iterable[_Step]) -> Iterator[tuple[EntryRule, S
         if any(units_differ(*pair) for pair in combinations(met, 2)):
             reason = f"`{rule.text}` is used for types that have {'.'.join(path)!r} in {' and in '.join(sorted(met))}"
             hint = "give its entry the two types that it is written for, the newer as `from` and the older as `to`"
-            yield rule, Suspect(reason, hint, is_about_units=True)
+            suspect = Suspect(reason, hint, is_about_units=True, concern=Concern(rule.path, rule.is_upgrade))
+            yield from ((transform, suspect) for transform, step in steps.items() if rule in step.rules)
 
 
 def _has_side(rule: EntryRule, fields: Fields) -> bool:

@@ -123,8 +123,11 @@ class Scorer:
         labels = self._labels()
         wanted = labels.get(best.wanted, best.wanted)
         reached = labels.get(best.reached, best.reached)
-        transform = f"add a transform from {reached} to {wanted}{self._show_changes(best)}"
-        if conflict := units.conflict(self.graph.known(best.reached)):
+        conflict = units.conflict(self.graph.known(best.reached))
+        # A field that keeps its name does not show which unit a type has, so its entry must name both types.
+        ends = {"from": best.reached, "to": best.wanted} if conflict else {}
+        transform = f"add a transform from {reached} to {wanted}{self._show_changes(best, ends)}"
+        if conflict:
             return _Explanation(str(conflict), f"{transform}, which converts the unit; or leave the field out")
         reason = f"the nearest reader schema is {wanted} with {describe(best.comparison)}: {best.verdict}"
         threshold = "raise diffThreshold" if best.verdict is Verdict.DIFF else _suggest_threshold(best)
@@ -137,7 +140,7 @@ class Scorer:
             return _Explanation(reason, f"the format is called {name!r}; is a reader schema misspelled?")
         return _Explanation(reason, f"call the reader schema {name!r}, or add a transform to it")
 
-    def _show_changes(self, candidate: Candidate) -> str:
+    def _show_changes(self, candidate: Candidate, ends: Mapping[str, Key]) -> str:
         """The short form that would make a candidate match, as far as names and types suggest it."""
         graph = self.graph
         wanted = self.matcher.wanted[candidate.wanted]
@@ -147,6 +150,8 @@ class Scorer:
             changes = suggest_changes(wanted, graph.known(candidate.reached), renames)
         except MorphError:
             return ""
+        if len(changes) <= CHANGES_SHOWN and ends:
+            return f", such as [{changes_to_json({**ends, 'changes': changes})}]"
         if len(changes) <= CHANGES_SHOWN:
             return f', such as "changes": {changes_to_json(changes)}'
         return f', whose "changes" begin with {changes_to_json(dict(islice(changes.items(), CHANGES_SHOWN)))}'

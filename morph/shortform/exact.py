@@ -74,7 +74,7 @@ class Exact(NamedTuple):
     text: str
     line: Scale | None = None
     has_names: bool = False
-    warnings: tuple[str, ...] = ()
+    warnings: tuple[ScaleDoubt, ...] = ()
     doubts: tuple[ScaleDoubt, ...] = ()
 
 
@@ -153,7 +153,7 @@ class TermReader:
         self.tree = statement.value
         self.has_room_for_null = has_null_elements(target) if shape(target.type).dims else is_nullable(target)
         self.has_names = self.says_null = self.cuts_fraction = False
-        self.warnings: dict[str, None] = {}
+        self.warnings: dict[ScaleDoubt, None] = {}
         self._tested = {mention.path for mention in formula.mentions if mention.is_tested}
         self._branches = 0
 
@@ -190,7 +190,8 @@ class TermReader:
         least, most = limits(number)
         most += (most + 1) * (core.kind in CODES)
         if term.high <= least - 1 or term.low >= most + 1:
-            self.warnings[f"{term.text} never fits {core}, and makes a bad record; a cast keeps its low bits"] = None
+            reason = f"{term.text} never fits {core}, and makes a bad record"
+            self.warnings[ScaleDoubt(reason, "a cast keeps its low bits")] = None
         self.cuts_fraction |= term.has_fraction
         if term.is_float:
             return terms.cut_fraction(term, least, most)

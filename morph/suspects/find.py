@@ -25,9 +25,22 @@ from morph.shortform.fills import Changes
 from morph.suspects.quantities import find_mismatch
 from morph.suspects.unit_flow import UnitFlow, Value, field_to_quantity, node_to_place
 from morph.transforms import compile_transform
-from morph.units import field_at, has_units, record_to_fields
+from morph.units import Path, field_at, has_units, record_to_fields
 
 _CASTS = [f"{word}) " for word in ("char", "short", "int", "long", "double")]
+
+
+class Concern(NamedTuple):
+    """The expression of a step that a finding is about.
+
+    Attributes:
+        field: the one that it fills: an old field, or with `is_upgrade` a new one.
+        is_inherited: whether the finding also holds for the inverse that is derived from the expression.
+    """
+
+    field: Path
+    is_upgrade: bool = False
+    is_inherited: bool = True
 
 
 class Suspect(NamedTuple):
@@ -35,13 +48,13 @@ class Suspect(NamedTuple):
 
     Attributes:
         reason: it begins with the place.
-        place: the argument whose result has a wrong unit, such as `changes['free']`.
+        concern: None if it is about a whole program.
     """
 
     reason: str
     hint: str
     is_about_units: bool = False
-    place: str = ""
+    concern: Concern | None = None
 
     def __str__(self) -> str:
         return f"{self.reason}; {self.hint}"
@@ -105,15 +118,17 @@ def _check_changes(argument: str, changes: Changes, source: Record, prefix: str,
     constants -= {field.name for field in source.fields}
     for name, text in expressions.items():
         place = f"{argument}[{name!r}]"
-        field = field_at(target, text_to_path(name, target) or ())
-        if suspects := list(check_text(place, text, is_expression=True, constants=constants)):
-            yield from suspects  # its unit is not yet that of the expression that is meant
-        elif field is not None and field.notes.units:
+        path = text_to_path(name, target) or ()
+        field = field_at(target, path)
+        suspects = list(check_text(place, text, is_expression=True, constants=constants))
+        # An expression that C reads otherwise than it looks has not yet the unit that is meant.
+        if not suspects and field is not None and field.notes.units:
             for part in _list_elements(text):
                 reader = TermReader(part, source, prefix, field)
                 if not node_to_place(reader.tree):  # a copy converts its unit
                     read = {key: (source, own.path) for key, own in reader.mentions.items() if not own.is_tested}
-                    yield from _check_value(place, name, field, UnitFlow(read).follow(reader.tree), part)
+                    suspects += _check_value(place, name, field, UnitFlow(read).follow(reader.tree), part)
+        yield from (suspect._replace(concern=Concern(path, argument == "upgrade")) for suspect in suspects)
 
 
 def _list_elements(text: str) -> list[str]:
@@ -137,7 +152,7 @@ def _check_value(place: str, name: str, field: Field, value: Value, text: str | 
             hint += ", with #include <math.h>"
     units = " and ".join(sorted(set(map(str, value))))
     reason = f"{place}: the value has the unit {units}, but the field {name!r} has {wanted}"
-    yield Suspect(reason, f"{hint}; or add 0 to say that the number is right", is_about_units=True, place=place)
+    yield Suspect(reason, f"{hint}; or add 0 to say that the number is right", is_about_units=True)
 
 
 def _spell_conversion(operand: str, factor: float, offset: float, field: Field) -> str:

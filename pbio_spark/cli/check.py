@@ -140,7 +140,7 @@ class _Gate:
         self._formats = formats = tuple(dict.fromkeys((*new[1], *old[1])))
         self._graph = formats_to_graph(formats)
         self._old, self._new, self._allowed, self._ids = old[0], new[0], allowed, ids
-        self._warnings: list[str] = []
+        self._warnings: list[object] = []
         self.losses, self._has_allowed_loss = 0, False
         known = {".".join(path) for form in self._old for path in record_to_paths(form.record)} if allowed else set()
         for name in sorted(set(allowed) - known):
@@ -160,7 +160,7 @@ class _Gate:
         transform = Transform(source.id.hex(), target.id.hex(), ecode, is_own=True, upgrade=upgrade)
         self._graph.add_transform(transform)
         self._graph.program(transform)
-        self._warnings += map(str, check_step(target.record, source.record, text.changes, text.ecode, text.upgrade))
+        self._warnings += check_step(target.record, source.record, text.changes, text.ecode, text.upgrade)
 
     def _written(self) -> list[Format]:
         """The new types, without those that OLD has too, or that are described only as the targets of transforms."""
@@ -188,7 +188,7 @@ class _Gate:
         yield start + (f"breaking: {count} for old readers" if self.losses else f"compatible: old readers lose {lost}")
 
     def _suggest(self, old: Format, new: Format, profiler: Profiler, *, has_loss: bool) -> Iterator[str]:
-        from pbio_spark.explore.evidence.findings import find_undeclared
+        from pbio_spark.explore.evidence.findings import FindingKind, find_undeclared
         from pbio_spark.explore.evidence.suggestions import findings_to_entry
 
         findings = []
@@ -197,7 +197,10 @@ class _Gate:
         else:
             findings = find_undeclared(profiler.profile([old], old), profiler.profile([new], new))
             # Between bare types, the names are all there is, as in the hints of errors.
-            findings = [f if f.old.count or f.new.count else replace(f, is_doubtful=False) for f in findings]
+            findings = [
+                f if f.old.count or f.new.count or f.kind is FindingKind.SPLIT else replace(f, is_doubtful=False)
+                for f in findings
+            ]
             entry = findings_to_entry(old.record, new.record, findings)
             for finding in findings:
                 if finding.is_doubtful and finding.path != finding.new_path:  # neither copied nor dropped

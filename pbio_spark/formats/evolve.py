@@ -113,7 +113,7 @@ def evolve(
         raise PbioError("PBIO_BAD_OPT_INFO", reason, hint="leave the character out")
     doubt = partial(_report_scale, strict=strict)
     transform = FormatTransform(
-        old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade, log.warning, doubt)
+        old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade, partial(log.warning, "%s"), doubt)
     )
     compile_transform(transform.ecode, new.record, old.record)
     for suspect in suspects_to_doubts(check_step(old.record, new.record, changes, ecode, upgrade)):

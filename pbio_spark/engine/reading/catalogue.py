@@ -53,7 +53,7 @@ class Catalogue:
 
     Attributes:
         store: for formats that files do not describe.
-        warnings: the doubts about the numbers and transforms that were looked up; whoever plans a query reports them.
+        warnings: the doubts about the numbers and types that were looked up; whoever plans a query reports them.
     """
 
     def __init__(

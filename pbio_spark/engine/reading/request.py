@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal, NamedTuple, TypeAlias
 
 import pyarrow as pa
 
@@ -12,6 +12,7 @@ import ecode
 from ecode.types import Default, Record
 from morph import PAPER, Policy, Transform
 from morph.planning.reader import Pin, ReaderSpec
+from morph.suspects.find import Concern
 from morph.units import NO_UNITS, Units
 from pbio_spark.base.doubts import Doubt, Strict
 from pbio_spark.engine.pushdown.pruning import Pushdown
@@ -218,6 +219,14 @@ class ReadRequest:
         return cls(Selection(record_to_arrow(record)), reader_types=(type_,), **attributes)
 
 
+class StepDoubt(NamedTuple):
+    """A doubt about a written step of the option `transforms`; with a `concern`, about one of its expressions."""
+
+    step: Transform
+    concern: Concern | None
+    doubt: Doubt
+
+
 @dataclass(frozen=True, slots=True)
 class BoundRequest:
     """The part of a `ReadRequest` that decides routes, with its names looked up. Tasks get it inside the plan.
@@ -226,6 +235,7 @@ class BoundRequest:
         reader: the wanted types or columns; formats are named by their hexadecimal IDs.
         input_type: what `filter` and `transform` see where no type is wanted; without it, `filter` sees the columns.
         transforms: the reader's own, beside those that formats carry.
+        step_doubts: about these. A read reports those that bear on its columns.
         unused_changes: the fields whose entries in that option name no types, and fit none.
         described: formats that the reader names, which no file need have.
         read: the formats that `reader` has read.
@@ -243,6 +253,7 @@ class BoundRequest:
     read: tuple[Format, ...] = ()
     table: Record | None = None
     unused_changes: tuple[str, ...] = ()
+    step_doubts: tuple[StepDoubt, ...] = ()
 
     def with_reader(self, **changes: Any) -> BoundRequest:
         return replace(self, reader=replace(self.reader, **changes))

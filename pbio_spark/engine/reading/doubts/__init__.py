@@ -1,12 +1,13 @@
 """The doubts of a read: where a column may not mean what the reader takes it for. `base.doubts` reports them.
 
-query     `ReadQuery`: the columns that a query needs, the versions that they are bound to, and the names of those
-names     a number or `oldest` that may mean another version
-meanings  a column that has had two meanings, of which the reader has named neither
-assumed   a column that passes by name, although the steps keep only some of its values
-steps     two programs for one step, and an entry of `transforms` that loses to a stored step
-links     an entry without `from` and `to` that copies a column past a change of its meaning
-code      the reader's own programs, and entries of `transforms` that a slip leaves idle
-entries   spells a step as an entry of `transforms`, for hints
-report    finds all of these for a plan, and reports each once
+query        `ReadQuery`: the columns that a query needs, the versions that they are bound to, and the names of those
+names        a number or `oldest` that may mean another version
+meanings     a column that has had two meanings, of which the reader has named neither
+assumed      a column that passes by name, although the steps keep only some of its values
+steps        two programs for one step, and an entry of `transforms` that loses to a stored step
+links        an entry without `from` and `to` that copies a column past a change of its meaning
+expressions  likely mistakes in `transforms`, as far as the query's columns take those expressions
+code         the reader's own programs, and entries of `transforms` that a slip leaves idle
+entries      spells a step as an entry of `transforms`, for hints
+report       finds all of these for a plan, and reports each once
 """

@@ -46,6 +46,10 @@ class ReadQuery:
             return True
         return self.request.transform is None and is_among(field, self._columns)
 
+    def needs_part(self, field: Path) -> bool:
+        """Whether the query may see a field or, of a structure, any part."""
+        return self.needs(field) or any(column[: len(field)] == fold(field) for column in self._columns)
+
     @cached_property
     def _columns(self) -> set[Path]:
         columns = set(list_columns(self.needed))

@@ -14,6 +14,7 @@ from morph.planning.conflicts import CIRCLE, CircleConflict
 from morph.units import Path
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.engine.reading.doubts.assumed import find_assumed
+from pbio_spark.engine.reading.doubts.expressions import find_expression_doubts
 from pbio_spark.engine.reading.doubts.links import find_link_doubts
 from pbio_spark.engine.reading.doubts.meanings import find_two_meanings
 from pbio_spark.engine.reading.doubts.names import NO_FILES, FileHistories
@@ -48,6 +49,7 @@ def check_meanings(
     planner = None if plan.router is None else plan.router.planner_for(formats)
     if request is not None and planner is not None:
         query = ReadQuery(plan, request, planner, needed, formats, files)
+        report_doubts(plan, find_expression_doubts(query))
         report_doubts(plan, _skip_repeated(plan, find_step_doubts(query)))
         report_doubts(plan, _find_gaps(query))
         doubts, in_doubt = find_two_meanings(query)

@@ -78,6 +78,7 @@ def bind_request(
         reader,
         transforms=own.transforms,
         unused_changes=own.unused,
+        step_doubts=own.doubts,
         filter=request.filter,
         transform=request.transform,
         context=replace(request.context, output=output),

@@ -6,11 +6,12 @@ import logging
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
+from itertools import starmap
 from typing import NamedTuple
 
 from ecode.types import Record
 from morph import MorphError, Transform, compile_transform
-from morph.evolution.complete import complete_transform
+from morph.evolution.complete import StepWarning, complete_transform
 from morph.evolution.links import link_types
 from morph.shortform.expressions import text_to_path
 from morph.suspects.find import Suspect, check_step
@@ -19,7 +20,7 @@ from morph.units import Path, field_at
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.catalogue import Catalogue, record_to_known
-from pbio_spark.engine.reading.request import ReadRequest
+from pbio_spark.engine.reading.request import ReadRequest, StepDoubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.suspects import suspects_to_doubts
@@ -38,6 +39,7 @@ class OwnTransforms(NamedTuple):
     transforms: tuple[Transform, ...] = ()
     formats: tuple[Format, ...] = ()
     unused: tuple[str, ...] = ()
+    doubts: tuple[StepDoubt, ...] = ()
 
 
 def bind_transforms(
@@ -56,20 +58,22 @@ def bind_transforms(
     transforms: dict[object, Transform] = {}
     named: dict[Format, None] = {}
     redefined: dict[Path, Format] = {}
+    doubts: list[StepDoubt] = []
     for text in (text for text in texts if text.target):
         for new, old in _find_ends(text, catalogue, formats, wanted, is_stream=request.is_stream):
             ends = _identify(new, known), _identify(old, known)
             if ends[0] == ends[1]:
                 _check_idle(text, new)
                 continue
-            transform = _make_transform(text, new, old, catalogue)
+            transform, step_doubts = _complete(text, new, old)
+            doubts += step_doubts
             if transforms.setdefault(ends, transform).ecode != transform.ecode:
                 reason = f"option 'transforms' has two programs from {text.source!r} to {text.target!r}"
                 raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
             named |= dict.fromkeys((new, old))
             computed = (name for name, change in (text.changes or {}).items() if change not in (None, name))
             redefined |= {path: new for name in computed if (path := text_to_path(name, new.record))}
-    own = OwnTransforms(tuple(transforms.values()), tuple(named))
+    own = OwnTransforms(tuple(transforms.values()), tuple(named), doubts=tuple(doubts))
     if entries := [text for text in texts if not text.target]:
         own = _link(entries, own, catalogue, [*formats, *wanted])
     if redefined:
@@ -166,32 +170,22 @@ def _link(
     except MorphError as error:
         code = "PBIO_BAD_PROGRAM" if error.code == "MORPH_BAD_TRANSFORM" else "PBIO_BAD_OPTION"
         raise PbioError(code, f"option 'transforms': {error.reason}", hint=error.hint) from None
-    _note_doubts(catalogue, links.warnings, links.suspects)
+    doubts = (*own.doubts, *starmap(_finding_to_doubt, links.findings))
     named = dict.fromkeys(by_key[key] for link in links.transforms for key in (link.source, link.target))
-    return OwnTransforms((*own.transforms, *links.transforms), (*own.formats, *named), tuple(links.unused))
+    return OwnTransforms((*own.transforms, *links.transforms), (*own.formats, *named), tuple(links.unused), doubts)
 
 
-def _make_transform(text: TransformText, new: Format, old: Format, catalogue: Catalogue) -> Transform:
-    transform, warnings, suspects = _complete(text, new, old)
-    _note_doubts(catalogue, warnings, suspects)
-    return transform
-
-
-def _note_doubts(catalogue: Catalogue, warnings: Iterable[str], suspects: Iterable[Suspect]) -> None:
-    catalogue.warnings |= {warning: _warning_to_doubt(warning) for warning in warnings}
-    catalogue.warnings |= {doubt.reason: doubt for doubt in suspects_to_doubts(suspects, "in the option transforms, ")}
-
-
-def _warning_to_doubt(warning: str) -> Doubt:
-    """A warning about an expression has its remedy after a semicolon."""
-    reason, _, hint = warning.partition("; ")
-    return Doubt("PBIO_DOUBTFUL_SCALE", f"in the option transforms, {reason}", hint or "change the expression")
+def _finding_to_doubt(step: Transform, finding: StepWarning | Suspect) -> StepDoubt:
+    place = "in the option transforms, "
+    if isinstance(finding, Suspect):
+        return StepDoubt(step, finding.concern, *suspects_to_doubts([finding], place))
+    return StepDoubt(step, finding.concern, Doubt("PBIO_DOUBTFUL_SCALE", place + finding.reason, finding.hint))
 
 
 @lru_cache(maxsize=1 << 11)
-def _complete(text: TransformText, new: Format, old: Format) -> tuple[Transform, list[str], list[Suspect]]:
+def _complete(text: TransformText, new: Format, old: Format) -> tuple[Transform, list[StepDoubt]]:
     """A user's transform as a complete program, and the doubts about it. Raises PBIO_BAD_PROGRAM."""
-    what, warnings = f"from {text.source!r} to {text.target!r}", list[str]()
+    what, warnings = f"from {text.source!r} to {text.target!r}", list[StepWarning]()
     try:
         ecode, upgrade = complete_transform(
             old.record, new.record, text.changes, text.ecode, text.upgrade, warnings.append
@@ -207,5 +201,7 @@ def _complete(text: TransformText, new: Format, old: Format) -> tuple[Transform,
             f"the transform {what} keeps state ({', '.join(statics)}), but the records of a read have no order",
             hint="keep state in Spark",
         )
-    suspects = list(check_step(old.record, new.record, text.changes, text.ecode, text.upgrade))
-    return Transform(new.id.hex(), old.id.hex(), ecode, is_own=True, upgrade=upgrade), warnings, suspects
+    step = Transform(new.id.hex(), old.id.hex(), ecode, is_own=True, upgrade=upgrade)
+    findings: list[StepWarning | Suspect] = [*warnings]
+    findings += check_step(old.record, new.record, text.changes, text.ecode, text.upgrade)
+    return step, [_finding_to_doubt(step, finding) for finding in findings]

@@ -1,0 +1,63 @@
+"""Selects the doubts about the option `transforms` that bear on a query: those about the code that its columns take.
+
+Say that an entry renames `rh`, and that the new type has one more member of the enumeration `state`. That member makes
+a bad record on the way to the old type. So it is a doubt for a read as the old type, if it selects `state` and meets
+new records. It is none for a read as the new type, which takes only the inverse of the step.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from morph.effects import effect_at
+from morph.suspects.find import Concern
+from morph.transforms import Route, Transform, TransformGraph
+from morph.units import Path
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.engine.reading.doubts.query import ReadQuery
+
+
+def find_expression_doubts(query: ReadQuery) -> Iterator[Doubt]:
+    if not query.request.step_doubts:
+        return
+    uses = _list_uses(query)
+    for step, concern, doubt in query.request.step_doubts:
+        if _is_used(query.planner.history.graph, step, concern, uses):
+            yield doubt
+
+
+def _list_uses(query: ReadQuery) -> dict[Transform, set[Path]]:
+    """For each step that the query takes, as it takes it, list the fields of its result that needed columns read."""
+    uses: dict[Transform, set[Path]] = {}
+    for form in query.formats:
+        by_route: dict[Route, set[Path]] = {}
+        for column, source in query.planner.plan(form.id.hex()).plan.sources.items():
+            if source.route and query.needs_part(column):
+                by_route.setdefault(source.route, set()).add(source.field or column)
+        for route, needed in by_route.items():
+            for step in reversed(route):
+                uses.setdefault(step, set()).update(needed)
+                needed = _list_inputs(query.planner.history.graph, step, needed)
+    return uses
+
+
+def _list_inputs(graph: TransformGraph, step: Transform, results: Collection[Path]) -> set[Path]:
+    effects = graph.effects((step,))
+    return {source for path in results for source in effect_at(effects, path).sources}
+
+
+def _is_used(graph: TransformGraph, step: Transform, concern: Concern | None, uses: dict[Transform, set[Path]]) -> bool:
+    old_fields = uses.get(step, set())
+    new_fields = uses.get(step.invert(), set())
+    if concern is None:
+        return bool(old_fields or new_fields)
+    if concern.is_upgrade:
+        return _overlaps(concern.field, new_fields)
+    if concern.is_inherited and new_fields:
+        old_fields = old_fields | _list_inputs(graph, step.invert(), new_fields)
+    return _overlaps(concern.field, old_fields)
+
+
+def _overlaps(field: Path, others: Collection[Path]) -> bool:
+    """Whether a field is one of some others, a part of one, or the structure around one."""
+    return any(field[: len(other)] == other[: len(field)] for other in others)

@@ -20,7 +20,7 @@ from ecode.types import Record, Struct
 from morph.transforms import Key, record_to_version
 
 IMPLIED = "\n/* implied by the order of the types */"
-"""The end of the program of a step that nobody declared. Its source was written after its target, without a history."""
+"""The end of the program of a step that nobody declared. Its newer format came without a history."""
 
 
 @dataclass(eq=False, slots=True)

@@ -94,6 +94,23 @@ class _RuleUse(NamedTuple):
     is_up: bool
 
 
+class _UseRank(NamedTuple):
+    """The uses of rules with the greatest rank make the next step.
+
+    Attributes:
+        reads_values: a null or a constant fills only what no value can.
+        distance: the number of steps that must follow it. Of `a = b` and `b = c`, the second comes first.
+        is_written: a rule as it is written comes before an inverted one.
+        lateness: the more types have a rule's old field, the later it was changed. The way down undoes the latest
+            change first, and the way up repeats the earliest first.
+    """
+
+    reads_values: bool
+    distance: int
+    is_written: bool
+    lateness: int
+
+
 @lru_cache(maxsize=8)
 def link_types(
     history: History, entries: tuple[Entry, ...], names: frozenset[str], scopes: tuple[str, ...] = ()
@@ -123,7 +140,7 @@ def link_types(
 
 
 class _Linker:
-    """Finds the links between the types of one name. The constructor does parts 1 to 3 of the algorithm.
+    """Finds the links between the types of one name. The constructor makes the first schemas, which is part 1.
 
     Attributes:
         fitting: the rules that lead from one type to another, or of which each type has one side.
@@ -157,7 +174,7 @@ class _Linker:
         """By the field that they fill."""
         for rule in rules:
             self._uses.setdefault(rule.path, []).append(_RuleUse(rule, rule.reads, (rule.path,), rule.is_upgrade))
-            for read in rule.reads * rule.may_invert:
+            for read in rule.reads if rule.may_invert else ():
                 self._uses.setdefault(read, []).append(_RuleUse(rule, (rule.path,), rule.reads, True))
         self._deepest = max(map(len, self._widest), default=0)
         self._schemas: dict[frozenset[tuple[Path, Field]], _Schema] = {}
@@ -174,7 +191,11 @@ class _Linker:
         }
         self._newness = Counter[Key]()
         """Rises with each type to which rules lead down, and falls with each from which they do."""
-        for new, old in permutations(records, 2):
+        self._order_types()
+
+    def _order_types(self) -> None:
+        """Parts 2 and 3: search the steps between each two types, and see which of them the rules make the newer."""
+        for new, old in permutations(self._fields, 2):
             down, up = (self._find_steps(self._starts[a], self._starts[b]) for a, b in ((new, old), (old, new)))
             steps = (*(step for step in down if not step.is_up), *(step for step in up if step.is_up))
             used = {rule for step in steps for rule in step.rules if not rule.is_upgrade}
@@ -236,14 +257,12 @@ class _Linker:
         """The steps that give one schema as many fields of another as the rules can."""
         distances, _ = self._trace(start.paths, end)
         ranks = {
-            use: (bool(use.reads), distance, not use.is_up, self._type_counts[use.rule.path] * (-1) ** use.is_up)
+            use: self._rank(use, distance)
             for use, distance in distances.items()
             if start.paths.issuperset(use.reads) and all(map(self._widest.get, use.fills))
         }
         if not ranks:
             return ()
-        # A null or a constant fills only what no value can. Then what is furthest from the end comes first, and then
-        # the order in which the types have made the changes.
         first = max(ranks, key=ranks.__getitem__)
         groups = {(use.rule.entry, use.is_up, use.fills[0][0]) for use in ranks if ranks[use] == ranks[first]}
         uses = tuple(use for use in ranks if (use.rule.entry, use.is_up, use.fills[0][0]) in groups)
@@ -266,6 +285,11 @@ class _Linker:
         has_advanced = all(reached.paths.issuperset(use.fills) for use in uses)
         return (step, *self._find_steps(reached, end)) if has_advanced else ()
 
+    def _rank(self, use: _RuleUse, distance: int) -> _UseRank:
+        types_with_old_field = self._type_counts[use.rule.path]
+        lateness = -types_with_old_field if use.is_up else types_with_old_field
+        return _UseRank(bool(use.reads), distance, not use.is_up, lateness)
+
     def _trace(self, paths: frozenset[Path], end: _Schema) -> tuple[dict[_RuleUse, int], set[Path]]:
         """Search backwards from the fields of `end` that are not among some paths.
 
@@ -281,7 +305,8 @@ class _Linker:
                     for read in use.reads:
                         if (source := read + path[depth:]) not in met and len(source) <= self._deepest:
                             met.add(source)
-                            waiting += [(source, distance + 1)] * (source not in paths)
+                            if source not in paths:
+                                waiting.append((source, distance + 1))
         return distances, met
 
     def _list_added(self, use: _RuleUse, start: _Schema, end: _Schema) -> dict[Path, Field]:

@@ -1,7 +1,10 @@
 """Runs the stages of planning for each format. `morph.planning` states them, with an example.
 
-There are three kinds of reader: one has a stored schema (`_plan_pins`), one names record types (`_plan_types`), and one
-wants a table of all versions (`_plan_table`). Only the second can reject a format.
+There are three kinds of reader. Only the second can reject a format.
+
+1. One has a stored schema, whose columns are *pinned* to the fields of certain versions for good (`_plan_pins`).
+2. One names record types, among which MaxMatch chooses (`_plan_types`).
+3. One wants a table with the fields of all versions that it reads (`_plan_table`).
 """
 
 from __future__ import annotations
@@ -88,7 +91,11 @@ class FormatPlanner:
 
     @cached_property
     def _named(self) -> set[Key]:
-        """The formats that the reader names or whose channel it reads, and those that they evolved from."""
+        """The formats whose code wins if several carry code for one step.
+
+        These are the formats that the reader names by ID or whose channel it reads, and their ancestors. Of a version
+        that it names otherwise, only the ancestors count, since the name means any of that version's formats.
+        """
         parents = (step.target for _, key in self._reader.named for step in self._graph.transforms_of(key))
         return set(find_priors(self._graph, [*self._reader.chosen, *parents, *filter(None, [self._reader.channel])]))
 
@@ -97,8 +104,10 @@ class FormatPlanner:
         record = route_finder.direct.record
         binding = self.binder.bind(None, route_finder.routes, key)
         references = binding.references
+        # To infer the types of columns, it suffices to plan the format's own fields, in any letter case. But an array
+        # with null elements passes them on to the columns that steps make of it, whose types must then allow them.
         if reader.is_inferring and not any(map(has_null_elements, record_to_fields(record).values())):
-            stored = record_to_folded(record)  # the format bears on the type of no other column
+            stored = record_to_folded(record)
             references = {path: version for path, version in references.items() if fold(path) in stored}
         asked = {} if reader.columns is None else record_to_folded(reader.columns)
         finder = SourceFinder(self._graph, route_finder, self._fits, self._table, prefers_stored=True, asked=asked)

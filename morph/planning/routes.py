@@ -7,6 +7,9 @@ step up is *derived* from it. A *route* is a sequence of steps. `RouteFinder` do
 2. It cuts out the parts that return to the type at which they began, and change nothing (`rollbacks`).
 3. It composes the effects of the remaining steps. The results form a tree, so routes that begin alike share the work.
 
+If that route leaves a field empty, two others may fill it: `between_equals` and `around_link`. A *link* is the step
+that a reader's entries without `from` and `to` make between two *families*, which are groups of related versions.
+
 Here a length is in metres in version 1, in centimetres in version 2, and in millimetres in version 3:
 
 >>> from ecode.types import FLOAT64, Field, record
@@ -120,7 +123,7 @@ class RouteFinder:
         return shortcut if shortcut and self.judge(shortcut, version, path) is TrialResult.HOLDS else composed
 
     def judge(self, shortcut: ComposedRoute, version: Version, path: Path) -> TrialResult:
-        """Check the jumps of a shortcut to a version for one field, or with the empty path for all."""
+        """Check that the steps which a shortcut skips change no value of a field, or with the empty path of any."""
         return judge_jumps(self._history, self._start, shortcut.route[len(self.entry) :], version.key, path)
 
     def _around_loops(self, version: Version) -> ComposedRoute:

@@ -13,6 +13,9 @@ Every read of records is planned here: files, streams, channels, subscriptions, 
 The `ReadPlan` pickles with its converters, and Spark broadcasts it as a part of `spark.reader.BatchReader`. Executors
 compile nothing, unless a task meets a format that planning has not seen (`plan_in_task`).
 
+A stream asks the same planner for each batch, so only formats without a converter are matched and compiled. Events of
+a *channel* are read as that channel's type unless the reader names another, so each such type has a plan of its own.
+
 >>> import pbio_spark as pbio
 >>> old = pbio.Format.of(pbio.parse_record({"Load": {"load": "float64"}}))
 >>> new = pbio.Format.of(pbio.parse_record({"Load": {"user": "float64", "system": "float64"}}))
@@ -88,7 +91,13 @@ class BoundRead(NamedTuple):
 
 @dataclass(slots=True)
 class _KeptPlans:
-    """The plans that the next batch can use again: of all columns, pruned, and with the type of a channel."""
+    """The plans that the next batch can use again.
+
+    Attributes:
+        whole: that of all columns, with the converters of all formats so far.
+        pruned: its pruned form, until it gains a converter or the query needs other columns or rows.
+        awaited: `whole` with a converter for the channel's type, of which no event may have come yet.
+    """
 
     whole: ReadPlan
     pruned: ReadPlan | None = None
@@ -106,8 +115,10 @@ class ReadPlanner:
         self.catalogue = catalogue or Catalogue()
         self._given = self.catalogue.formats  # by the reader, so a space may lack them
         self._units = NO_UNITS
-        self._kept: dict[Format | None, _KeptPlans] = {}
-        """By the type of a channel; None stands for all other input."""
+        """A column keeps the unit that it has had in any plan. Each new plan starts from these."""
+        self._plans: dict[Format | None, _KeptPlans] = {}
+        """By the type of a channel, or None for other input. An input has an entry once its request is bound, and
+        the units of its channel's type are settled."""
         self._checker = PlanChecker(request, self.catalogue)
         self._told: set[str] = set()
         self._reported: set[Doubt] = set()
@@ -132,8 +143,8 @@ class ReadPlanner:
         """Prune later plans to other columns and rows, since the batches of a stream may need different ones."""
         if pushdown != self.request.pushdown:
             self.request = replace(self.request, pushdown=pushdown)
-            for kept in self._kept.values():
-                kept.pruned = None
+            for plans in self._plans.values():
+                plans.pruned = None
 
     # The stages
 
@@ -141,23 +152,23 @@ class ReadPlanner:
         """Learn the formats of an input, and look up the names in the request."""
         request, catalogue, channel = self.request, self.catalogue, summary.channel
         catalogue.add((*summary.described, *summary.earlier, *summary.formats))
-        kept = self._kept.get(channel)
+        plans = self._plans.get(channel)
         if channel is None:
             bound = bind_request(request, catalogue, summary.formats, None, summary.earlier, summary.kept)
             plan = self._start_plan(bound, self._find_earlier_units(summary))
-            if kept is None or not _has_same_routes(kept.whole, plan):
-                kept = self._kept[None] = _KeptPlans(with_router(plan))
-            return BoundRead(summary, kept.whole)
+            if plans is None or not _has_same_routes(plans.whole, plan):
+                plans = self._plans[None] = _KeptPlans(with_router(plan))
+            return BoundRead(summary, plans.whole)
 
-        # The store of a space has every body, so a channel's type is bound once, and later formats change no route.
-        if kept is None:
+        # A channel stores all its formats, so none that comes later changes a route, and its type is bound once.
+        if plans is None:
             own = Catalogue([channel, *self._given], catalogue.store)
             bound = bind_request(request, own, [channel], channel)
             catalogue.warnings |= own.warnings
             return BoundRead(summary, self._start_plan(bound, NO_UNITS))
-        if kept.whole.formats != catalogue.formats:
-            kept.whole = with_router(replace(kept.whole, formats=catalogue.formats))
-        return BoundRead(summary, kept.whole)
+        if plans.whole.formats != catalogue.formats:
+            plans.whole = with_router(replace(plans.whole, formats=catalogue.formats))
+        return BoundRead(summary, plans.whole)
 
     def _match(self, read: BoundRead) -> Matches:
         """Find the routes of the formats that have no converter yet."""
@@ -168,34 +179,34 @@ class ReadPlanner:
     def _match_channel_type(self, read: BoundRead) -> ReadPlan:
         """The type of a channel settles the units of the columns, before any event does, and for later types too."""
         summary, plan = read
-        if summary.channel is not None and summary.channel not in self._kept:
+        if summary.channel is not None and summary.channel not in self._plans:
             plan = replace(plan, selection=replace(plan.selection, units=self._find_earlier_units(summary)))
             plan = settle_units(plan, [summary.channel])
             self._units = plan.selection.units
-            self._kept[summary.channel] = _KeptPlans(plan)
+            self._plans[summary.channel] = _KeptPlans(plan)
         return plan
 
     def _compile(self, summary: InputSummary, matches: Matches) -> CompiledRead:
         """Compile the converters of all columns."""
-        request, kept = self.request, self._kept[summary.channel]
+        request, plans = self.request, self._plans[summary.channel]
         if matches.routes:
             size = 0 if request.pushdown else summary.size  # Only the pruned plan will run.
-            kept.whole = compile_matches(matches, summary.formats, size, refuses_rejected=request.on_reject == "fail")
-            kept.pruned = None
-            self._units = self._units.adding(kept.whole.selection.units.wanted)
+            plans.whole = compile_matches(matches, summary.formats, size, refuses_rejected=request.on_reject == "fail")
+            plans.pruned = None
+            self._units = self._units.adding(plans.whole.selection.units.wanted)
         if summary.channel is None or not summary.awaits_events or request.on_unfilled == "ignore":
-            return CompiledRead(summary, kept.whole)
+            return CompiledRead(summary, plans.whole)
         # The check counts the fields of the events to come as filled.
-        if kept.awaited is None:
-            kept.awaited = compile_matches(match_formats(kept.whole, [summary.channel]), [summary.channel])
-        return CompiledRead(summary, kept.whole, kept.awaited)
+        if plans.awaited is None:
+            plans.awaited = compile_matches(match_formats(plans.whole, [summary.channel]), [summary.channel])
+        return CompiledRead(summary, plans.whole, plans.awaited)
 
     def _prune(self, read: CompiledRead) -> ReadPlan:
         """Make the plan that tasks get."""
         summary, plan, _ = read
         if self.request.pushdown is not None:
-            kept = self._kept[summary.channel]
-            plan = kept.pruned = kept.pruned or prune_plan(plan, self.request.pushdown, summary.size)
+            plans = self._plans[summary.channel]
+            plan = plans.pruned = plans.pruned or prune_plan(plan, self.request.pushdown, summary.size)
         if summary.size >= LEAST_SWEPT:
             plan = replace(plan, sweep=sweep_kernel())
         return select_formats(plan, summary.formats, is_plain=self.request.is_plain and summary.channel is None)

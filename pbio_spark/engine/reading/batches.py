@@ -22,7 +22,7 @@ from pbio_spark.engine.reading.decoders import Decoders, KeptDecoders
 from pbio_spark.engine.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.engine.reading.plan import FilePart, Misfit, ReadPlan, rejection_to_error
 from pbio_spark.engine.reading.unsigned_check import check_batch
-from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK, OTHER_TAG, Chunk
+from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK, OTHER_TAG, UNASKED, Chunk
 from pbio_spark.engine.reading.walking.raw_unpacking import unpack_structs
 from pbio_spark.engine.reading.walking.sweep import MOST_LANES, Lane, Sweeper, Swept
 from pbio_spark.formats import Format
@@ -211,11 +211,15 @@ class BatchMaker:
 
     def _count_unwanted(self, chunk: Chunk, first: int, stop: int) -> None:
         formats = chunk.formats[first:stop]
-        if self._unselected:
-            self._left_out.other_names += int(np.isin(formats, list(self._unselected), kind="table").sum())
-        if self._is_framed and formats.min() < 0:
-            self._left_out.other_tags += int(np.count_nonzero(formats == OTHER_TAG))
-            junk = first + np.flatnonzero((formats == JUNK) & self._drops_junk)
+        if not self._is_framed:
+            if self._unselected:
+                self._left_out.other_names += int(np.isin(formats, list(self._unselected), kind="table").sum())
+            return
+        counts = np.bincount(formats - UNASKED, minlength=len(self.formats) - UNASKED)  # UNASKED is the lowest number
+        self._left_out.other_names += int(counts[[number - UNASKED for number in self._unselected]].sum())
+        self._left_out.other_tags += int(counts[OTHER_TAG - UNASKED])
+        if self._drops_junk and counts[JUNK - UNASKED]:
+            junk = first + np.flatnonzero(formats == JUNK)
             self._left_out.junk += np.array([len(junk), (chunk.ends[junk] - chunk.starts[junk]).sum()])
 
     def log_omissions(self) -> None:

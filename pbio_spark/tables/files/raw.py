@@ -60,7 +60,8 @@ def raw_file_index(
     layout, frames = file.raw, None
     assert layout is not None
     unknown = FileIndex(file.size, file.modified, layout.formats, (0,) * len(layout.structs), (), False)
-    if not is_read:
+    is_one_task = layout.framing is not None and file.size <= (options.max_partition_bytes or SEARCHED)
+    if not is_read or (is_one_task and layout.header is None):  # nothing is to be found out before its task
         return unknown, None
     with opened(file.path) as source:
         if not isinstance(source, Decompressed):

@@ -26,8 +26,8 @@ from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.schema import is_wanted
 
-SAMPLE = 32 << 10
-"""How many bytes are sampled at each end of a file, unless its structs are large."""
+MIN_SAMPLE, MAX_SAMPLE, SAMPLED_SHARE = 4 << 10, 256 << 10, 128
+"""A 128th of a part is sampled at each of its ends, within these bounds in bytes, and more if structs are large."""
 
 _APPENDED = "if members were only appended, declare the newest struct and give cShortRecords=null"
 _OWN_STRUCTS = "or give each version its own struct, with cTag or with patterns in cHeader"
@@ -68,7 +68,8 @@ class RecordLengths:
         file, start = part
         assert file.raw is not None
         checks = self._list_checks(file)
-        size = max(SAMPLE, *(4 * check.size for check in checks.values()))
+        share = min((file.size - start) // SAMPLED_SHARE, MAX_SAMPLE)
+        size = max(share, MIN_SAMPLE, *(4 * check.size for check in checks.values()))
         with suppress(PbioError, OSError), opened(file.path) as source:
             end = None if isinstance(source, Decompressed) else file.size
             found = sample_lengths(source, file.raw.of_file(source, file.path), start, end, size)

@@ -139,7 +139,8 @@ class FrameChunker:
         sure = CERTAIN if is_lost else SURE
         scratch = np.frombuffer(bytearray(TABLES) + (framing.tables or bytes(8 * CLEARED)), np.int64)
         file_header = np.frombuffer(framing.file_header, np.uint8)
-        scratch[FILE_HEADER // 8] = address_of(file_header)
+        if len(file_header):
+            scratch[FILE_HEADER // 8] = address_of(file_header)
         step = framing.step or 1
         buffer = np.empty(max(min(WINDOW, limits.most_bytes, bound - offset), FIRST_WINDOW), np.uint8)
         position = length = 0

@@ -56,6 +56,11 @@ def test_the_header_chooses_the_struct(logs, framing):
     assert pbio.read_arrow(logs, **BY_VERSION, **framing, formatName="old")["temp"].to_pylist() == [2935] * 3000
 
 
+def test_a_log_whose_version_has_no_sync_is_split_between_records(logs):
+    options = {**BY_VERSION, "formatName": "old", "cSync": "file.version == 1 || seq == 7", "maxPartitionBytes": 9001}
+    assert pbio.read_arrow(logs / "1.bin", **options)["seq"].to_pylist() == [*range(3000)]
+
+
 def test_letters_in_the_header_choose_the_struct(logs):
     options = BY_VERSION | {"cTag": "file.magic", "cStruct": {"LOG": "old"}}
     assert pbio.read_arrow(logs / "1.bin", **options)["seq"].to_pylist() == [*range(3000)]

@@ -129,6 +129,11 @@ HINTS = [
     ),
     Hint(read_versions, "json.dumps: (.*)", ROW, '{"v1/*": 5}'),
     Hint(log(SIZED, b"\3\1\2\2\1", **BY_SIZE), r"cShortRecords=null", {"size": [3, 2], "a": [1, 1], "b": [2, None]}),
+    Hint(
+        log(SIZED, b"\2\1" * 2, cStruct="r", cLength="size"),
+        r"cShortRecords=zero",
+        {"size": [2, 2], "a": [1, 1], "b": [0, 0]},
+    ),
     Hint(log(SIZED, b"\2\1", **BY_SIZE), r"cShortRecords=zero", {"size": [2], "a": [1], "b": [0]}),
     Hint(log(SIZED, b"\4\1cc", **BY_SIZE, cTrailer=2), r"cShortRecords=null", {"size": [4], "a": [1], "b": [None]}),
     Hint(log(SIZED, b"\3\1\2\4\1\2\3", **BY_SIZE), r"cShortRecords=null", {"size": [3, 4], "a": [1, 1], "b": [2, 2]}),

@@ -10,7 +10,7 @@ from typing import Any, NoReturn
 
 from ecode.types import Basic
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.walking.raw import Framing, LengthCheck, RawLayout, StructChoice
+from pbio_spark.engine.reading.walking.raw import SHORT_HINT, Framing, LengthCheck, RawLayout, StructChoice
 from pbio_spark.formats.c.constants import with_constants
 from pbio_spark.formats.c.header import CHeader, CStruct
 from pbio_spark.formats.c.members import find_member_ends
@@ -191,6 +191,8 @@ def _framing(
 
     first = structs[min(structs)]
     frame_size = _measure_frame(first, frame, options) if _allows_short(options) else (frame or first).size
+    # Without `cFrame`, a short record lacks a part of its frame, and so is not even a bad record.
+    may_be_short = frame is None and "c_length" in options and not _allows_short(options)
     frame = frame or first
     for struct in structs.values():
         if struct.size < max(frame.size, 1):
@@ -207,7 +209,8 @@ def _framing(
     }
     checksum, trailer = options.get("c_checksum"), options.get("c_trailer", 0)
     operands, tags = Operands(frame, top), _number_tags(options)
-    return compile_framing(operands, frame_size, structs, tags, expressions, checksum, trailer)
+    framing = compile_framing(operands, frame_size, structs, tags, expressions, checksum, trailer)
+    return replace(framing, hint=f"{framing.hint}; or, {SHORT_HINT}") if may_be_short else framing
 
 
 def _check(options: Mapping[str, Any]) -> None:

@@ -7,5 +7,6 @@ whole_file  its short cut for a small file without a fault
 raw         the same for raw records: C structs without headers; `raw_unpacking` makes records of their formats
 ulog        the same for ULog files, which declare their structs; `ulog_walk` is their kernel
 raw_frames  the same for framed logs; `raw_walk` and `raw_expressions` compile their walk, on the driver
+raw_short   fills up their records that are shorter than their structs
 chunkers    chooses among these
 """

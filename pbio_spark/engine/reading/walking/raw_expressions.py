@@ -56,6 +56,11 @@ class Operands:
         words = set(_WORD.findall(text))
         return self.file_header is not None and _FILE in words and words.isdisjoint(self.members)
 
+    def file_may_decide(self, text: str) -> bool:
+        """Whether the header may settle a condition for a whole file, as in `file.version < 2 || magic == 7`."""
+        reads_file = _FILE in _WORD.findall(text) and _FILE not in self.members
+        return reads_file and re.search(r"[|?]|!\s*\(", text) is not None
+
 
 def expressions_to_functions(operands: Operands, expressions: Mapping[str, str]) -> str:
     """A function `NAME(at, scratch)` for the expression of each option, by its name.

@@ -330,7 +330,8 @@ def compile_framing(
         return Framing(frame_size, kernel, True, min(sizes))
     source = functions + _COMMON + _BY_POINTS
     kernel = _compile(source, FRAME=frame_size, HAS_SYNC=has_sync, MAY_COVER=has_sync and has_length)
-    return Framing(frame_size, kernel, has_sync)
+    is_searchable = has_sync and not operands.file_may_decide(expressions["cSync"])
+    return Framing(frame_size, kernel, is_searchable)
 
 
 def _compile(source: str, **constants: int) -> Kernel:

@@ -9,6 +9,7 @@ chunking       a file -> the walk over its records
 indexing       files -> what is known without decoding: formats, places to split
 summaries      the same from the summaries of folders
 raw            the same for files of raw records
+record_lengths samples of framed logs, for the doubt about a wrong struct
 ulog           the same for ULog files
 planning       files -> splits and schema
 skipping       blocks that a filter excludes, by file indexes

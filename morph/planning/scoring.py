@@ -25,7 +25,7 @@ from morph.matcher import Matcher
 from morph.policy import Policy
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.transforms import Key, Route, Transform, TransformGraph
-from morph.units import Path, Units, record_to_fields, record_to_paths
+from morph.units import Path, UnitConflict, Units, record_to_fields, record_to_paths
 
 NO_PROBLEMS: Mapping[Transform, Problem] = MappingProxyType({})
 
@@ -124,9 +124,7 @@ class Scorer:
         wanted = labels.get(best.wanted, best.wanted)
         reached = labels.get(best.reached, best.reached)
         conflict = units.conflict(self.graph.known(best.reached))
-        # A field that keeps its name does not show which unit a type has, so its entry must name both types.
-        ends = {"from": best.reached, "to": best.wanted} if conflict else {}
-        transform = f"add a transform from {reached} to {wanted}{self._show_changes(best, ends)}"
+        transform = f"add a transform from {reached} to {wanted}{self._show_changes(best, conflict)}"
         if conflict:
             return _Explanation(str(conflict), f"{transform}, which converts the unit; or leave the field out")
         reason = f"the nearest reader schema is {wanted} with {describe(best.comparison)}: {best.verdict}"
@@ -140,7 +138,7 @@ class Scorer:
             return _Explanation(reason, f"the format is called {name!r}; is a reader schema misspelled?")
         return _Explanation(reason, f"call the reader schema {name!r}, or add a transform to it")
 
-    def _show_changes(self, candidate: Candidate, ends: Mapping[str, Key]) -> str:
+    def _show_changes(self, candidate: Candidate, conflict: UnitConflict | None) -> str:
         """The short form that would make a candidate match, as far as names and types suggest it."""
         graph = self.graph
         wanted = self.matcher.wanted[candidate.wanted]
@@ -150,8 +148,12 @@ class Scorer:
             changes = suggest_changes(wanted, graph.known(candidate.reached), renames)
         except MorphError:
             return ""
-        if len(changes) <= CHANGES_SHOWN and ends:
-            return f", such as [{changes_to_json({**ends, 'changes': changes})}]"
+        if len(changes) <= CHANGES_SHOWN and conflict:
+            if (name := ".".join(conflict.path)) in changes:
+                changes[name] = "..."  # No factor between its units is known, so it needs an expression.
+            # A field that keeps its name does not show which unit a type has, so its entry must name both types.
+            entry = {"from": candidate.reached, "to": candidate.wanted, "changes": changes}
+            return f", such as [{changes_to_json(entry)}]"
         if len(changes) <= CHANGES_SHOWN:
             return f', such as "changes": {changes_to_json(changes)}'
         return f', whose "changes" begin with {changes_to_json(dict(islice(changes.items(), CHANGES_SHOWN)))}'

@@ -1,6 +1,7 @@
 """Headers that use the C++ library, with and without the option `machine`."""
 
 import platform
+import re
 
 import pytest
 
@@ -53,7 +54,22 @@ def test_durations_and_time_points_are_numbers_with_units_on_any_machine(tmp_pat
         table = pb.read_arrow(tmp_path / "log", cHeader=tmp_path / "tick.hpp", cStruct="Tick", machine=machine)
         assert table.to_pylist() == [ROW]
         form = pb.Format.from_c(tmp_path / "tick.hpp", "Tick", machine=machine)
-        assert list_units(form) == ["ns", "us", "min", "ms", "s", "1/32768 s", None, None]
+        assert list_units(form) == ["ns", "us", "min", "ms", "s", "3.0517578125e-05 s", None, None]
+
+
+@pytest.mark.parametrize("hertz", [100, 32768, 44100])
+def test_the_entry_in_the_hint_converts_any_tick_to_seconds(tmp_path, hertz):
+    header = f"#include <chrono>\nstruct Rec {{ std::chrono::duration<int, std::ratio<1, {hertz}>> t; }};"
+    (tmp_path / "log").write_bytes((hertz // 2).to_bytes(4, "little"))
+    options = {
+        "cHeader": header,
+        "machine": "x86-64",
+        "readerFormat": {"Rec": {"t": {"type": "float64", "units": "s"}}},
+    }
+    with pytest.raises(pb.PbioError, match="PBIO_REJECTED") as caught:
+        pb.read_arrow(tmp_path, **options)
+    entries = re.findall(r"\[.*\]", caught.value.hint)[0]
+    assert pb.read_arrow(tmp_path, transforms=entries, strict="all", **options)["t"].to_pylist() == [pytest.approx(0.5)]
 
 
 @pytest.mark.parametrize(("machine", "unit", "size"), [("win64", "100 ns", 4), ("arm64-apple-macos", "us", 8)])

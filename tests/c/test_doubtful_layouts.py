@@ -50,3 +50,16 @@ def test_a_comment_that_swallows_a_member_is_a_doubt_for_its_struct_alone(tmp_pa
         read(text, "row", "all")
     assert read(text, "other", "all") == [{"c": 1, "d": 2}]
     assert read(f"{text}.", "row", "all") == [{"a": 1, "b": 2}]
+
+
+def test_a_member_across_the_start_of_the_trailer_is_a_doubt(tmp_path):
+    def read(members):
+        header = f"#pragma pack(1)\nstruct r {{ unsigned char size; {members} }};"
+        return pbio.read_arrow(tmp_path, cHeader=header, machine="x86-64", cLength="size", cTrailer=2, strict="all")
+
+    (tmp_path / "a.bin").write_bytes(struct.pack("<BHH", 5, 7, 0xABCD))
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_LAYOUT") as refusal:
+        read("unsigned v;")
+    assert refusal.value.hint.startswith("check the type of v")
+    for members in ("unsigned short v;", "unsigned short v, crc;", "unsigned short v; unsigned char crc[2];"):
+        assert read(members)["v"].to_pylist() == [7]

@@ -185,7 +185,7 @@ def record(length):
 
 @pytest.mark.parametrize(
     ("lengths", "is_doubted"),
-    [([24], False), ([22], False), ([25, 32], False), ([23], True), ([24, 32], True), ([22, 24], True)],
+    [([24], False), ([22], True), ([25, 32], False), ([23], True), ([24, 32], True), ([22, 24], True)],
     ids=str,
 )
 def test_lengths_that_suggest_a_wrong_struct_are_a_new_doubt(tmp_path, caplog, lengths, is_doubted):

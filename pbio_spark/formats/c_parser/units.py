@@ -58,13 +58,13 @@ def period_to_unit(ratio: str) -> str:
     """Return the unit of a duration whose tick is a `std::ratio` of seconds.
 
     >>> [period_to_unit(f"std::ratio<{terms}>") for terms in ("1, 1000", "60", "1, 10000000", "1, 32768")]
-    ['ms', 'min', '100 ns', '1/32768 s']
+    ['ms', 'min', '100 ns', '3.0517578125e-05 s']
     """
     seconds = Fraction(*map(int, re.findall(r"\d+", ratio.partition("<")[2])))
     for name, length in _SECONDS.items():
         if (multiple := seconds / length).denominator == 1:
             return name if multiple == 1 else f"{multiple} {name}"
-    return f"{seconds} s"
+    return f"{float(seconds)!r} s"  # A unit with a fraction as its factor could not be converted.
 
 
 def _find_unit(*comments: bytes) -> str | None:

@@ -4,9 +4,11 @@ Say that a struct has 16 bytes and the checksum 2.
 
 | lengths of the records | what that suggests |
 | --- | --- |
-| 18, or 16 | nothing: the struct ends before the checksum, or declares it |
+| 18 | nothing: the struct ends before the checksum |
+| 16, and the last member has 2 bytes | nothing: the struct declares the checksum |
 | 24 and 30 | nothing: the struct declares the first members of every record |
 | 17 | the last member is a byte of the checksum |
+| 16, and the last member has 4 bytes | half of that member is the checksum |
 | 18 and 24 | two versions, of which the longer one may have its members at other places |
 """
 
@@ -81,12 +83,19 @@ def _find_doubt(check: LengthCheck, files: dict[int, str]) -> tuple[Doubt, str] 
     """The doubt about a struct whose records have some lengths, and a file that shows its cause."""
     lengths = sorted(files)
     for length in lengths:
-        if length - check.trailer < check.members_end < length - check.after_checksum:
+        payload_end = length - check.trailer
+        ends_inside = payload_end < check.members_end < length - check.after_checksum
+        # A declared checksum begins where the payload ends, so no number lies across that place.
+        lies_across = check.members_end - check.last_size < payload_end < check.members_end <= length
+        if ends_inside or lies_across:
             reason = (
                 f"{check.name} ends inside the checksum or trailer of records of {length} bytes, so "
                 f"{check.last_member} is read from that"
             )
-            return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, f"{SHORT_HINT}; {_OWN_STRUCTS}", is_new=True), files[length]
+            hint = f"{SHORT_HINT}; {_OWN_STRUCTS}"
+            if lies_across:
+                hint = f"check the type of {check.last_member}, which may be too wide; or, {hint}"
+            return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint, is_new=True), files[length]
     filled = [length for length in lengths[:-1] if {length, length - check.trailer} & {check.size, check.members_end}]
     if not filled:
         return None

@@ -130,13 +130,20 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
     def named(said: Any) -> Any:
         return min(ids[said]) if isinstance(said, str) and len(ids.get(said, ())) == 1 else said
 
+    own_names = {wanted.name for wanted in parsed.get("reader_format", ()) if not isinstance(wanted, str)}
+
+    def with_ids(text: TransformText) -> TransformText:
+        """No step leads from a struct to itself, so there its name means the reader's own type of that name."""
+        source, target = named(text.source), named(text.target)
+        return replace(
+            text, source=source, target=text.target if target == source and text.target in own_names else target
+        )
+
     return {
         **parsed,
         "c_header": RawFiles(tuple(versions), tuple(dict.fromkeys(doubts))),
         "reader_format": tuple(map(named, parsed.get("reader_format", ()))),
-        "transforms": tuple(
-            replace(text, source=named(text.source), target=named(text.target)) for text in parsed.get("transforms", ())
-        ),
+        "transforms": tuple(map(with_ids, parsed.get("transforms", ()))),
     }
 
 

@@ -8,7 +8,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, NoReturn
 
-from ecode.types import Basic
+from ecode.types import Basic, Field
+from morph.comparison.convertible import shape
+from morph.units import record_to_fields
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.raw import SHORT_HINT, Framing, LengthCheck, RawLayout, StructChoice
 from pbio_spark.formats.c.constants import with_constants
@@ -96,7 +98,14 @@ def _make_length_check(struct: CStruct, frame: CStruct | None, options: Mapping[
     checksum = options.get("c_checksum")
     after_checksum = max(-checksum.place - checksum.width // 8, 0) if checksum else 0
     trailer = _measure_trailer(options)
-    return LengthCheck(struct.name, struct.format.id, struct.size, last, ends[last], trailer, after_checksum)
+    size = _measure_number(record_to_fields(struct.format.record).get(tuple(last.split("."))))
+    return LengthCheck(struct.name, struct.format.id, struct.size, last, ends[last], size, trailer, after_checksum)
+
+
+def _measure_number(member: Field | None) -> int:
+    """The bytes of a member's number, or of each of its numbers; 1 for a bit field, and for an array of structs."""
+    core = None if member is None or member.notes.bits else shape(member.type).core
+    return core.size if isinstance(core, Basic) else 1
 
 
 def _with_file_header(

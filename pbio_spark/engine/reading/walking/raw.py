@@ -119,6 +119,7 @@ class LengthCheck:
     Attributes:
         format_id: tells apart the structs of one name.
         members_end: the offset after `last_member`, which is less than `size` if padding follows.
+        last_size: the bytes of that member, or of each element if it is an array.
         trailer: the bytes of a checksum or trailer at the end of a record.
         after_checksum: how many of these follow the checksum.
     """
@@ -128,6 +129,7 @@ class LengthCheck:
     size: int
     last_member: str
     members_end: int
+    last_size: int
     trailer: int
     after_checksum: int
 
@@ -200,7 +202,10 @@ class RawLayout:
         if self.unknown_tag is None:
             return None
         reason = f"by the file's header, cTag is {self.unknown_tag}, for which cStruct has no struct"
-        hint = f"add the tag {self.unknown_tag} to cStruct; or mode=DROPMALFORMED leaves such files out"
+        hint = (
+            f"add the tag {self.unknown_tag} to cStruct and its struct to formatName; or, if the sender has the other "
+            "byte order, give machine; or mode=DROPMALFORMED leaves such files out"
+        )
         return PbioError("PBIO_BAD_ITEM", reason, file=file, offset=0, hint=hint)
 
     def count(self, length: int) -> int:

@@ -48,7 +48,7 @@ def grow(schema: StoredSchema, formats: Sequence[Format], options: Options, met:
     Raises what `bind_request` raises.
     """
     schema, kept = with_formats(schema, formats), len(schema.columns)
-    formats = _make_planner(schema, options).sort_by_age(formats)
+    formats = make_planner(schema, options).sort_by_age(formats)
     for number, form in enumerate(formats):
         schema = _refine(schema, kept, form, formats[:number], options)
         plan = plan_format(schema, form, options)
@@ -65,14 +65,15 @@ def grow(schema: StoredSchema, formats: Sequence[Format], options: Options, met:
 
 def plan_format(schema: StoredSchema, form: Format, options: Options) -> FormatPlan:
     """How a format fills the columns."""
-    return _make_planner(schema, options).find_sources(form)
+    return make_planner(schema, options).find_sources(form)
 
 
 def field_to_column(path: Path, form: Format, field: Path) -> StoredColumn:
     return StoredColumn(path, _name_integer(record_to_fields(form.record)[field]), form.id.hex(), field)
 
 
-def _make_planner(schema: StoredSchema, options: Options) -> ReadPlanner:
+def make_planner(schema: StoredSchema, options: Options) -> ReadPlanner:
+    """The planner of a stream that has these columns."""
     request = ReadRequest(transforms=options.transforms, pins=schema.pins, is_stream=True)
     return ReadPlanner(request, options_to_catalogue(options, schema.formats))
 
@@ -85,7 +86,7 @@ def _find_senders(
     contested = [column for column in schema.columns if column.format and fold(column.field) in names]
     if not contested:
         return
-    planner = _make_planner(schema, options)
+    planner = make_planner(schema, options)
     for form in met:
         sources, key = planner.find_sources(form).sources, form.id.hex()
         for column in contested:

@@ -11,6 +11,7 @@ import pyarrow as pa
 
 from morph.effects import find_exact_source
 from morph.units import Path, Units, record_to_leaves
+from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import GIVEN_SCHEMA, EntryOptions, fitting_hints
 from pbio_spark.engine.reading.names import new_columns
@@ -25,6 +26,7 @@ from pbio_spark.tables.query.schema import several_formats
 from pbio_spark.tables.stored_schema.growth import field_to_column, grow, plan_format, with_folders, with_formats
 from pbio_spark.tables.stored_schema.location import update_schema
 from pbio_spark.tables.stored_schema.schema import StoredSchema
+from pbio_spark.tables.stored_schema.splits import find_splits
 
 NO_FOLDERS = pa.schema([])
 _WITH_LOCATION = EntryOptions(
@@ -55,13 +57,14 @@ class SchemaTracker:
     Attributes:
         schema: whose columns the query has.
 
-    Raises PBIO_NO_SCHEMA, PBIO_SEVERAL_FORMATS, and what `update_schema` and `grow` raise.
+    Raises PBIO_NO_SCHEMA, PBIO_SEVERAL_FORMATS, in a strict job PBIO_SPLIT_COLUMN, and what `update_schema` and `grow` raise.
     """
 
     def __init__(self, options: Options, types: InputTypes) -> None:
         assert options.schema_location is not None
         self._options, self._location, self._loaded = options, options.schema_location, types
         self._admitted: set[Format] = set()
+        self._reported: set[Doubt] = set()
         self.schema = update_schema(self._location, lambda stored: self._add(stored, types))
 
     @property
@@ -120,9 +123,9 @@ class SchemaTracker:
         self.schema = grown
         self._admitted.update(types.formats)
 
-    def _add(self, schema: StoredSchema, types: InputTypes) -> StoredSchema:
-        options, met = self._options, schema.formats if schema.is_in_use else ()
-        schema = with_formats(schema, (*types.described, *types.formats))
+    def _add(self, stored: StoredSchema, types: InputTypes) -> StoredSchema:
+        options, met = self._options, stored.formats if stored.is_in_use else ()
+        schema = with_formats(stored, (*types.described, *types.formats))
         if not (options.format_name or options.format_id or options.reads_channels):
             bound = (schema.by_key[pin.key] for pin in schema.pins[:1])
             names = dict.fromkeys(form.name for form in (*bound, *types.formats))
@@ -134,6 +137,8 @@ class SchemaTracker:
             reason = "no schema is stored yet, and the input has no format"
             raise PbioError("PBIO_NO_SCHEMA", reason, file=self._location, hint=hint)
         schema.to_arrow(presentation_of(options))  # a field that cannot be a column must not be stored
+        for doubt in find_splits(stored, schema, types.formats, options):
+            report_doubt(doubt, options.strict, place=self._location, reported=self._reported)
         return with_folders(schema, types.folders)
 
     def _check_meanings(self, schema: StoredSchema, meanings: Mapping[Path, Format], units: Units) -> None:

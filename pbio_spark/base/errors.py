@@ -56,6 +56,7 @@ CODES: dict[str, str] = {
     "PBIO_UNUSED_TRANSFORM": "An entry of `transforms` is not used, because it lacks `from` and `to` or is misspelt.",
     "PBIO_MEANING_CHANGED": "A restart gives a column of a stream another meaning than in its earlier rows or its tag.",
     "PBIO_SPLIT_COLUMN": "A format that no step explains leaves a stored column null, and brings a new one.",
+    "PBIO_RESIZED_ARRAY": "A step pads a fixed array with zeros, or cuts one that no entry of `transforms` names.",
     "PBIO_VERSION_MOVED": "A handle moves a named subscriber, or its rows, to other names or another meaning.",
     "PBIO_STALE_STATE": "Replaced code keeps state that was computed from a field with another meaning.",
     # wire

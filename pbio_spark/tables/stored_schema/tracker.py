@@ -57,7 +57,7 @@ class SchemaTracker:
     Attributes:
         schema: whose columns the query has.
 
-    Raises PBIO_NO_SCHEMA, PBIO_SEVERAL_FORMATS, in a strict job PBIO_SPLIT_COLUMN, and what `update_schema` and `grow` raise.
+    Raises PBIO_NO_SCHEMA, PBIO_SEVERAL_FORMATS, PBIO_SPLIT_COLUMN, and what `update_schema` and `grow` raise.
     """
 
     def __init__(self, options: Options, types: InputTypes) -> None:

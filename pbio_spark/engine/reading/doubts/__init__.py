@@ -4,6 +4,7 @@ query        `ReadQuery`: the columns that a query needs, the versions that they
 names        a number or `oldest` that may mean another version
 meanings     a column that has had two meanings, of which the reader has named neither
 assumed      a column that passes by name, although the steps keep only some of its values
+arrays       a fixed array that a step pads with zeros, or cuts in passing
 steps        two programs for one step, and an entry of `transforms` that loses to a stored step
 links        an entry without `from` and `to` that copies a column past a change of its meaning
 expressions  likely mistakes in `transforms`, as far as the query's columns take those expressions

@@ -13,6 +13,7 @@ from morph import Rejection
 from morph.planning.conflicts import CIRCLE, CircleConflict
 from morph.units import Path
 from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.engine.reading.doubts.arrays import find_array_doubts
 from pbio_spark.engine.reading.doubts.assumed import find_assumed
 from pbio_spark.engine.reading.doubts.expressions import find_expression_doubts
 from pbio_spark.engine.reading.doubts.links import find_link_doubts
@@ -56,6 +57,7 @@ def check_meanings(
         report_doubts(plan, _skip_repeated(plan, doubts), _of_source)
         report_doubts(plan, _skip_repeated(plan, find_link_doubts(query)))
         report_doubts(plan, find_assumed(query))
+        report_doubts(plan, find_array_doubts(query))
     if plan.wording.is_projection and not plan.wording.has_types:
         report_doubts(plan, _find_implied_units(plan, formats, needed, in_doubt), _of_source)
 

@@ -63,7 +63,7 @@ def _find_two_programs(
             fields = find_differences(history.graph, (hop,), (rival,))
             if (column := find_reached(history.graph, fields, route[place + 1 :], columns)) is None:
                 continue
-            first, second = sorted(_as_written((hop,)) + _as_written((rival,)), key=lambda step: step.source)
+            first, second = sorted(as_written((hop,)) + as_written((rival,)), key=lambda step: step.source)
             labels = query.label(first.source), query.label(first.target)
             reason = (
                 f"formats of {labels[0]} carry two programs for the step to {labels[1]}, which give {column!r} "
@@ -88,7 +88,7 @@ def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry:
         if (span := _find_span(graph, route, rule)) is not None:
             by_span.setdefault(span, []).append(rule)
     for (start, end), rules in by_span.items():
-        steps = _as_written(route[start:end])
+        steps = as_written(route[start:end])
         changes, upgrade = _apply_rules(graph, steps, rules)
         fields = _find_changed(graph, route[start:end], rules, changes, upgrade)
         if (column := find_reached(graph, fields, route[end:], columns)) is None:
@@ -99,7 +99,7 @@ def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry:
             f"step from {labels[0]} to {labels[1]}"
         )
         program = {"changes": changes, "upgrade": upgrade} if upgrade else {"changes": changes}
-        hint = f"an entry with `from` and `to` wins: give transforms={_spell_entry(query, steps, program)}"
+        hint = f"an entry with `from` and `to` wins: give transforms={spell_entry(query, steps, program)}"
         yield Doubt("PBIO_UNUSED_TRANSFORM", reason, hint, column, labels)
 
 
@@ -110,7 +110,7 @@ def _find_span(graph: TransformGraph, route: Route, rule: EntryRule) -> tuple[in
             hops = route[start : start + length]
             if any(hop.is_own or hop.is_derived != hops[0].is_derived for hop in hops):
                 continue
-            steps = _as_written(hops)
+            steps = as_written(hops)
             new, old = (record_to_fields(graph.known(key)).keys() for key in (steps[0].source, steps[-1].target))
             filled, read = (new, old) if rule.is_upgrade else (old, new)
             has_both_sides = rule.path in filled and read >= {*rule.reads}
@@ -140,7 +140,7 @@ def _find_changed(
     upgrade: Mapping[str, str | None],
 ) -> list[Path]:
     """The fields at the end of some stored steps to which the rules of an entry would give other values."""
-    steps, is_up = _as_written(hops), hops[0].is_derived
+    steps, is_up = as_written(hops), hops[0].is_derived
     stored = route_to_changes(graph, steps) | dict(steps[0].upgrade)
     rules = [rule for rule in rules if stored.get(".".join(rule.path), UNKNOWN) != rule.text]
     concerned = [path for rule in rules for path in ((rule.path,) if rule.is_upgrade == is_up else rule.reads)]
@@ -165,7 +165,7 @@ def find_reached(graph: TransformGraph, fields: Collection[Path], rest: Route, c
     return None
 
 
-def _as_written(hops: Route) -> Route:
+def as_written(hops: Route) -> Route:
     """Steps in one direction as they are stored: from new to old."""
     return tuple(hop.invert() for hop in reversed(hops)) if hops[0].is_derived else hops
 
@@ -177,10 +177,10 @@ def _spell_step(query: ReadQuery, step: Transform) -> str:
     program: dict[str, object] = {"ecode": step.ecode} if UNKNOWN in changes.values() else {"changes": changes}
     if step.upgrade:
         program["upgrade"] = dict(step.upgrade)
-    return _spell_entry(query, (step,), program)
+    return spell_entry(query, (step,), program)
 
 
-def _spell_entry(query: ReadQuery, steps: Route, program: Mapping[str, object]) -> str:
+def spell_entry(query: ReadQuery, steps: Route, program: Mapping[str, object]) -> str:
     """A stream takes numbers only with a store."""
     takes_numbers = not query.plan.wording.is_stream or query.plan.store is not None
     ends = {"from": steps[0].source, "to": steps[-1].target}

@@ -40,7 +40,15 @@ from pbio_spark.channels.reader_versions import (
 )
 from pbio_spark.channels.subscribe.consumer import Demodulator, Handlers
 from pbio_spark.channels.subscribe.eager import EagerSubscription
-from pbio_spark.channels.subscribe.options import DEFAULT_START, OnError, Start, Subscribing, SubscriptionOptions
+from pbio_spark.channels.subscribe.early_start import check_start
+from pbio_spark.channels.subscribe.options import (
+    DEFAULT_START,
+    OnError,
+    Start,
+    Subscribing,
+    SubscriptionOptions,
+    checked_start,
+)
 from pbio_spark.channels.subscribe.subscription import Subscription
 from pbio_spark.channels.types import AnyType, channel_format, event_format, is_event_type
 from pbio_spark.channels.versions import as_read
@@ -338,17 +346,21 @@ class Channel:
             hint = "leave them out: the events of a durable channel wait in the log"
             raise PbioError("PBIO_BAD_OPTION", "max_wait, capacity and on_gap are for live channels", hint=hint)
         check_numbers(self, handlers)
-        last = None
+        last, is_known = None, False
         if name is not None:
             subscribers.check_given(name)
             expired = reinstate(space.folder, space.history, {self.id}, name)
-            if modulator is not None or subscribers.read(space.folder, self.id, name) is None:
+            is_known = subscribers.read(space.folder, self.id, name) is not None
+            if modulator is not None or not is_known:
                 last = find_last_position(space.folder, space.history, self.id, name, expired)
+        resumes = is_known or last is not None
         expiry = options.expire_after if name else PRESENCE
         if modulator is not None:
             seen = find_modulator_input(self, modulator, handlers, options.filter)
-            warn_if_unnamed(self, seen, handlers, name, modulator)
+            warn_if_unnamed(self, seen, handlers, modulator, resumes=resumes)
             info, presence, is_new = space._control.attach(space.folder, seen, modulator, name, expiry, start=last)
+            if is_new and not resumes and live is None:
+                check_start(space, info, presence, modulator, checked_start(options.start), space.strict)
             options = replace(options, left_at=last if is_new else None)
             stored = None if is_new else subscribers.read(space.folder, info.id, presence)
             version = find_output(self, info, stored, options.filter)
@@ -360,7 +372,7 @@ class Channel:
         now = as_seen(self, name, options.filter)
         warn_if_superseded(self, now, handlers)
         warn_if_moved(self, now, handlers, name)
-        warn_if_unnamed(self, now, handlers, name)
+        warn_if_unnamed(self, now, handlers, resumes=resumes)
         options = replace(options, version=now.format, left_at=last)
         if live is not None:
             return subscribe(space, now, handlers, options, demodulator, live)

@@ -190,12 +190,13 @@ def warn_if_unnamed(
     channel: Channel,
     seen: ChannelInfo,
     handlers: Handlers | None,
-    subscriber: str | None,
     modulator: Modulator | None = None,
+    *,
+    resumes: bool,
 ) -> None:
     """Report a subscription that names no version, and got another meaning before the channel evolved.
 
-    A named subscriber keeps the version at which it begins, so only an older handle can contradict it.
+    A named subscriber that `resumes` keeps the version at which it began, so only an older handle can contradict it.
     """
     store = channel.space.formats
     code = None
@@ -204,7 +205,7 @@ def warn_if_unnamed(
     if (_has_types(handlers) and code is None) or find_named(channel) is not None:
         return
     for earlier in reversed(seen.earlier):
-        if subscriber is not None and earlier != channel.binding.version:
+        if resumes and earlier != channel.binding.version:
             continue
         redefined = find_redefined(seen, earlier, store)
         if fields := [field for field in redefined if code is None or is_mentioned(code, field.rpartition(".")[2])]:

@@ -107,3 +107,13 @@ def test_a_stored_column_is_widened_as_hinted(caplog, pattern):
         return job.run()
 
     assert Hint(run_with, pattern, None, '"integer"').follow(caplog) == [{"x": 2**40}]
+
+
+def test_the_filter_in_the_hint_gets_the_stored_events_that_the_modulator_of_a_stream_skips(caplog):
+    create_channel().submit([{"x": 1}, {"x": 2}])
+
+    def stream(text):
+        return Query(Path("in"), channel="c", startingOffsets="earliest", **to_options(text)).batch()
+
+    modulator = 'modulator={"filter": "{ return input.x > 1; }"}'
+    assert Hint(stream, "filter='(.*)' in place", None, modulator, r"filter=\1").follow(caplog) == [{"x": 2}]

@@ -183,6 +183,7 @@ class ChannelFollower(Follower):
     def initial_offset(self) -> Offset:
         log, _, subscriber = self._open()
         first = log.first("latest", is_stream=True)
+        log.check_start()
         is_new = log.eager is not None and log.eager.is_new
         return self._to_json(first if is_new or subscriber is None else subscriber.start(first))
 

@@ -21,6 +21,7 @@ from pbio_spark.channels import (
     channel_format,
     reinstate,
 )
+from pbio_spark.channels.subscribe.early_start import check_start
 from pbio_spark.channels.table.backlog import StreamLag
 from pbio_spark.formats import Format
 from pbio_spark.tables.options.options import Options
@@ -68,12 +69,22 @@ class ChannelLog(LogFollower):
 
     def first(self, default: Literal["earliest", "latest"], *, is_stream: bool = False) -> LogOffset:
         """Where reading begins, by the options."""
+        return (self.start_following if is_stream else self.start)(self._find_start(default))
+
+    def check_start(self) -> None:
+        """Report a new stream whose modulator does not get the stored events that it asks for."""
+        options, eager = self._options, self.eager
+        if eager is not None and not eager.resumes:
+            modulator, start = options_to_modulator(options), self._find_start("latest")
+            check_start(self.space, eager.info, eager.name, modulator, start, options.strict)
+
+    def _find_start(self, default: Literal["earliest", "latest"]) -> Literal["earliest", "latest"] | Position | int:
         if self._options.starting_timestamp is not None:
-            return (self.start_following if is_stream else self.start)(self._options.starting_timestamp)
+            return self._options.starting_timestamp
         starting = self._options.starting_offsets
         if isinstance(starting, tuple):
-            return self.start(Position(*starting))
-        return self.start("latest" if (starting or default) == "latest" else "earliest")
+            return Position(*starting)
+        return "latest" if (starting or default) == "latest" else "earliest"
 
 
 def options_to_modulator(options: Options) -> Modulator:

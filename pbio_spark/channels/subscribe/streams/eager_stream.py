@@ -45,7 +45,8 @@ class EagerStream:
     Attributes:
         info: the channel.
         name: the reader's own, or a generated name that marks it as present.
-        is_new: whether this name is new.
+        is_new: whether this name is new to the code.
+        resumes: whether it has read the parent before, with this code or other.
     """
 
     def __init__(
@@ -76,6 +77,7 @@ class EagerStream:
         if name is not None and not name.startswith(ANONYMOUS):
             last = find_last_position(space.folder, space.history, parent.id, name)
         self.info, self.name, self.is_new = space.attach(parent, modulator, name, self._expire_after)
+        self.resumes = not self.is_new or last is not None
         if self.is_new and last is not None:
             warn_of_missed(space.history, parent, self.name, last, self.info.id, "Spark runs code only at the sources")
 

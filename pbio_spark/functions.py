@@ -96,6 +96,7 @@ def from_pbio(
     planner = ReadPlanner(replace(request, is_open=parsed.format_store is not None), options_to_catalogue(parsed))
     reader = ValueReader(planner.plan(InputSummary(_selected(known, parsed), known)), _raw_layout(parsed))
 
+    # The adapter's check of units knows these two functions by their names.
     def decode(values: pa.Array) -> pa.Array:
         with reason_first():
             return reader.read(values)

@@ -34,6 +34,20 @@ def test_the_page(spark, tmp_path):
     assert list_rows(names["table"]) == list_rows(spark.table("lake.db.sensor")) == ROWS
 
 
+def test_the_page_repairs_a_split_table(spark, tmp_path):
+    land, ingest = page.define_job(spark, tmp_path)
+    days, unlinked = land.__globals__["days"], land.__globals__["new"]
+    _, row = days[2]
+    days |= {2: (unlinked, row), 3: (unlinked, row | {"id": 3})}
+    for day in (1, 2):
+        land(day)
+        ingest("delta", "units", strict="true").start(f"{tmp_path}/sensor").awaitTermination()
+    land(3)
+    page.run(tmp_path, "Repairing a split table", spark=spark, ingest=ingest, path=tmp_path / "sensor")
+    table = spark.read.load(f"{tmp_path}/sensor", "delta").selectExpr("id", "rh", "round(temp)", "temp_2")
+    assert list_rows(table) == [(1, 0.5, 212, None), (2, 0.75, 68, 20), (3, 0.75, 68, 20)]
+
+
 def in_unit(unit):
     return typed(id="int64", temp=f"float64 {unit}", probes=[{"temp": f"float64 {unit}"}])
 
@@ -132,3 +146,58 @@ def test_other_writes_go_through(spark, lake, tmp_path):
     with setting(spark, "spark.pbio.strict", "true"):
         metric.writeTo("lake.db.other").append()
     assert list_rows(spark.table("lake.db.other")) == [(1,), (2,), (100,), (100,), (212,)]
+
+
+@pytest.mark.parametrize("target", ["folder", "delta", "iceberg"])
+def test_a_new_table_takes_a_union_only_in_one_unit(spark, lake, tmp_path, target):
+    def create(*versions):
+        first, second = (lake.load(spark.read, version) for version in versions)
+        rows = first.unionByName(second)
+        if target == "folder":
+            rows.write.save(f"{tmp_path}/table", "delta", "append")
+            return spark.read.load(f"{tmp_path}/table", "delta")
+        name = {"delta": "united", "iceberg": "lake.db.united"}[target]
+        rows.writeTo(name).using(target).create()
+        return spark.table(name)
+
+    with pytest.raises(Exception, match=r"(?s)PBIO_UNIT_CONFLICT.*degC.*degF.*the same readerFormat"):
+        create(1, 2)
+    assert list_rows(create(1, 1).selectExpr("round(temp)")) == [(212,)] * 2
+
+
+def test_a_source_that_is_idle_in_the_first_batch_stores_no_other_unit(spark, tmp_path):
+    sites = {unit: Job(tmp_path / unit) for unit in ("degF", "degC")}
+    row = {"id": 1, "temp": 1.0, "probes": [{"temp": 1.0}]}
+
+    def start(strict):
+        reader = spark.readStream.format("pbio").options(schemaInference=True, strict=strict)
+        rows = reader.load(f"{tmp_path}/degF").unionByName(reader.load(f"{tmp_path}/degC"))
+        return rows.writeStream.start(f"{tmp_path}/table", "delta", checkpointLocation=f"{tmp_path}/state")
+
+    for unit, site in sites.items():
+        site.land(in_unit(unit), row)
+    lenient = start("false")
+    lenient.processAllAvailable()
+    lenient.stop()
+    sites["degF"].land(in_unit("degF"), row | {"id": 2})
+    query = start("all")
+    query.processAllAvailable()
+    sites["degC"].land(in_unit("degC"), row | {"id": 3})
+    with conflict():
+        query.processAllAvailable()
+    assert list_rows(spark.read.load(f"{tmp_path}/table", "delta").select("id")) == [(1,), (1,), (2,)]
+
+
+@pytest.mark.parametrize("table", TABLES)
+def test_the_fields_of_from_pbio_store_no_other_unit(spark, lake, table):
+    form = pbio.evolve(in_unit("degF"), in_unit("degC"), changes={})
+    message = bytes(pbio.encode(form, {"id": 7, "temp": 100.0, "probes": [{"temp": 0.0}]}))
+
+    def append(schema):
+        record = pbio.from_pbio("value", schema, [form]).alias("record")
+        spark.sql(f"SELECT X'{message.hex()}' AS value").select(record).select("record.*").writeTo(table).append()
+
+    with conflict():
+        append(pbio.schema_of_pbio([form]))
+    append(spark.table(table).schema)
+    assert list_rows(spark.table(table).where("id = 7").selectExpr("round(temp)")) == [(212,)]

@@ -16,15 +16,20 @@ from pbio_spark.tables.options.parse import parse_options
 def check_units(question: Mapping[str, Any]) -> None:
     """Report the columns that `ForeignWrites` has found. Raises PBIO_UNIT_CONFLICT under `strict=all`.
 
-    The question names a `table`, or the `path` of a Delta table. Each of its `columns` has a `path`, the `unit` of its
-    values, the unit that the table has `stated`, and the option `strict` of its read.
+    The question names a `table`, or the `path` of a Delta table, and says whether it `isNew`. Each of its `columns` has
+    a `path`, the `unit` of its values, the unit that the table has `stated`, and the option `strict` of its read.
     """
     name, path = question["table"], question["path"]
     table = f"spark.table({name!r})" if name else f"spark.read.format('delta').load({path!r})"
     hint = (
-        f"read with .schema({table}.schema), in place of any readerFormat or pbio.schemaLocation; or, if no history "
-        "leads to the table's name and unit, convert the column in the query"
+        f"read with .schema({table}.schema), in place of any readerFormat or pbio.schemaLocation, or give that schema "
+        "to from_pbio; or, if no history leads to the table's name and unit, convert the column in the query"
     )
+    if question["isNew"]:
+        hint = (
+            "the table takes its unit from the query's first source: read all sources with the same readerFormat; "
+            "or, if no history links them, convert the column of the others in the query"
+        )
     reported: set[Doubt] = set()
     for column in question["columns"]:
         if not units_differ(column["unit"], column["stated"]):

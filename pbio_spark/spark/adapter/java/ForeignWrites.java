@@ -5,14 +5,21 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import org.apache.spark.sql.AnalysisException;
 import org.apache.spark.sql.SaveMode;
 import org.apache.spark.sql.SparkSession;
+import org.apache.spark.sql.catalyst.analysis.ResolvedIdentifier;
+import org.apache.spark.sql.catalyst.expressions.Attribute;
 import org.apache.spark.sql.catalyst.plans.logical.AppendData;
+import org.apache.spark.sql.catalyst.plans.logical.LocalRelation;
 import org.apache.spark.sql.catalyst.plans.logical.LogicalPlan;
 import org.apache.spark.sql.catalyst.plans.logical.RowLevelWrite;
+import org.apache.spark.sql.catalyst.plans.logical.TableSpec;
+import org.apache.spark.sql.catalyst.plans.logical.V2CreateTableAsSelectPlan;
 import org.apache.spark.sql.catalyst.plans.logical.V2WriteCommand;
 import org.apache.spark.sql.catalyst.trees.TreeNode;
 import org.apache.spark.sql.connector.catalog.Table;
@@ -28,7 +35,8 @@ import scala.runtime.BoxedUnit;
 
 /**
  * Tells `foreign_units.py` of an append, a stream or a merge that puts a field of a pbio source into a column of
- * another unit, in a table such as Delta's or Iceberg's. It changes no plan, and knows Delta's classes only by name.
+ * another unit, in a table such as Delta's or Iceberg's. A new table takes its units from the query, which for a union
+ * are those of the first branch. It changes no plan, and knows Delta's classes only by name.
  */
 final class ForeignWrites {
     /** The origins of the written rows, with the paths that they get in the target. */
@@ -40,18 +48,34 @@ final class ForeignWrites {
     /** The target has a name in a catalog, or the path of a Delta table. */
     private String name, path;
 
+    /** Whether the target gets the columns of the query. */
+    private boolean isNew;
+
     /** Spark removes a sink such as Delta's from the plan before it optimises that, so this is a check of analysis. */
     static final class StreamCheck extends AbstractFunction1 {
-        /** Each run of a stream has its own session and check, and all its batches have the same columns. */
-        private boolean hasPassed;
+        /** The columns of the sources that were idle in all checked batches. Each run of a stream has its own check. */
+        private Set unchecked;
 
         public Object apply(Object root) {
             LogicalPlan plan = (LogicalPlan) root;
-            if (!hasPassed && isStream(plan)) {
+            if (!isStream(plan)) return BoxedUnit.UNIT;
+            Set idle = findIdleColumns(plan);
+            if (unchecked == null || !idle.containsAll(unchecked)) {
                 check(plan);
-                hasPassed = true;
+                if (unchecked != null) idle.retainAll(unchecked);
+                unchecked = idle;
             }
             return BoxedUnit.UNIT;
+        }
+
+        /** In a batch, Spark replaces each source without new rows by an empty relation that has the same columns. */
+        private static Set findIdleColumns(LogicalPlan batch) {
+            Set idle = new HashSet();
+            for (Object leaf : Plans.toList(batch.collectLeaves())) {
+                if (!(leaf instanceof LocalRelation) || !((LogicalPlan) leaf).isStreaming()) continue;
+                for (Object column : Plans.toList(((LogicalPlan) leaf).output())) idle.add(((Attribute) column).exprId());
+            }
+            return idle;
         }
     }
 
@@ -84,6 +108,8 @@ final class ForeignWrites {
     private void describe(LogicalPlan statement) {
         if (statement instanceof AppendData || statement instanceof RowLevelWrite) {
             describeWrite((V2WriteCommand) statement);
+        } else if (statement instanceof V2CreateTableAsSelectPlan) {
+            describeCreation((V2CreateTableAsSelectPlan) statement);
         } else if (statement instanceof SaveIntoDataSourceCommand) {
             describeSave((SaveIntoDataSourceCommand) statement);
         } else if (isOfDelta(statement, "commands.MergeIntoCommand")) {
@@ -102,11 +128,22 @@ final class ForeignWrites {
         if (!written.isEmpty()) setTable(write.table().name(), columns);
     }
 
+    /** A table of this package has its own checks. */
+    private void describeCreation(V2CreateTableAsSelectPlan creation) {
+        TableSpec spec = (TableSpec) Plans.argument((Product) creation, "tableSpec");
+        if (spec.provider().nonEmpty() && Relay.provides((String) spec.provider().get())) return;
+        addColumns(creation.query(), creation.query().schema());
+        name = ((ResolvedIdentifier) creation.name()).identifier().toString();
+        setNewTable(creation.query());
+    }
+
     private void describeSave(SaveIntoDataSourceCommand save) {
-        if (save.mode() != SaveMode.Append || !isOfDelta(save.dataSource(), "sources.DeltaDataSource")) return;
+        if (!isOfDelta(save.dataSource(), "sources.DeltaDataSource")) return;
         addColumns(save.query(), save.query().schema());
         Map options = new CaseInsensitiveStringMap(Plans.toMap(save.options()));
-        if (!written.isEmpty()) loadDelta((String) options.get("path"), options);
+        path = (String) options.get("path");
+        if (!written.isEmpty() && save.mode() == SaveMode.Append) loadDelta(options);
+        if (target == null) setNewTable(save.query());
     }
 
     private void describeStream(LogicalPlan stream) {
@@ -115,8 +152,9 @@ final class ForeignWrites {
         if (written.isEmpty() || Plans.argument(stream, "outputMode").equals(OutputMode.Complete())) return;
         Object sink = sinkOf(stream);
         if (isOfDelta(sink, "sources.DeltaSink")) {
-            Map options = Plans.toMap(Plans.argument(stream, "writeOptions"));
-            loadDelta(Plans.argument((Product) sink, "path").toString(), options);
+            path = Plans.argument((Product) sink, "path").toString();
+            loadDelta(Plans.toMap(Plans.argument(stream, "writeOptions")));
+            if (target == null) setNewTable(query);
         } else if (!stream.nodeName().endsWith("V1") && !(sink instanceof RelayTable)) {
             setTable(((Table) sink).name(), ((Table) sink).schema());
         }
@@ -153,15 +191,19 @@ final class ForeignWrites {
         target = columns;
     }
 
+    private void setNewTable(LogicalPlan query) {
+        isNew = true;
+        target = query.schema();
+    }
+
     /** Of the options of the write, only the settings of file systems apply to this read. */
-    private void loadDelta(String folder, Map options) {
+    private void loadDelta(Map options) {
         Map settings = new HashMap();
         for (Object key : options.keySet()) {
             if (((String) key).matches("d?fs\\..*")) settings.put(key, options.get(key));
         }
-        path = folder;
         try {
-            target = SparkSession.active().read().format("delta").options(settings).load(folder).schema();
+            target = SparkSession.active().read().format("delta").options(settings).load(path).schema();
         } catch (Exception error) {
             boolean isNewTable = error instanceof AnalysisException;
             if (!isNewTable) throw new IllegalStateException(error);
@@ -171,7 +213,7 @@ final class ForeignWrites {
     /** Python is asked only if two units are spelled differently, since it knows whether they mean the same. */
     private void report() {
         Map units = ColumnUnits.of(target);
-        ObjectNode question = PythonSource.question("units").put("table", name).put("path", path);
+        ObjectNode question = PythonSource.question("units").put("table", name).put("path", path).put("isNew", isNew);
         ArrayNode columns = question.putArray("columns");
         for (Object field : written) {
             Lineage.Origin origin = (Lineage.Origin) field;

@@ -18,13 +18,15 @@ import org.apache.spark.sql.catalyst.plans.logical.LogicalPlan;
 import org.apache.spark.sql.catalyst.plans.logical.MergeRows;
 import org.apache.spark.sql.catalyst.plans.logical.Union;
 import org.apache.spark.sql.execution.columnar.InMemoryRelation;
+import org.apache.spark.sql.types.DataType;
 import org.apache.spark.sql.types.StructType;
 import scala.Product;
 import scala.collection.Seq;
 
 /**
- * Finds the values of a query that are untouched fields of a pbio source, and have a unit. The metadata of its result
- * cannot tell, since Spark has replaced it with that of the target. So this follows the columns up from the scans:
+ * Finds the values of a query that are untouched fields of a pbio source or of `from_pbio`, and have a unit. The
+ * metadata of its result cannot tell, since Spark has replaced it with that of the target. So this follows the columns
+ * up from the scans:
  *
  *     SELECT temp AS a, struct(temp AS c) AS b, temp + 1 AS d     has the unit of temp at the paths a and b.c
  */
@@ -33,6 +35,9 @@ final class Lineage {
     private static final List PASSING = Filter.words(
         "Alias Cast CheckOverflowInTableInsert CheckOverflowInTableWrite AssertNotNull KnownNotNull KnownNullable "
         + "If Coalesce CreateArray AggregateExpression First Last Explode PosExplode");
+
+    /** The names of the Python functions that `from_pbio` calls. */
+    private static final List DECODERS = Filter.words("decode decode_from");
 
     /** The origins of the columns of streams, by their IDs. `foreachBatch` gets these columns without their plan. */
     private static final Map OF_STREAMS = Collections.synchronizedMap(new WeakHashMap());
@@ -69,10 +74,14 @@ final class Lineage {
 
     Lineage(LogicalPlan query) { visit(query); }
 
-    /** Keeps the origins of a stream's columns as long as its plan lives. */
+    /** Keeps the origins of a stream's columns as long as its plan lives, also those of sources that are idle now. */
     void remember(LogicalPlan stream) {
         for (Object column : Plans.toList(stream.output())) {
-            if (!of(column).isEmpty()) OF_STREAMS.put(((Attribute) column).exprId(), new LinkedHashSet(of(column)));
+            if (of(column).isEmpty()) continue;
+            ExprId id = ((Attribute) column).exprId();
+            Set known = new LinkedHashSet((Set) OF_STREAMS.getOrDefault(id, new HashSet()));
+            known.addAll(of(column));
+            OF_STREAMS.put(id, known);
         }
     }
 
@@ -84,6 +93,10 @@ final class Lineage {
             return new ArrayList((Set) origins.getOrDefault(((NamedExpression) value).exprId(), new HashSet()));
         }
         List children = Plans.toList(((Expression) value).children());
+        if (isDecoder(value)) return findInType(((Expression) value).dataType(), null);
+        if (value instanceof Cast && isDecoder(children.get(0)) && of(children.get(0)).isEmpty()) {
+            return findInType(((Expression) value).dataType(), null);  // before Spark 4.2, only the cast has metadata
+        }
         if (value instanceof GetArrayItem) return of(children.get(0));
         if (value instanceof GetStructField) {
             StructType type = (StructType) ((Expression) children.get(0)).dataType();
@@ -108,6 +121,19 @@ final class Lineage {
         return found;
     }
 
+    private static boolean isDecoder(Object value) {
+        return value instanceof PythonUDF && DECODERS.contains(((PythonUDF) value).name());
+    }
+
+    private static boolean hasDecoder(LogicalPlan node) {
+        for (Object expression : Plans.toList(node.expressions())) {
+            for (Object part : Plans.nodes((Expression) expression)) {
+                if (isDecoder(part)) return true;
+            }
+        }
+        return false;
+    }
+
     /** The origins of a value -> those of a structure that has it as a field. */
     static List below(String name, List ofField) {
         List found = new ArrayList();
@@ -130,7 +156,7 @@ final class Lineage {
         if (!visited.add(node)) return;
         for (Object child : Plans.toList(node.children())) visit((LogicalPlan) child);
         if (node.children().isEmpty()) visitLeaf(node);
-        if (isEmpty()) return;
+        if (isEmpty() && !hasDecoder(node)) return;
         for (Object expression : Plans.toList(node.expressions())) {
             if (expression instanceof Alias) add(expression, of(expression));
             if (expression instanceof MergeRows.Instruction) {
@@ -168,8 +194,11 @@ final class Lineage {
     private static List findInSource(LogicalPlan scan) {
         RelayTable table = Plans.tableOf(scan);
         Map ofQuery = (Map) Plans.argument((Product) Plans.relationOf(scan), "options");
-        String strict = (String) ofQuery.getOrDefault("strict", table.options.get("strict"));
-        Map units = ColumnUnits.of(table.schema);
+        return findInType(table.schema, (String) ofQuery.getOrDefault("strict", table.options.get("strict")));
+    }
+
+    private static List findInType(DataType type, String strict) {
+        Map units = ColumnUnits.of(type);
         List found = new ArrayList();
         for (Object path : units.keySet()) {
             Set checked = Collections.synchronizedSet(new HashSet());

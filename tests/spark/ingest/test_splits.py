@@ -126,3 +126,10 @@ def test_an_entry_without_types_explains_only_the_fields_that_it_names(job):
     link, _ = list_entries(lambda: ingest_each(job, "ady"))
     both = f"{job.options['transforms'][:-1]}, {link[1:]}"
     assert job.run(transforms=both) == [{"a": 1, "b": 1, "x": None, "y": 1}]
+
+
+def test_the_entry_that_repairs_a_split_fills_all_its_columns(job):
+    ingest(job, OLD, OLD_ROW)
+    ingest(job, NEW, NEW_ROW, strict=False)
+    link = '[{"changes": {"rh": "humidity"}}]'
+    assert ingest(job, NEW, NEW_ROW | {"id": 3}, transforms=link) == [pytest.approx(SPLIT | LINKED | {"id": 3})]

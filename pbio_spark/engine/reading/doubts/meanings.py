@@ -14,7 +14,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from typing import NamedTuple
+
+import pyarrow as pa
 
 from morph.meanings.frozen import Equivalence
 from morph.meanings.table import Certainty
@@ -22,9 +25,12 @@ from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ, units_match
 from morph.versions import Version
 from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.version_names import LATEST, OLDEST
 from pbio_spark.formats.arrow.metadata import schema_to_units
+from pbio_spark.formats.arrow.written import columns_to_record
+from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.spellings import is_label
 
 SHOWN = 4
@@ -32,13 +38,20 @@ SHOWN = 4
 
 
 class _Change(NamedTuple):
-    """A column's meaning is that of `before` up to that version, and another in `after`. It is read as `bound`."""
+    """A column has one meaning in the `earlier` versions, the oldest first, and another in `after`.
+
+    It is read as `bound`.
+    """
 
     column: Path
     bound: Version
-    before: Version
+    earlier: Sequence[Version]
     after: Version
     is_new: bool
+
+    @property
+    def before(self) -> Version:
+        return self.earlier[-1]
 
 
 def find_two_meanings(query: ReadQuery) -> tuple[list[Doubt], list[Path]]:
@@ -58,7 +71,7 @@ def find_two_meanings(query: ReadQuery) -> tuple[list[Doubt], list[Path]]:
     # `latest` has moved with the last change. Other reads still have the meanings from before the first one.
     changes.sort(key=lambda change: history.age_of(change.before), reverse=bool(reader.named))
     columns = list(dict.fromkeys(change.column for change in changes))
-    return [_to_doubt(query, changes[0], columns[1:])], columns if established else []
+    return [_to_doubt(query, changes[0], columns[1:], _spell_earlier(query, changes))], columns if established else []
 
 
 def _list_candidates(query: ReadQuery, version: Version) -> list[Version]:
@@ -106,9 +119,9 @@ def _find_changes(query: ReadQuery, version: Version, paths: Sequence[Path]) -> 
         if newer:
             same = [other for other in others if other not in of_path and other in newer[0].ancestors]
             same = [other for other in same if version in other.ancestors and path in record_to_leaves(other.shape)]
-            yield _Change(path, version, (version, *same)[-1], newer[0], is_new)
+            yield _Change(path, version, (version, *same), newer[0], is_new)
         else:
-            yield _Change(path, version, of_path[-1], version, is_new)
+            yield _Change(path, version, of_path[-1:], version, is_new)
 
 
 def _find_stated(query: ReadQuery) -> set[Path]:
@@ -132,7 +145,30 @@ def _unit_of(version: Version, path: Path) -> str | None:
     return None if field is None else field.notes.units
 
 
-def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path]) -> Doubt:
+def _spell_earlier(query: ReadQuery, changes: Sequence[_Change]) -> str:
+    """What a reader writes to keep the earlier meaning, and also the other columns that its query needs.
+
+    That is the last version which has them all. A query that combines the columns of several gets a type of its own.
+    """
+    change = changes[0]
+    family = query.planner.history.find_family([change.bound])
+    fields = {field.name for version in family for field in version.shape.fields}
+    needed = fields.intersection(query.needed.names)
+    if needed == fields:  # a query of the whole table is served by any version
+        return query.spell(change.before.key)
+    for version in reversed(change.earlier):
+        if needed <= {field.name for field in version.shape.fields}:
+            return query.spell(version.key)
+    wording = query.plan.wording
+    do_units_tell = all(units_differ(_unit_of(c.bound, c.column), _unit_of(c.after, c.column)) for c in changes)
+    if do_units_tell and wording.has_options and not (wording.has_types or query.plan.selection.aliases):
+        with suppress(PbioError):  # no record type has such columns
+            columns = pa.schema(column for column in query.needed if column.name in needed)
+            return record_to_json(columns_to_record(columns, change.bound.name))
+    return query.spell(change.before.key)
+
+
+def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path], earlier: str) -> Doubt:
     column = ".".join(change.column)
     labels = query.label(change.before.key), query.label(change.after.key)
     unit, later_unit = _unit_of(change.before, change.column), _unit_of(change.after, change.column)
@@ -145,10 +181,7 @@ def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path]) -> Doubt:
         names = ", ".join(repr(".".join(path)) for path in more[:SHOWN])
         reason += f" (also changed: {names}{' and more' * (len(more) > SHOWN)})"
     give = "give readerFormat=" if query.plan.wording.has_options else "give as the type "
-    hint = (
-        f"to keep the earlier meaning, {give}{query.spell(change.before.key)}; for the later one, "
-        f"{give}{query.spell(change.after.key)}"
-    )
+    hint = f"to keep the earlier meaning, {give}{earlier}; for the later one, {give}{query.spell(change.after.key)}"
     if units_differ(unit, later_unit) and query.plan.wording.is_projection and not query.request.reader.types:
         hint += f"; or put {json.dumps({'units': unit})} in the column's metadata"
     outcome = f"It is read as {query.label(change.bound.key)}"

@@ -419,7 +419,7 @@ def test_a_schema_does_not_grow_with_columns_times_versions(tmp_path, warnings):
     rows = read(tmp_path / "a.ffs")
     sizes = [len(field.metadata[HISTORY_KEY]) for field in rows.schema if HISTORY_KEY in field.metadata]
     assert (len(sizes), sum(sizes) < MOST_CARRIED) == (3, True)
-    append(tmp_path / "some", rows.select(["c1"]))
+    append(tmp_path / "some", rows.select(["c1", "new1"]))
     assert ["without the history" in warning for warning in warnings()] == [True]
 
 

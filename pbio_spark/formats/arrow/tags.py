@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import json
 from base64 import b64decode, b64encode
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from enum import StrEnum, auto
 from typing import Final
@@ -46,6 +46,10 @@ MOVING_KEY: Final = b"pbio.moving"
 """Marks a tag whose version the reader did not fix. After a restart, a stream may deliver an earlier version."""
 CORRECTED_KEY: Final = b"pbio.corrected"
 """Marks a tag whose reader has replaced a stored step by an entry of `transforms`, which its history lacks."""
+FIXED_KEY: Final = b"pbio.fixed"
+"""Marks a tag whose version the reader has named by its number, ID or type."""
+VARYING_KEY: Final = b"pbio.varying"
+"""A JSON list of the columns of the read that need their history. Each column has it, since a job may keep any one."""
 _TRUST_KEY: Final = b"pbio.trust"
 """Set inside a write, by the entry that knows where its rows come from."""
 MOST_CARRIED = 48 << 10
@@ -92,6 +96,21 @@ def with_tags(
     for name in (names[0], names[-1], names[len(names) // 2])[: MOST_CARRIED // len(history)]:
         metadata[name][HISTORY_KEY] = history
     return pa.schema((_with_metadata(column, metadata.get(column.name, {})) for column in schema), schema.metadata)
+
+
+def mark_varying(schema: pa.Schema, varying: Sequence[str], *, is_fixed: bool) -> pa.Schema:
+    """Tagged columns with `VARYING_KEY` and `FIXED_KEY`.
+
+    The list is left out if it is too long, or if no column carries the history: a write could not tell a whole record
+    from a part then.
+    """
+    marks = {FIXED_KEY: "true"} if is_fixed else {}
+    names = json.dumps(varying)
+    has_history = any(_read_metadata(column, HISTORY_KEY) for column in schema)
+    if has_history and had_steps(schema) and len(schema) * len(names) <= MOST_CARRIED:
+        marks[VARYING_KEY] = names
+    columns = (_with_metadata(column, marks) if _read_tag(column) else column for column in schema)
+    return pa.schema(columns, schema.metadata)
 
 
 def _with_metadata(column: pa.Field, metadata: Mapping[bytes, str]) -> pa.Field:
@@ -160,6 +179,21 @@ def were_corrected(columns: Iterable[pa.Field]) -> bool:
 
 def had_steps(columns: Iterable[pa.Field]) -> bool:
     return any(_read_metadata(column, EVOLVED_KEY) for column in columns)
+
+
+def are_fixed(columns: Iterable[pa.Field]) -> bool:
+    """Whether the reader of each tagged column has named its version."""
+    return all(_read_metadata(column, FIXED_KEY) for column in columns if _read_tag(column))
+
+
+def need_history(schema: pa.Schema) -> bool:
+    """Whether a column has, or was read under, a name of `VARYING_KEY`. Tags without that key count for all names."""
+    names = {*schema.names, *(_read_metadata(column, FIELD_KEY) for column in schema)}
+    lists = {_read_metadata(column, VARYING_KEY) for column in schema if _read_metadata(column, EVOLVED_KEY)}
+    try:
+        return any(not names.isdisjoint(msgspec.json.decode(text, type=list[str])) for text in lists)
+    except msgspec.DecodeError:
+        return True
 
 
 def list_carried(columns: Iterable[pa.Field]) -> list[Format]:

@@ -6,6 +6,7 @@ schema_names  the two names, `record` and `event`, of a type that is made from a
 evidence      what rows say about their version: their fields, units and version tags
 choice        `choose_version`: the version of some rows, or the reason why there is none
 tags          whether the version tags of columns conflict with the version in which they would be stored
+varying       the columns of a read that differ between versions
 forks         whether a new format would change what a number means
 origins       the versions from which the plain records of a folder were copied
 """

@@ -26,12 +26,14 @@ from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.engine.reading.version_names import is_end
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.arrow.tags import with_tags
+from pbio_spark.formats.arrow.tags import mark_varying, with_tags
 from pbio_spark.formats.arrow.written import columns_to_record
+from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.formats.versioning.history import KnownVersions
+from pbio_spark.formats.versioning.varying import list_varying
 from pbio_spark.tables.options.options import Options, declared_formats
 from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
 from pbio_spark.wire.indexes.sidecar import FileIndex
@@ -105,12 +107,21 @@ def several_formats(names: Iterable[str]) -> PbioError:
 
 
 def announce(format: Format, options: Options) -> None:  # noqa: A002
-    """Log that a format appears in a stream, unless `onNewFormat` is to ignore it, or to fail later."""
+    """Log that a format appears in a stream, unless `onNewFormat` is to ignore it, or to fail later.
+
+    That is no warning if the format declares its step, and the reader has named the version that it stays with.
+    """
     if options.on_new_format == "log":
+        is_foreseen = carries_transforms(format) and _names_version(options, format.name)
         fields = ", ".join(field.name for field in format.record.fields if not field.notes.hidden)
-        log.warning(
-            "a new format appeared in the stream: %s", printable(f"{format.name} ({format.id.hex()}) with {fields}")
-        )
+        title = printable(f"{format.name} ({format.id.hex()}) with {fields}")
+        log.log(logging.INFO if is_foreseen else logging.WARNING, "a new format appeared in the stream: %s", title)
+
+
+def _names_version(options: Options, record_name: str) -> bool:
+    """Whether `readerFormat` is a number, an ID or a type, which mean the same version in each run."""
+    names = options.reader_format
+    return bool(names) and not any(is_end(name) or name == record_name for name in names)
 
 
 def new_format(format: Format) -> PbioError:  # noqa: A002
@@ -172,9 +183,11 @@ def tag_columns(
         return schema
     catalogue = options_to_catalogue(options, (*described, *formats))
     known = KnownVersions(catalogue.with_stored() if options.reader_format else catalogue.formats)
+    is_fixed = False
     if options.reader_format:
         request = ReadRequest(reader_types=options.reader_format, transforms=options.transforms)
         (wanted,) = ReadPlanner(request, catalogue).find_types(formats)
+        is_fixed = _names_version(options, wanted.record.name)
         version = known.history.find_version(wanted.record)
         form = wanted.format or (None if version is None else known.formats_of(version)[0])
         tagged = dict.fromkeys(schema.names, form) if form and form.id in known.by_id else {}
@@ -191,9 +204,11 @@ def tag_columns(
     is_corrected = has_steps and _replaces_step(options.transforms, catalogue, formats, carriers.values())
     is_moving = any(map(is_end, options.reader_format)) or (not options.reader_format and options.schema_inference)
     tags = {name: carriers[form] for name, form in tagged.items()}
-    return with_tags(
+    schema = with_tags(
         schema, tags, has_steps=has_steps, is_plain=is_plain, is_moving=is_moving, is_corrected=is_corrected
     )
+    varying = list_varying(tags, known, is_fixed=is_fixed) if has_steps else []
+    return mark_varying(schema, varying, is_fixed=is_fixed)
 
 
 def _replaces_step(

@@ -12,6 +12,7 @@ write_format  the option `writeFormat`
 steps         the option `transforms`
 candidates    the versions that the columns can be
 doubts        what a write would do to meanings
+losses        the doubt about a history or a unit that a write loses
 numbers       the doubts about numbers that a write uses or moves
 placement     the answer, and its formats
 casts         columns -> the types of their version

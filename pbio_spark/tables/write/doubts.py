@@ -16,7 +16,7 @@ from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.engine.reading.version_names import LATEST, OLDEST, find_end
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.tags import are_stored, had_steps, list_tags
+from pbio_spark.formats.arrow.tags import are_stored, list_tags
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.merge import extends
 from pbio_spark.formats.spellings import DEFAULT_NAME, with_name
@@ -104,34 +104,6 @@ def check_stored(columns: Candidates, target: WriteTarget) -> None:
     if doubt := ambiguity_to_doubt(columns.find_ambiguity(columns.versions), columns):
         hint = f"{doubt.hint}; or give a stream with pbio.schemaLocation a folder of its own"
         raise PbioError("PBIO_CANNOT_MERGE", doubt.reason, file=target.path, hint=hint)
-
-
-def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
-    """For rows that are written as no version: the history or the unit that they had, or that they replace."""
-    history = columns.known.history
-    held = {history.version_of(form.id.hex()) for form in target.described}
-    stays = target.mode in (WriteMode.APPEND, WriteMode.STORE)
-    tagged = [version for version in columns.tagged_versions.values() if not (stays and version in held)]
-    replaced = [
-        version
-        for version in reversed(() if stays else history.versions)
-        if version in held and columns.is_related(version)
-    ]
-    for version in sorted(dict.fromkeys((*tagged, *replaced)), key=columns.has_names, reverse=True):
-        units = [f"the unit {unit} of {'.'.join(path)!r}" for path, unit in sorted(columns.list_unstated(version))]
-        if lost := ["the history"] * (version in history.linked) + units[:1]:
-            label = history.label(version.stem)
-            hint = (
-                "to keep that, read them as one version with readerFormat, and name the same one in the write: for "
-                f"rows of {label}, give {suggest_version(version, columns)}"
-            )
-            reason = f"the rows are written without {' and '.join(lost)} of {label}"
-            return Doubt("PBIO_HISTORY_LOST", reason, hint, versions=(label,))
-    if had_steps(columns.schema) and not columns.tags:
-        reason = "the rows are written without the history that they were read with, which their columns do not hold"
-        hint = "to keep it, give a formatStore that has it, or a file of their version as writeFormat"
-        return Doubt("PBIO_HISTORY_LOST", reason, hint)
-    return None
 
 
 def find_disturbance(form: Format, target: WriteTarget, sources: Mapping[str, Format] | None = None) -> str:

@@ -45,10 +45,10 @@ from pbio_spark.tables.write.doubts import (
     check_read_back,
     check_stored,
     find_disturbance,
-    find_loss,
     find_lost_end,
     find_stray,
 )
+from pbio_spark.tables.write.losses import find_loss
 from pbio_spark.tables.write.placement import Placement, is_same_type, with_masks
 from pbio_spark.tables.write.steps import place_steps
 from pbio_spark.tables.write.target import WriteMode, WriteTarget, several_there
@@ -252,8 +252,15 @@ class _Write:
             mixed = check_read_back(columns, form, target)
             doubt = doubt or mixed
         if is_plain:
-            doubt = doubt or self._find_ambiguity(form.name) or find_loss(columns, target)
+            doubt = doubt or self._find_ambiguity(form.name) or self._find_loss(columns, name)
         return replace(placement, doubt=doubt or find_lost_end(form, target) or find_stray(columns, form, target))
+
+    def _find_loss(self, columns: Candidates, name: str | None) -> Doubt | None:
+        """Where nothing names the records, the doubt speaks of the rows' versions as their reader does."""
+        names = {form.name for form in self._brought.formats}
+        if name is None and len(names) == 1 and not self._target.described:
+            columns = self._meet(names.pop(), ())
+        return find_loss(columns, self._target)
 
     def _continue_stream(self, columns: Candidates) -> Placement | None:
         """Spark infers columns without the checkpoint. After a restart, they may be tagged with a new version of their

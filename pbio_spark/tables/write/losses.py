@@ -1,0 +1,84 @@
+"""`find_loss`: the doubt about rows that are written as no version, although they or their target had a history.
+
+Say that `order@2` renames `dollars`. These writes to a new folder store a plain type:
+
+    the rows                                        read as                 lose
+    cust, sum(dollars) AS total                     any version, or none    nothing: no column differs between versions
+    cust, dollars                                   order@1                 nothing: each run gives these columns
+    cust, dollars                                   none, or latest         the history, by which `dollars` may change
+    all fields, with dollars cast to an integer     any version, or none    the history, since they are still orders
+
+An overwrite of the orders themselves loses their history, whatever the rows are.
+"""
+
+from __future__ import annotations
+
+from ecode.types import Record
+from morph.versions import Version
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.formats.arrow.tags import are_fixed, had_steps, need_history
+from pbio_spark.formats.record_json import record_to_json
+from pbio_spark.formats.spellings import DEFAULT_NAME, with_name
+from pbio_spark.tables.write.candidates import Candidates
+from pbio_spark.tables.write.doubts import suggest_version
+from pbio_spark.tables.write.placement import with_units
+from pbio_spark.tables.write.target import WriteMode, WriteTarget
+
+
+def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
+    """The history or the unit that the rows had, or that they replace."""
+    history = columns.known.history
+    held = {history.version_of(form.id.hex()) for form in target.described}
+    stays = target.mode in (WriteMode.APPEND, WriteMode.STORE)
+    removed = set() if stays else held
+    tagged = [version for version in columns.tagged_versions.values() if not (stays and version in held)]
+    replaced = [version for version in reversed(history.versions) if version in removed and columns.is_related(version)]
+    needs_history = need_history(columns.schema) or not removed.isdisjoint(history.linked)
+    for version in sorted(dict.fromkeys((*tagged, *replaced)), key=columns.has_names, reverse=True):
+        is_own_table = version not in removed and not _has_fields(columns, version)
+        lost = []
+        if version in history.linked and (needs_history or not is_own_table):
+            lost.append("the history")
+        if not (is_own_table and are_fixed(columns.schema)):
+            lost += [
+                f"the unit {unit} of {'.'.join(path)!r}" for path, unit in sorted(columns.list_unstated(version))[:1]
+            ]
+        if lost:
+            label = history.label(version.stem)
+            reason = f"the rows are written without {' and '.join(lost)} of {label}"
+            return Doubt("PBIO_HISTORY_LOST", reason, _suggest_keeping(columns, version, target), versions=(label,))
+    if had_steps(columns.schema) and not columns.tags and needs_history:
+        reason = "the rows are written without the history that they were read with, which their columns do not hold"
+        hint = (
+            f"{_suggest_own_type(columns.record, target)}; or, to keep the history, give a formatStore that has it, or "
+            "a file of their version as writeFormat"
+        )
+        return Doubt("PBIO_HISTORY_LOST", reason, hint)
+    return None
+
+
+def _has_fields(columns: Candidates, version: Version) -> bool:
+    return columns.list_paths(version) <= columns.paths
+
+
+def _suggest_keeping(columns: Candidates, version: Version, target: WriteTarget) -> str:
+    history = columns.known.history
+    remedy = suggest_version(version, columns)
+    read = {tagged.stem for tagged in columns.tagged_versions.values()}
+    filled = [other for other in read if _has_fields(columns, other)]
+    if len(read) > 1 and filled:
+        newest = history.label(max(filled, key=history.age_of))
+        return f"the columns are of several versions, so read them as one, such as with readerFormat={newest}"
+    label = history.label(version.stem)
+    if columns.has_names(version.stem):
+        return f"if the values have the meanings of {label}, give {remedy}; otherwise read the rows as that version"
+    if not target.described:
+        remedy += f" and formatName={version.name}_table"  # the next number of that name is the sender's
+    own_type = _suggest_own_type(with_units(columns.record, version.shape), target)
+    return f"{own_type}; or, to link them to {label}, give {remedy}"
+
+
+def _suggest_own_type(record: Record, target: WriteTarget) -> str:
+    name = record.name if target.remaining else DEFAULT_NAME
+    own_type = record_to_json(with_name(record, name))
+    return f"if the rows are a table of their own, give writeFormat={own_type} and nulls=mask"

@@ -57,6 +57,12 @@ def to_options(text):
     return dict(option.split("=", 1) for option in re.split(r" (?:and|with) (?=\w+=)", text) if option)
 
 
+def find_first_remedy(error):
+    """The options that the first remedy of an error's hint spells out."""
+    remedy = re.search(r"hint: (.*)", str(error))[1].split("; ")[0]
+    return to_options(re.search(r"\w+=.*", remedy)[0])
+
+
 def put(type_, *rows, path="in/1.ffs"):
     Path(path).parent.mkdir(parents=True, exist_ok=True)
     with pbio.open_writer(path, type_) as writer:

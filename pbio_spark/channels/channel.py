@@ -360,7 +360,8 @@ class Channel:
             warn_if_unnamed(self, seen, handlers, modulator, resumes=resumes)
             info, presence, is_new = space._control.attach(space.folder, seen, modulator, name, expiry, start=last)
             if is_new and not resumes and live is None:
-                check_start(space, info, presence, modulator, checked_start(options.start), space.strict)
+                start = checked_start(options.start)
+                check_start(space.folder, space.history, info, presence, modulator, start, space.strict)
             options = replace(options, left_at=last if is_new else None)
             stored = None if is_new else subscribers.read(space.folder, info.id, presence)
             version = find_output(self, info, stored, options.filter)

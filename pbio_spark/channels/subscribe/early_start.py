@@ -3,24 +3,23 @@
 from __future__ import annotations
 
 import logging
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.channels.derive.modulator import Modulator
-from pbio_spark.channels.log.history import has_events
+from pbio_spark.channels.log.files import Folder
+from pbio_spark.channels.log.history import CommitHistory, has_events
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.watch import release
 
-if TYPE_CHECKING:
-    from pbio_spark.channels.space import ChannelSpace
-
 log = logging.getLogger("pbio_spark.channels")
 
 
 def check_start(
-    space: ChannelSpace,
+    folder: Folder,
+    history: CommitHistory,
     derived: ChannelInfo,
     subscriber: str,
     modulator: Modulator,
@@ -35,7 +34,6 @@ def check_start(
         derived: the channel of the modulator, to which the subscriber has just been attached.
         start: an integer is a time of publication, in microseconds since 1970.
     """
-    history = space.history
     parent = None if start == "latest" or derived.derivation is None else history.channel(derived.derivation.parent)
     if parent is None:
         return
@@ -51,6 +49,6 @@ def check_start(
     hint = f"to get them, {remedy}; or start from 'latest' to skip them"
     doubt = Doubt("PBIO_EVENTS_GONE", reason, hint, is_new=True)
     if doubt.is_error(strict):
-        subscribers.forget(space.folder, derived.id, subscriber)
-        release(history, space.folder, derived.id)
+        subscribers.forget(folder, derived.id, subscriber)
+        release(history, folder, derived.id)
     report_doubt(doubt, strict, log=log)

@@ -76,7 +76,7 @@ class ChannelLog(LogFollower):
         options, eager = self._options, self.eager
         if eager is not None and not eager.resumes:
             modulator, start = options_to_modulator(options), self._find_start("latest")
-            check_start(self.space, eager.info, eager.name, modulator, start, options.strict)
+            check_start(self.space.folder, self.space.history, eager.info, eager.name, modulator, start, options.strict)
 
     def _find_start(self, default: Literal["earliest", "latest"]) -> Literal["earliest", "latest"] | Position | int:
         if self._options.starting_timestamp is not None:

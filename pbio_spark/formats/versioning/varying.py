@@ -13,9 +13,12 @@ Here version 2 renames `n`, and turns `load` into a percentage:
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Mapping
+from functools import lru_cache
 
+from ecode.types import Record, Type
 from morph.units import Path, record_to_leaves
+from morph.versions import Version
 from pbio_spark.formats import Format
 from pbio_spark.formats.versioning.history import KnownVersions
 
@@ -28,24 +31,37 @@ def list_varying(tags: Mapping[str, Format], known: KnownVersions, *, is_fixed: 
         is_fixed: whether the reader has named the version, so that each run gets the same columns. Then only those
             count that have had another meaning, and have neither a unit nor symbols to say which they have.
     """
-    varying = set[str]()
-    for tag in set(tags.values()):
-        for version in known.history.find_family([known.locate(tag)]):
-            other = known.formats_of(version)[0]
-            paths = _list_unstated(tag, other, known) if is_fixed else _list_different(tag, other, known)
-            varying.update(path[0] for path in paths if tags.get(path[0]) == tag)
-    return sorted(varying)
+    columns_by_tag: dict[Format, set[str]] = {}
+    for column, tag in tags.items():
+        columns_by_tag.setdefault(tag, set()).add(column)
+    varying = (_find_varying(columns, tag, known, is_fixed=is_fixed) for tag, columns in columns_by_tag.items())
+    return sorted(set[str]().union(*varying))
 
 
-def _list_unstated(tag: Format, other: Format, known: KnownVersions) -> list[Path]:
+def _find_varying(columns: set[str], tag: Format, known: KnownVersions, *, is_fixed: bool) -> set[str]:
+    """Types are compared first, so that only the remaining columns need the analysis of steps."""
+    version = known.locate(tag)
+    family = known.history.find_family([version])
+    varying = set() if is_fixed else _find_retyped(columns, version, family)
     fields = record_to_leaves(tag.record)
-    unstated = [path for path, field in fields.items() if not (field.notes.units or field.notes.symbols)]
-    return known.list_redefined(tag, other, unstated)
+    paths = [path for path, field in fields.items() if not (is_fixed and (field.notes.units or field.notes.symbols))]
+    for other in family:
+        if paths := [path for path in paths if path[0] in columns and path[0] not in varying]:
+            varying.update(path[0] for path in known.list_redefined(tag, known.formats_of(other)[0], paths))
+    return varying
 
 
-def _list_different(tag: Format, other: Format, known: KnownVersions) -> Iterator[Path]:
-    ours = record_to_leaves(known.locate(tag).shape)
-    theirs = record_to_leaves(known.locate(other).shape)
-    yield from ours.keys() ^ theirs.keys()
-    yield from (path for path in ours.keys() & theirs.keys() if ours[path].type != theirs[path].type)
-    yield from known.list_redefined(tag, other, ours)
+def _find_retyped(columns: set[str], version: Version, family: Iterable[Version]) -> set[str]:
+    """The columns that a relative lacks, or has with other parts or types."""
+    ours = _group_types(version.shape)
+    relatives = (_group_types(other.shape) for other in family)
+    return {column for theirs in relatives for column in columns if theirs.get(column) != ours.get(column)}
+
+
+@lru_cache(maxsize=1 << 10)
+def _group_types(record: Record) -> Mapping[str, Mapping[Path, Type]]:
+    """The types of the values of a record, by their columns."""
+    types: dict[str, dict[Path, Type]] = {}
+    for path, field in record_to_leaves(record).items():
+        types.setdefault(path[0], {})[path] = field.type
+    return types

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 
 from morph.analysis.slots import list_prefixes
@@ -21,7 +21,10 @@ from morph.errors import MorphError
 from morph.evolution.complete import complete_transform
 from morph.evolution.entries import parse_rules
 from morph.evolution.suggest import suggest_changes
+from morph.history import History
+from morph.planning.joining import Joiner
 from morph.planning.new_fields import find_new_fields
+from morph.planning.reader import ReaderSpec
 from morph.shortform.writer import ProgramDraft
 from morph.units import Path, record_to_fields
 from pbio_spark.base.doubts import Doubt
@@ -35,6 +38,7 @@ from pbio_spark.tables.stored_schema.growth import make_planner
 from pbio_spark.tables.stored_schema.schema import StoredSchema
 
 _NAMES_SHOWN = 12
+_Entry = Mapping[str, object]
 
 
 @dataclass(frozen=True)
@@ -66,9 +70,10 @@ def find_splits(
 
     bringing = {column.format for column in added}
     arrived = planner.sort_by_age(formats)
-    # A stored format with fields that no column has was only described, and has had no records.
+    # A stored format with fields that no stored column has was only described, or a new entry has cut it off from them.
     met = [form for form in stored.formats if form.id.hex() not in bringing and is_wanted(form, options)]
-    met = [form for form in planner.sort_by_age(met) if not find_new_fields(plan(form))]
+    find_stored_sources = make_planner(replace(grown, columns=stored.columns), options).find_sources
+    met = [form for form in planner.sort_by_age(met) if not find_new_fields(find_stored_sources(form))]
     for number, form in enumerate(arrived):
         if form.id.hex() not in bringing:
             continue
@@ -81,23 +86,43 @@ def find_splits(
         old = max(
             reversed(earlier), key=lambda one: (one.form.name == form.name, len(one.effects.keys() & new.effects))
         )
-        gained = [own.column for own in added if own.format == form.id.hex() and own.column not in old.effects]
+        # A column such as `temp_2` is gained even if it could hold the predecessor's `temp` too.
+        brought = (own for own in added if own.format == form.id.hex())
+        gained = [own.column for own in brought if own.column not in old.effects or own.column != own.field]
         lost = [column for column in old.effects if column not in new.effects]
         if gained and lost:
             relatives = _find_relatives(new, earlier, grown, options)
             lost = [column for column in lost if not any(column in relative.effects for relative in relatives)]
             if lost := [column for column in lost if not _has_rule(column, old, new, options)]:
-                yield _to_doubt(old, new, lost, gained, options)
+                yield _to_doubt(old, new, lost, gained, _spell_join(old, earlier, grown, options), options)
 
 
 def _find_relatives(new: _Sender, earlier: Sequence[_Sender], schema: StoredSchema, options: Options) -> list[_Sender]:
     """Those that stored steps, or entries with `from` and `to`, link with a format. Other entries link any two."""
-    catalogue = options_to_catalogue(options, schema.formats)
-    request = ReadRequest(transforms=tuple(text for text in options.transforms if text.target), is_stream=True)
-    own = bind_transforms(request, catalogue, [new.form, *(sender.form for sender in earlier)], ())
-    history, _ = catalogue.find_history(own.formats, own.transforms)
+    named = tuple(text for text in options.transforms if text.target)
+    history = _find_history([new, *earlier], schema, replace(options, transforms=named))
     family = history.find_family([history.version_of(new.form.id.hex())])
     return [sender for sender in earlier if history.version_of(sender.form.id.hex()) in family]
+
+
+def _find_history(senders: Sequence[_Sender], schema: StoredSchema, options: Options) -> History:
+    catalogue = options_to_catalogue(options, schema.formats)
+    request = ReadRequest(transforms=options.transforms, is_stream=True)
+    own = bind_transforms(request, catalogue, [sender.form for sender in senders], ())
+    return catalogue.find_history(own.formats, own.transforms)[0]
+
+
+def _spell_join(old: _Sender, earlier: Sequence[_Sender], schema: StoredSchema, options: Options) -> list[_Entry]:
+    """The entry that keeps a predecessor with the version that it joins by name, if it does.
+
+    A format joins a version only while no step names it. So the entry for its successor would cut it off.
+    """
+    history = _find_history(earlier, schema, options)
+    entries: list[_Entry] = []
+    for step in Joiner(history, ReaderSpec()).find_entry(old.form.id.hex()):
+        gaps = ProgramDraft(old.form.record, history.graph.known(step.target), {}).gaps
+        entries.append({"from": step.source, "to": step.target, "changes": dict.fromkeys(map(".".join, gaps))})
+    return entries
 
 
 def _has_rule(column: Path, old: _Sender, new: _Sender, options: Options) -> bool:
@@ -114,10 +139,12 @@ def _has_rule(column: Path, old: _Sender, new: _Sender, options: Options) -> boo
     return False
 
 
-def _to_doubt(old: _Sender, new: _Sender, lost: Sequence[Path], gained: Sequence[Path], options: Options) -> Doubt:
+def _to_doubt(
+    old: _Sender, new: _Sender, lost: Sequence[Path], gained: Sequence[Path], join: Sequence[_Entry], options: Options
+) -> Doubt:
     def spell(changes: Mapping[str, str | None]) -> str:
         entry = {"from": new.form.id.hex(), "to": old.form.id.hex(), "changes": changes}
-        return f"transforms={json.dumps([entry])}"
+        return f"transforms={json.dumps([entry, *join])}"
 
     reason = (
         f"records of the format {new.form.name} ({new.form.id.hex()}) leave {_list_names(lost)} null and bring "

@@ -1,6 +1,8 @@
 """A format that no step explains, and that leaves one stored column for a new one, is a doubt."""
 
+import json
 import re
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -95,6 +97,39 @@ def test_both_entries_fit_the_change(job, name, is_linked):
     (row,) = job.run(transforms=link if is_linked else unrelated)
     assert (row == linked_row) == is_linked
     assert is_linked or all(row[column] != value for column, value in linked_row.items())
+
+
+SECOND_CHANGES = {
+    "units": (
+        [{"t": "float64 km", "x": "int32"}, {"t": "float64 m", "x": "int32"}, {"t": "float64 m"}, {"t": "float64 cm"}],
+        {"t": 0.00004, "x": None},
+    ),
+    "names": (
+        [{"a": "int32"}, {"b": "int32"}, {"b": "int32", "n": "int32"}, {"c": "int32", "n": "int32"}],
+        {"a": 4, "n": 4},
+    ),
+}
+
+
+@pytest.mark.parametrize("is_archived", [True, False])
+@pytest.mark.parametrize("name", SECOND_CHANGES)
+def test_a_second_split_after_a_quiet_change_needs_one_hint_and_all_of_it(job, name, is_archived):
+    def run(entries):
+        return job.run(transforms=json.dumps(entries)) if entries else job.run()
+
+    versions, last_row = SECOND_CHANGES[name]
+    entries = []
+    for day, fields in enumerate(versions, 1):
+        if is_archived:
+            job.archive()
+        job.land(typed(**fields), dict.fromkeys(fields, day))
+        if day % 2 == 0:
+            link, *join = json.loads(list_entries(partial(run, entries))[0])
+            if join:
+                assert list_entries(partial(run, [*entries, link]))
+            entries += [link, *join]
+        rows = run(entries)
+    assert rows == [pytest.approx(last_row)]
 
 
 def plain(fields):

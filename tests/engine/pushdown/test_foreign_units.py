@@ -8,7 +8,9 @@ from pbio_spark.spark.adapter import guards
 
 def ask(strict):
     column = {"path": ["probe", "temp"], "unit": "degC", "stated": "degF", "strict": strict}
-    guards.answer({"kind": "units", "table": "t", "path": None, "options": {}, "columns": [column, column]})
+    guards.answer(
+        {"kind": "units", "isNew": False, "table": "t", "path": None, "options": {}, "columns": [column, column]}
+    )
 
 
 def test_it_is_one_warning_unless_all_doubts_are_errors(caplog):

@@ -22,15 +22,15 @@ from morph.evolution.complete import complete_transform
 from morph.evolution.entries import parse_rules
 from morph.evolution.suggest import suggest_changes
 from morph.history import History
-from morph.planning.joining import Joiner
 from morph.planning.new_fields import find_new_fields
-from morph.planning.reader import ReaderSpec
 from morph.shortform.writer import ProgramDraft
 from morph.units import Path, record_to_fields
+from morph.versions import Version
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.planning.own_transforms import bind_transforms
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
+from pbio_spark.formats.history import oldest_first, with_histories
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import options_to_catalogue
 from pbio_spark.tables.query.schema import is_wanted
@@ -47,6 +47,16 @@ class _Sender:
 
     form: Format
     effects: Mapping[Path, Effect]
+
+    @property
+    def key(self) -> str:
+        return self.form.id.hex()
+
+    def needs(self, column: Path) -> bool:
+        """Whether a column is the only place of one of its fields. `temp_2` is not, if `temp` gets the same field."""
+        if column not in self.effects:
+            return False
+        return not self.effects[column].sources.issubset(self.list_fields(self.effects.keys() - {column}))
 
     def list_fields(self, columns: Iterable[Path]) -> list[Path]:
         return list(dict.fromkeys(field for column in columns for field in sorted(self.effects[column].sources)))
@@ -71,38 +81,54 @@ def find_splits(
     bringing = {column.format for column in added}
     arrived = planner.sort_by_age(formats)
     # A stored format with fields that no stored column has was only described, or a new entry has cut it off from them.
-    met = [form for form in stored.formats if form.id.hex() not in bringing and is_wanted(form, options)]
+    met = [form for form in _sort_by_arrival(stored.formats) if form.id.hex() not in bringing]
+    met = [form for form in met if is_wanted(form, options)]
     find_stored_sources = make_planner(replace(grown, columns=stored.columns), options).find_sources
-    met = [form for form in planner.sort_by_age(met) if not find_new_fields(find_stored_sources(form))]
+    met = [form for form in met if not find_new_fields(find_stored_sources(form))]
     for number, form in enumerate(arrived):
         if form.id.hex() not in bringing:
             continue
         new = to_sender(form)
-        earlier = [
-            to_sender(other) for other in (*met, *(other for other in arrived[:number] if other.name == form.name))
-        ]
+        namesakes = (other for other in arrived[:number] if other.name == form.name)
+        earlier = list(map(to_sender, dict.fromkeys((*met, *namesakes))))
         if not earlier:
             continue
-        old = max(
-            reversed(earlier), key=lambda one: (one.form.name == form.name, len(one.effects.keys() & new.effects))
-        )
-        # A column such as `temp_2` is gained even if it could hold the predecessor's `temp` too.
-        brought = (own for own in added if own.format == form.id.hex())
-        gained = [own.column for own in brought if own.column not in old.effects or own.column != own.field]
+        old = _find_predecessor(new, earlier)
+        gained = [own.column for own in added if own.format == new.key and not old.needs(own.column)]
         lost = [column for column in old.effects if column not in new.effects]
         if gained and lost:
-            relatives = _find_relatives(new, earlier, grown, options)
-            lost = [column for column in lost if not any(column in relative.effects for relative in relatives)]
-            if lost := [column for column in lost if not _has_rule(column, old, new, options)]:
-                yield _to_doubt(old, new, lost, gained, _spell_join(old, earlier, grown, options), options)
+            dropped = _list_dropped(new, earlier, grown, options)
+            if lost := [column for column in lost if not (column in dropped or _has_rule(column, old, new, options))]:
+                yield _to_doubt(old, new, lost, gained, _spell_ties(old, earlier, grown, options), options)
 
 
-def _find_relatives(new: _Sender, earlier: Sequence[_Sender], schema: StoredSchema, options: Options) -> list[_Sender]:
-    """Those that stored steps, or entries with `from` and `to`, link with a format. Other entries link any two."""
+def _find_predecessor(new: _Sender, earlier: Sequence[_Sender]) -> _Sender:
+    return max(
+        reversed(earlier), key=lambda one: (one.form.name == new.form.name, len(one.effects.keys() & new.effects))
+    )
+
+
+def _sort_by_arrival(formats: Sequence[Format]) -> list[Format]:
+    """A schema stores formats as they come, but a format's history after it."""
+    return list(dict.fromkeys(older for form in with_histories(formats) for older in oldest_first(form)))
+
+
+def _list_dropped(new: _Sender, earlier: Sequence[_Sender], schema: StoredSchema, options: Options) -> set[Path]:
+    """The columns that stored steps, or entries with `from` and `to`, account for. Other entries link any two formats.
+
+    An entry that fills a column's field does not account for its null: the column is then cut off from that entry.
+    """
     named = tuple(text for text in options.transforms if text.target)
     history = _find_history([new, *earlier], schema, replace(options, transforms=named))
-    family = history.find_family([history.version_of(new.form.id.hex())])
-    return [sender for sender in earlier if history.version_of(sender.form.id.hex()) in family]
+    routes = history.find_routes(new.key)
+    dropped = set[Path]()
+    for relative in earlier:
+        if (route := routes.get(history.version_of(relative.key))) is None:
+            continue
+        effects = history.graph.effects(route) if any(step.is_own for step in route) else {}
+        filled = {field for field, effect in effects.items() if effect.sources}
+        dropped |= {column for column, effect in relative.effects.items() if not (filled and effect.sources <= filled)}
+    return dropped
 
 
 def _find_history(senders: Sequence[_Sender], schema: StoredSchema, options: Options) -> History:
@@ -112,17 +138,32 @@ def _find_history(senders: Sequence[_Sender], schema: StoredSchema, options: Opt
     return catalogue.find_history(own.formats, own.transforms)[0]
 
 
-def _spell_join(old: _Sender, earlier: Sequence[_Sender], schema: StoredSchema, options: Options) -> list[_Entry]:
-    """The entry that keeps a predecessor with the version that it joins by name, if it does.
+def _spell_ties(old: _Sender, earlier: Sequence[_Sender], schema: StoredSchema, options: Options) -> list[_Entry]:
+    """The entries that link a predecessor with the formats that brought its columns, and fill these as today.
 
-    A format joins a version only while no step names it. So the entry for its successor would cut it off.
+    Formats without a step fill each other's columns by name, but not once an entry names one of them. So after
+    `{a}` and `{a, n}`, the entry for `{b, n}` needs a second one, from `{a, n}` to `{a}`.
     """
     history = _find_history(earlier, schema, options)
-    entries: list[_Entry] = []
-    for step in Joiner(history, ReaderSpec()).find_entry(old.form.id.hex()):
-        gaps = ProgramDraft(old.form.record, history.graph.known(step.target), {}).gaps
-        entries.append({"from": step.source, "to": step.target, "changes": dict.fromkeys(map(".".join, gaps))})
+    needed = {old.key, *(column.format for column in schema.columns if column.column in old.effects)}
+    family: set[Version] = set()
+    tied: list[_Sender] = []
+    entries = []
+    for sender in earlier:
+        version = history.version_of(sender.key)
+        if version not in family and sender.key in needed:
+            if tied:
+                parent = _find_predecessor(sender, tied)
+                lost = [column for column in parent.effects if column not in sender.effects]
+                entries.append(_to_entry(parent, sender, _suggest_unrelated(parent, sender, lost)))
+            family.update(history.find_family([version]))
+        if version in family:
+            tied.append(sender)
     return entries
+
+
+def _to_entry(old: _Sender, new: _Sender, changes: Mapping[str, str | None]) -> _Entry:
+    return {"from": new.key, "to": old.key, "changes": changes}
 
 
 def _has_rule(column: Path, old: _Sender, new: _Sender, options: Options) -> bool:
@@ -140,22 +181,23 @@ def _has_rule(column: Path, old: _Sender, new: _Sender, options: Options) -> boo
 
 
 def _to_doubt(
-    old: _Sender, new: _Sender, lost: Sequence[Path], gained: Sequence[Path], join: Sequence[_Entry], options: Options
+    old: _Sender, new: _Sender, lost: Sequence[Path], gained: Sequence[Path], ties: Sequence[_Entry], options: Options
 ) -> Doubt:
     def spell(changes: Mapping[str, str | None]) -> str:
-        entry = {"from": new.form.id.hex(), "to": old.form.id.hex(), "changes": changes}
-        return f"transforms={json.dumps([entry, *join])}"
+        return f"transforms={json.dumps([_to_entry(old, new, changes), *ties])}"
 
     reason = (
-        f"records of the format {new.form.name} ({new.form.id.hex()}) leave {_list_names(lost)} null and bring "
+        f"records of the format {new.form.name} ({new.key}) leave {_list_names(lost)} null and bring "
         f"{_list_names(gained)}, and no step explains that"
     )
     unrelated, linked = _suggest_unrelated(old, new, lost), _suggest_link(old, new, gained)
-    hint = f"if they are unrelated, give {spell(unrelated)}"
-    if linked == unrelated:
-        hint += "; to link them, replace a null of that entry by an expression over the new fields"
+    if linked != unrelated:
+        hint = f"to link them, give {spell(linked)}; or, if they are unrelated, give {spell(unrelated)}"
+    elif None in linked.values():
+        hint = f"if they are unrelated, give {spell(unrelated)}; to link them, replace a null of that entry by an "
+        hint += "expression over the new fields"
     else:
-        hint = f"to link them, give {spell(linked)}; or, {hint}"
+        hint = f"to link them, give {spell(linked)}"
     if options.transforms:
         hint += "; keep the entries that the query has"
     outcome = "The stored schema grows, and the values are split between these columns"
@@ -175,9 +217,11 @@ def _find_known_renames(old: _Sender, new: _Sender) -> dict[str, str | None]:
 
 
 def _suggest_unrelated(old: _Sender, new: _Sender, lost: Sequence[Path]) -> dict[str, str | None]:
-    """The `changes` that leave the lost columns null."""
+    """The `changes` that leave the lost columns null, except those whose fields the sender has not changed."""
+    before, after = record_to_fields(old.form.record), record_to_fields(new.form.record)
+    changed = (field for field in old.list_fields(lost) if before.get(field) != after.get(field))
     gaps = ProgramDraft(new.form.record, old.form.record, {}).gaps
-    others = (field for field in old.list_fields(lost) if set(gaps).isdisjoint(list_prefixes(field)))
+    others = (field for field in changed if set(gaps).isdisjoint(list_prefixes(field)))
     return dict.fromkeys(map(".".join, (*gaps, *others))) | _find_known_renames(old, new)
 
 

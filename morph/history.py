@@ -178,7 +178,7 @@ class History:
                     ):
                         reached += (ends := merged.get(other, [other]))
                         hop = self._choose(usable, route[-1].target if route else source, named)
-                        routes |= dict.fromkeys(ends, (*route, *list_hops(hop)))
+                        routes |= dict.fromkeys(ends, route + list_hops(hop))
         return routes
 
     @cached_property

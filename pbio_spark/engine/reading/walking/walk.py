@@ -227,20 +227,21 @@ class Walker:
 
     def learn(self, formats: Iterable[Format]) -> None:
         """Add formats. An ID that is already known keeps its format."""
-        for form in formats:
-            number = len(self.formats)
-            if number == len(self._packed):
-                self._packed = np.concatenate([self._packed, np.zeros_like(self._packed)])
-                self._places = np.full(2 * len(self._places), -1, np.int32)
-                for known in range(number):
-                    self._enter(known)
-            self._packed[number] = _pack(form)
-            self.formats.append(form)
-            self._enter(number)
+        added = list(formats)
+        if not added:
+            return
+        unentered = known = len(self.formats)
+        self.formats += added
+        while len(self._packed) < len(self.formats):
+            self._packed = np.concatenate([self._packed, np.zeros_like(self._packed)])
+            self._places = np.full(2 * len(self._places), -1, np.int32)
+            unentered = 0
+        self._packed[known : len(self.formats)] = list(map(_pack, added))
+        for number, (first, rest) in enumerate(self._packed[unentered : len(self.formats), :2].tolist(), unentered):
+            self._enter(number, first, rest)
 
-    def _enter(self, number: int) -> None:
-        """Enter a format under its ID, unless the ID is already taken."""
-        first, rest = self._packed[number, :2].tolist()
+    def _enter(self, number: int, first: int, rest: int) -> None:
+        """Enter a format under the two parts of its ID, unless the ID is already taken."""
         mask = len(self._places) - 1
         # As the kernel computes it, with wrapping arithmetic.
         place = (first * self._factors[0] + rest * self._factors[1] & 2**64 - 1) >> 32 & mask

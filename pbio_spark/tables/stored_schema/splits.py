@@ -12,11 +12,12 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cache
 
 from morph.analysis.slots import list_prefixes
-from morph.effects import Copy, Effect, Unwritten
+from morph.effects import Copy, Effect, Effects, Unwritten
 from morph.errors import MorphError
 from morph.evolution.complete import complete_transform
 from morph.evolution.entries import parse_rules
@@ -125,7 +126,9 @@ def _list_dropped(new: _Sender, earlier: Sequence[_Sender], schema: StoredSchema
     for relative in earlier:
         if (route := routes.get(history.version_of(relative.key))) is None:
             continue
-        effects = history.graph.effects(route) if any(step.is_own for step in route) else {}
+        effects: Effects = {}
+        with suppress(MorphError):  # a route that needs the program reports it
+            effects = history.graph.effects(route) if any(step.is_own for step in route) else {}
         filled = {field for field, effect in effects.items() if effect.sources}
         dropped |= {column for column, effect in relative.effects.items() if not (filled and effect.sources <= filled)}
     return dropped

@@ -15,11 +15,12 @@ from dataclasses import replace
 from heapq import nsmallest
 
 from morph.effects import unwritten_paths
-from morph.errors import MorphError, Problem
+from morph.errors import Problem
+from morph.planning.flaws import FlawedStepError, compile_step
 from morph.planning.partial_types import without_fields
 from morph.planning.scoring import MAX_CANDIDATES, Scorer, is_accepted
 from morph.resolution import Candidate, Rejection, Resolution
-from morph.transforms import Key, Route, Transform, nominal_cost
+from morph.transforms import Key, Route, Transform
 from morph.units import Path
 
 _SPARSE = "it leaves too many wanted fields unwritten"
@@ -95,14 +96,10 @@ class PaperSearch:
         flaws = {}
         for transform in route:
             try:
-                program = self._graph.program(transform)
-            except MorphError as error:
-                flaws[transform] = Problem(error.code, error.reason, str(transform))
-                continue
-            cost = nominal_cost(program)
-            if cost > self._policy.max_cost:
-                reason = f"the transform may take {cost:g} operations, more than {self._policy.max_cost:g}"
-                flaws[transform] = Problem("MORPH_TOO_COSTLY", reason, str(transform))
+                # The caller runs the route in the order of its records, so a step may keep state.
+                compile_step(self._graph, transform, max_cost=self._policy.max_cost, known=route)
+            except FlawedStepError as flaw:
+                flaws[transform] = flaw.problem
         return flaws
 
     def _find_too_far(self, routes: Mapping[Key, Route], wrong: Mapping[Transform, Problem]) -> tuple[Problem, ...]:

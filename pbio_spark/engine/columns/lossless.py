@@ -18,6 +18,8 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
+from pbio_spark.engine.pushdown.binding import integer_limits
+
 Numbers: TypeAlias = npt.NDArray[Any]
 """Integers, floats or truth values; or, of shape (n, 2), the low and high int64 halves of 128-bit integers."""
 
@@ -70,19 +72,10 @@ def exactly(number: int, scale: int, want: pa.DataType) -> int | float | None:
         return rounded if np.isfinite(rounded) and Fraction(rounded) == exact else None
     shift = (want.scale if pa.types.is_decimal(want) else 0) - scale
     whole, rest = (number * 10**shift, 0) if shift >= 0 else divmod(number, 10**-shift)
-    if pa.types.is_decimal(want):
-        fits = abs(whole) < 10**want.precision
-    else:
-        least, greatest = _integer_range(want)
-        fits = least <= whole <= greatest
-    return whole if fits and not rest else None
-
-
-def _integer_range(type_: pa.DataType) -> tuple[int, int]:
-    """Return the least and the greatest value of an integer type."""
-    if pa.types.is_unsigned_integer(type_):
-        return 0, (1 << type_.bit_width) - 1
-    return -(1 << type_.bit_width - 1), (1 << type_.bit_width - 1) - 1
+    limits = integer_limits(want)
+    assert limits is not None
+    least, greatest = limits
+    return whole if least <= whole <= greatest and not rest else None
 
 
 def text_to_number(text: str) -> tuple[int, int]:
@@ -137,7 +130,9 @@ def _whole(numbers: Numbers, scale: int, want: pa.DataType) -> tuple[Numbers, Ma
         back = np.where(is_back, doubles, 0).astype(numbers.dtype)
         return np.ldexp(data, -scale), bad | ~is_back | (back != quotients)
     quotients, bad = _divided(numbers, 10**scale)
-    least, greatest = _integer_range(want)
+    limits = integer_limits(want)
+    assert limits is not None
+    least, greatest = limits
     if numbers.dtype == np.uint64:
         bad |= quotients > np.uint64(greatest)
     else:

@@ -6,7 +6,7 @@ mode all fields are decoded, since any of them may make a record bad.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 import pyarrow as pa
@@ -26,11 +26,12 @@ from pbio_spark.formats.arrow.mapping import ColumnSpec
 def prune_plan(plan: ReadPlan, pushdown: Pushdown, size: int) -> ReadPlan:
     """Return a plan that decodes only what a query needs of records with so many bytes."""
     whole, mode = plan.selection, plan.errors.mode
-    decoded = size * len(pushdown.needed(whole.schema)) // max(len(whole.schema), 1)
+    needed = pushdown.needed(whole.schema)
+    decoded = size * len(needed) // max(len(whole.schema), 1)
     fused = is_fused(decoded, whole.schema)
     data = whole.data_schema
     lenient = leaves(data) if mode != "FAILFAST" else ()
-    schema = pruned(whole.schema, {*leaves(pushdown.needed(whole.schema)), *lenient})
+    schema = pruned(whole.schema, {*leaves(needed), *lenient})
     selection = replace(
         whole,
         schema=schema,
@@ -49,16 +50,16 @@ def prune_plan(plan: ReadPlan, pushdown: Pushdown, size: int) -> ReadPlan:
     nulls = {one.path: pa.NA for one in conditions(predicate)}
     if predicate == TRUE or (mode == "PERMISSIVE" and assuming(predicate, nulls) != FALSE):
         return plan  # the row of a bad record, which has only nulls, may be wanted
-    return _with_predicate(plan, formats, predicate, fused=fused)
+    return _with_predicate(Matches(plan, routes), predicate, fused=fused)
 
 
-def _with_predicate(plan: ReadPlan, formats: Iterable[Format], predicate: Predicate, *, fused: bool) -> ReadPlan:
+def _with_predicate(matches: Matches, predicate: Predicate, *, fused: bool) -> ReadPlan:
     """A plan that skips blocks and records which cannot meet a predicate on fields of records."""
+    plan = matches.plan
     spec, shared = plan.selection.columns, SharedPlans()
     tested, stages = _tested_columns(spec, predicate), split_into_stages(predicate, spec.schema)
     prefilters, stored = {}, {}
-    for form in formats:
-        route = find_route(plan, form)
+    for form, route in matches.routes.items():
         if isinstance(route, Rejection) or isinstance(plan.converters[form.id], Rejection):
             continue
         stored[form.id] = stored_predicate(predicate, form, route, tested)

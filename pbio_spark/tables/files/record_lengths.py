@@ -19,7 +19,7 @@ from contextlib import suppress
 
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.walking.raw import SHORT_HINT, LengthCheck
+from pbio_spark.engine.reading.walking.raw import APPENDED_HINT, SHORT_HINT, LengthCheck
 from pbio_spark.engine.reading.walking.raw_frames import sample_lengths
 from pbio_spark.storage.compressed import Decompressed
 from pbio_spark.storage.files import opened
@@ -31,7 +31,6 @@ from pbio_spark.tables.query.schema import is_wanted
 MIN_SAMPLE, MAX_SAMPLE, SAMPLED_SHARE = 4 << 10, 256 << 10, 128
 """A 128th of a part is sampled at each of its ends, within these bounds in bytes, and more if structs are large."""
 
-_APPENDED = "if members were only appended, declare the newest struct and give cShortRecords=null"
 _OWN_STRUCTS = "or give each version its own struct, with cTag or with patterns in cHeader"
 
 
@@ -103,4 +102,4 @@ def _find_doubt(check: LengthCheck, files: dict[int, str]) -> tuple[Doubt, str] 
         f"{check.name} exactly fills records of {filled[0]} bytes, but others have {lengths[-1]}: they may be of "
         "another version, whose members lie elsewhere"
     )
-    return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, f"{_APPENDED}; {_OWN_STRUCTS}", is_new=True), files[lengths[-1]]
+    return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, f"{APPENDED_HINT}; {_OWN_STRUCTS}", is_new=True), files[lengths[-1]]

@@ -96,7 +96,7 @@ def _make_length_check(struct: CStruct, frame: CStruct | None, options: Mapping[
     if ends[last] <= _measure_frame(struct, frame, options):
         return None
     checksum = options.get("c_checksum")
-    after_checksum = max(-checksum.place - checksum.width // 8, 0) if checksum else 0
+    after_checksum = checksum.bytes_after if checksum else 0
     trailer = _measure_trailer(options)
     size = _measure_number(record_to_fields(struct.format.record).get(tuple(last.split("."))))
     return LengthCheck(struct.name, struct.format.id, struct.size, last, ends[last], size, trailer, after_checksum)

@@ -36,10 +36,8 @@ _MANY_RECORDS = 16
 SIZE_HINT = "check the packing of the struct (#pragma pack, packed), machine and skipBytes"
 SHAPE_HINT = "a file with a trailer needs recordCount, and one with several kinds of record cFrame"
 JUNK_HINT = "check cSync, cLength, cTag, cChecksum and the frame's packing; mode=DROPMALFORMED passes over such bytes"
-SHORT_HINT = (
-    "if members were only appended, declare the newest struct and give cShortRecords=null; "
-    "or, if the sender drops trailing zeros, give cShortRecords=zero"
-)
+APPENDED_HINT = "if members were only appended, declare the newest struct and give cShortRecords=null"
+SHORT_HINT = f"{APPENDED_HINT}; or, if the sender drops trailing zeros, give cShortRecords=zero"
 TAIL_HINT = "truncatedTail=ignore reads the whole records"
 """Only for files whose ends are known not to pass for records."""
 SCRATCH = 64

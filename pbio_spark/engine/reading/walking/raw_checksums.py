@@ -46,6 +46,11 @@ class RecordChecksum(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     def place(self) -> int:
         return -self.width // 8 if self.at is None else self.at
 
+    @property
+    def bytes_after(self) -> int:
+        """How many bytes follow a checksum whose place counts from the end of its record; otherwise 0."""
+        return max(-self.place - self.width // 8, 0)
+
 
 def parse_checksum(text: str) -> RecordChecksum:
     """Raises ValueError."""

@@ -315,8 +315,8 @@ def compile_framing(
     has_sync = "cSync" in expressions and not operands.reads_only_file(expressions["cSync"])
     if checksum is not None:
         source = functions + checksum_to_function(checksum, TABLES) + _COMMON + _BY_PROOF
-        unchecked = max(-checksum.place - checksum.width // 8, 0)
-        kernel = _compile(source, FRAME=frame_size, HAS_STEP=False, PROOF=checksum.width // 8, UNCHECKED=unchecked)
+        proof = checksum.width // 8
+        kernel = _compile(source, FRAME=frame_size, HAS_STEP=False, PROOF=proof, UNCHECKED=checksum.bytes_after)
         return Framing(frame_size, kernel, True, tables=checksum_to_tables(checksum))
     sizes = {struct.size + trailer for struct in structs.values()}
     if has_length and operands.reads_only_file(expressions["cLength"]):

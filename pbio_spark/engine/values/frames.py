@@ -77,6 +77,8 @@ def _open_batches(given: Any, format_of: FormatOf, target: str, types_of: TypesO
         return _table(_polars_columns(given, format_of(), types_of)).to_reader()
     if isinstance(given, np.ndarray) and given.dtype.names is not None and given.ndim == 1:
         return _table((name, given[name], _array_to_arrow) for name in given.dtype.names).to_reader()
+    if getattr(given, "_is_scan", False) is True:
+        return given._read()  # Arrow's C interface would turn its errors, and Ctrl-C, into text.
     if not hasattr(given, "__arrow_c_stream__") or isinstance(given, type):
         return None
     try:

@@ -7,8 +7,11 @@ and -0.0 equals 0.0.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import signal
+from _thread import interrupt_main
+from collections.abc import Callable, Iterator, Sequence
 from datetime import UTC, datetime, timedelta
+from itertools import chain
 
 import pyarrow as pa
 from duckdb._sources import ArrowScanSource
@@ -54,7 +57,25 @@ class ScanSource(ArrowScanSource):
     def stream(self, columns: Sequence[int] | None, filters: Sequence[Node]) -> tuple[object, bool]:
         selected = self._schema if columns is None else pa.schema(map(self._schema.field, columns))
         predicate = bound(all_of(map(_to_predicate, filters)), self._schema)
-        return self._read(Pushdown(selected, predicate)).__arrow_c_stream__(), columns is not None
+        return self._export(Pushdown(selected, predicate)), columns is not None
+
+    def _export(self, pushdown: Pushdown) -> object:
+        """A stream of Arrow's C interface. Ctrl-C fails it, and then arrives again, outside the stream.
+
+        That interface passes an exception on as text, so a `KeyboardInterrupt` would become an ordinary error.
+        """
+        caught: list[signal.Signals] = []
+
+        def read_until_interrupt() -> Iterator[pa.RecordBatch]:
+            try:
+                yield from self._read(pushdown)
+            except KeyboardInterrupt:
+                caught.append(signal.SIGINT)
+
+        # Any Python code would take the repeated signal, even the code that formats an exception for Arrow. So `map`
+        # repeats the signal, and its result None fails the stream, since that is no batch.
+        batches = chain(read_until_interrupt(), map(interrupt_main, caught))
+        return pa.RecordBatchReader.from_batches(pushdown.schema, batches).__arrow_c_stream__()
 
 
 def _to_predicate(node: Node) -> Predicate:

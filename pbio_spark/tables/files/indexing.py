@@ -8,7 +8,6 @@ matters, and an index is not relied upon: neither can hide a record or make one 
 
 from __future__ import annotations
 
-import hashlib
 import logging
 import os
 import sys
@@ -18,15 +17,12 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from io import BytesIO
-from pathlib import Path
 from typing import BinaryIO
 
 import numpy as np
 
-from ecode.native.cache import folder, write_whole
 from ecode.native.lazy import deferring_for
 from pbio_spark.base.errors import PbioError, StillOpenError
-from pbio_spark.base.stored_formats import LaterVersionError
 from pbio_spark.engine.reading.ranges import RangeFinder
 from pbio_spark.engine.reading.walking.chunkers import choose_chunker
 from pbio_spark.engine.reading.walking.chunks import Chunker, Resumption
@@ -41,6 +37,7 @@ from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.file_stream.digest import DigestMaker
 from pbio_spark.tables.files.chunking import CHUNKS, count_formats
+from pbio_spark.tables.files.index_cache import recall_index, remember_index
 from pbio_spark.tables.files.listing import ListedFile, list_files, vanished_to_error
 from pbio_spark.tables.files.raw import raw_file_index
 from pbio_spark.tables.files.summaries import summarized_indexes
@@ -53,8 +50,6 @@ from pbio_spark.wire.indexes.sidecar import (
     STEP,
     FileIndex,
     SplitPoint,
-    file_index_from_json,
-    file_index_to_json,
     read_sidecar,
     stored_sample,
 )
@@ -211,7 +206,7 @@ def _file_index(
         return raw_file_index(file, options, walk=walk, is_read=is_read)
     known = read_sidecar(*locate(file.path), file.version, checks=True) if file.has_sidecar else None
     if known is None and file.size >= REMEMBERED:
-        known = _recall(file)
+        known = recall_index(file)
     if known is not None and not (known.is_whole or not walk):
         known = None
     if known is not None and not is_read:
@@ -236,7 +231,7 @@ def _file_index(
         else:
             file_index, error = _of_compressed(file, source, walker, is_head=not walk)
     if file.size >= REMEMBERED and error is None and store is None:
-        _remember(file, file_index)
+        remember_index(file, file_index)
     return file_index, error
 
 
@@ -378,25 +373,3 @@ def _by_heads(file: ListedFile, source: BinaryIO) -> tuple[FileIndex, PbioError 
     formats = tuple(scanner.formats.values())
     found_of = tuple(counts[form.id] for form in formats)
     return _made(FileIndex(file.size, file.modified, formats, found_of, tuple(points), error is None), source), error
-
-
-def _recall(file: ListedFile) -> FileIndex | None:
-    """The cached file index of a file that has not changed since."""
-    try:
-        known = file_index_from_json(_memory(file).read_bytes())
-    except (OSError, LaterVersionError):
-        return None
-    return known if known is not None and known.is_of(file.version) else None
-
-
-def _remember(file: ListedFile, file_index: FileIndex) -> None:
-    with suppress(OSError):
-        write_whole(_memory(file), file_index_to_json(file_index).encode())
-
-
-def _memory(file: ListedFile) -> Path:
-    """The path of a file's index in the private cache. Raises OSError without a cache."""
-    private = folder()
-    if private is None:
-        raise FileNotFoundError("no private cache")
-    return private / f"outline-{hashlib.sha256(file.path.encode('utf-8', 'surrogateescape')).hexdigest()}"

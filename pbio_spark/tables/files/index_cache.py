@@ -1,0 +1,74 @@
+"""The indexes of large files without a sidecar, kept in the kernel cache so that each file is walked once.
+
+An entry has the file's path as a line of JSON, and then the index. Whoever adds an entry looks at a few others, chosen
+at random, and removes those whose local file is gone or that nobody has used for a month.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import time
+from contextlib import suppress
+from pathlib import Path
+from random import SystemRandom
+
+from ecode.native.cache import folder, write_whole
+from pbio_spark.base.stored_formats import LaterVersionError
+from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.wire.indexes.sidecar import FileIndex, file_index_from_json, file_index_to_json
+
+_PREFIX = "outline-"
+_CHECKED = 8
+"""How many entries are checked for each new one."""
+_MAX_IDLE_SECONDS = 30 * 24 * 3600
+
+
+def recall_index(file: ListedFile) -> FileIndex | None:
+    """The cached index of a file that has not changed since."""
+    try:
+        entry = _find_entry(file)
+        known = file_index_from_json(entry.read_bytes().partition(b"\n")[2])
+    except (OSError, LaterVersionError):
+        return None
+    if known is None or not known.is_of(file.version):
+        return None
+    with suppress(OSError):  # The cache may be read-only.
+        os.utime(entry)
+    return known
+
+
+def remember_index(file: ListedFile, file_index: FileIndex) -> None:
+    """Cache the index of a file, if there is a cache with room for it."""
+    with suppress(OSError):
+        entry = _find_entry(file)
+        _remove_some_stale(entry.parent)
+        write_whole(entry, f"{json.dumps(file.path)}\n{file_index_to_json(file_index)}".encode())
+
+
+def _find_entry(file: ListedFile) -> Path:
+    """The place of a file's index. Raises OSError without a cache."""
+    private = folder()
+    if private is None:
+        raise FileNotFoundError("no private cache")
+    return private / f"{_PREFIX}{hashlib.sha256(file.path.encode('utf-8', 'surrogateescape')).hexdigest()}"
+
+
+def _remove_some_stale(cache: Path) -> None:
+    names = [name for name in os.listdir(cache) if name.startswith(_PREFIX)]
+    for name in SystemRandom().sample(names, min(_CHECKED, len(names))):
+        with suppress(OSError):  # Another process may have removed it.
+            if _is_stale(cache / name):
+                (cache / name).unlink()
+
+
+def _is_stale(entry: Path) -> bool:
+    if time.time() - entry.stat().st_mtime > _MAX_IDLE_SECONDS:
+        return True
+    try:
+        with entry.open("rb") as lines:
+            path = json.loads(lines.readline())
+    except ValueError:
+        return True
+    return not isinstance(path, str) or not ("://" in path or os.path.exists(path))

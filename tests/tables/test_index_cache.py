@@ -1,0 +1,48 @@
+"""The cache keeps the indexes of large files only while they are of use."""
+
+import os
+import time
+
+import pytest
+
+import pbio_spark as pbio
+from pbio_spark.tables.files import indexing
+
+DAY = 24 * 3600
+
+
+@pytest.fixture
+def cache(tmp_path, monkeypatch):
+    """A cache of its own, for which every file is large."""
+    monkeypatch.setenv("ECODE_CACHE_DIR", str(tmp_path / "cache"))
+    monkeypatch.setattr(indexing, "REMEMBERED", 0)
+    return tmp_path / "cache"
+
+
+def scan_new(path, cache):
+    """Write and scan a log, and return its entry in the cache."""
+    before = set(cache.glob("outline-*"))
+    with pbio.open_writer(path, {"meter": {"n": "int64"}}) as writer:
+        writer.write({"n": 1})
+    assert pbio.scan(path).schema.names == ["n"]
+    (entry,) = set(cache.glob("outline-*")) - before
+    return entry
+
+
+def test_the_index_of_a_removed_file_goes_and_that_of_a_kept_one_stays(tmp_path, cache):
+    kept = scan_new(tmp_path / "kept\n.ffs", cache)
+    (cache / "outline-without-a-path").write_text('{"size": 4}')
+    for day in range(20):
+        last = scan_new(tmp_path / f"{day}.ffs", cache)
+        (tmp_path / f"{day}.ffs").unlink()
+    assert set(cache.glob("outline-*")) == {kept, last}
+
+
+def test_an_index_goes_after_a_month_without_use(tmp_path, cache):
+    folder = f"memory://{tmp_path.name}"
+    used, unused, recent = (scan_new(f"{folder}/{name}.ffs", cache) for name in ("used", "unused", "recent"))
+    for entry, days in ((used, 31), (unused, 31), (recent, 29)):
+        os.utime(entry, (time.time() - days * DAY,) * 2)
+    pbio.scan(f"{folder}/used.ffs")
+    new = scan_new(f"{folder}/new.ffs", cache)
+    assert set(cache.glob("outline-*")) == {used, recent, new}

@@ -22,6 +22,7 @@ from pbio_spark.spark.hadoop import session_settings
 from pbio_spark.tables.options.session import STRICT_SETTING
 
 VARIABLE = "PYSPARK_PYTHON"
+CACHE_VARIABLE = "ECODE_CACHE_DIR"
 ADAPTER = "spark.pbio.adapter.enabled"
 
 LIMIT, NO_LIMIT = "spark.sql.execution.arrow.maxBytesPerBatch", str(2**31 - 1)
@@ -83,6 +84,7 @@ def register(spark: SparkSession) -> bool:
         raise PbioError("PBIO_BAD_OPTION", reason, hint="register(SparkSession.builder.getOrCreate())")
     if ".connect." not in type(spark).__module__:
         _add_sources(spark)
+        _share_kernel_cache(spark)
     if _STORAGE not in (redacted := spark.conf.get(REDACTED)):
         spark.conf.set(REDACTED, f"{redacted}|{_STORAGE}")
     if (strict := resolve_strict(None)) and spark.conf.get(STRICT_SETTING, None) is None:
@@ -131,6 +133,22 @@ def _add_sources(spark: SparkSession) -> None:
     for source in (PbioDataSource, Bp5DataSource):
         if not known.dataSourceExists(source.name()):
             known.registerDataSource(source.name(), in_jvm(_wrap_function(spark.sparkContext, source)))
+
+
+def _share_kernel_cache(spark: SparkSession) -> None:
+    """Give planning processes the kernel cache of the executors, unless the driver has one of its own.
+
+    Spark starts the processes of a source that it has found by itself without the variables of `spark.executorEnv`.
+    """
+    folder = spark.sparkContext.environment.get(CACHE_VARIABLE)
+    is_shared = folder is not None and spark._jvm.java.lang.System.getenv(CACHE_VARIABLE) is None
+    known = spark._jsparkSession.sessionState().dataSourceManager()
+    for name in ("pbio", "bp5"):
+        variables = known.lookupDataSource(name).dataSourceCls().envVars()
+        if is_shared:
+            variables[CACHE_VARIABLE] = folder
+        else:
+            variables.pop(CACHE_VARIABLE, None)  # An earlier session of this JVM may have set it.
 
 
 def _add_jar(spark: SparkSession) -> bool:

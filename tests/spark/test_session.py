@@ -88,6 +88,27 @@ def test_an_environment_need_not_be_active(tmp_path: Path) -> None:
     run(NOT_ACTIVE, tmp_path / "out", PATH=os.pathsep.join((str(other.parent), os.environ["PATH"])))
 
 
+WITH_CACHE = """
+import sys
+from pyspark.sql import SparkSession
+import pbio_spark as pbio
+with pbio.open_writer(f"{sys.argv[1]}/a.ffs", {"reading": {"temp": "float64"}}) as writer:
+    writer.write({"temp": 1.0})
+builder = SparkSession.builder.master("local[1]").config("spark.executorEnv.ECODE_CACHE_DIR", f"{sys.argv[1]}/lasting")
+spark = pbio.spark_session(builder.config("spark.pbio.adapter.enabled", "false"))
+assert spark.read.format("pbio").load(f"{sys.argv[1]}/a.ffs").first().temp == 1.0
+"""
+
+
+@pytest.mark.more
+@pytest.mark.spark
+@pytest.mark.parametrize("has_own", [False, True])
+def test_planning_takes_the_kernel_cache_of_the_executors_unless_the_driver_has_its_own(tmp_path, monkeypatch, has_own):
+    monkeypatch.delenv("ECODE_CACHE_DIR", raising=False)
+    run(WITH_CACHE, tmp_path, **{"ECODE_CACHE_DIR": str(tmp_path / "own")} if has_own else {})
+    assert {kernel.parent.name for kernel in tmp_path.glob("*/*")} == {"own" if has_own else "lasting"}
+
+
 @pytest.mark.spark
 def test_spark_connect(tmp_path: Path) -> None:
     [(_, block), (_, shown)] = blocks(DOCS / "operating.md", "Spark Connect")

@@ -7,8 +7,10 @@ import socket
 from pathlib import Path
 
 import fsspec
+import pyarrow as pa
 import pytest
 
+import pbio_spark as pbio
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.formats.store import FolderStore
@@ -89,7 +91,7 @@ def test_paths_that_are_not_valid_text(path: object) -> None:
         ("file:data", "work/data"),
         ("link/data", "work/link/data"),
         ("../work/data", "work/../work/data"),
-        ("s3:/bucket", "work/s3:/bucket"),
+        ("./s3:/bucket", "work/s3:/bucket"),
     ],
 )
 def test_plain_paths(here: Path, path: str, plain: str) -> None:
@@ -229,3 +231,32 @@ def test_a_message_says_where_a_relative_path_starts(tmp_path: Path, monkeypatch
     monkeypatch.chdir(tmp_path)
     assert from_where("build/space") == f" from {tmp_path}"
     assert from_where("/build") == from_where("s3://b/x") == from_where("file:///x") == from_where("~/x") == ""
+
+
+NUMBERS = pa.table({"n": [1, 2]})
+CALLS = {
+    "write": lambda path: pbio.write(NUMBERS, path),
+    "open_writer": lambda path: pbio.open_writer(path, NUMBERS.schema),
+    "read": pbio.read_arrow,
+    "space": ChannelSpace.create,
+    "formatStore": lambda path: pbio.write(NUMBERS, "data/numbers", formatStore=path),
+}
+
+
+@pytest.mark.parametrize("call", CALLS)
+@pytest.mark.parametrize("path", ["dbfs:/mnt/x", "S3:/bucket/x", Path("abfss://data@account/x")], ids=str)
+def test_a_scheme_with_one_slash_is_refused_and_nothing_is_written(here, path, call):
+    before = set(here.rglob("*"))
+    with pytest.raises(PbioError, match="one slash") as raised:
+        CALLS[call](path)
+    assert raised.value.code == "PBIO_BAD_PATH"
+    assert set(here.rglob("*")) == before
+
+
+def test_a_local_folder_that_looks_like_a_scheme_stays_in_use_with_one_warning(here, caplog):
+    pbio.write(NUMBERS, "./dbfs:/mnt/x")
+    assert not caplog.messages
+    pbio.write(NUMBERS, "dbfs:/mnt/x", mode="append")
+    assert pbio.read_arrow("dbfs:/mnt/x")["n"].to_pylist() == [1, 2, 1, 2]
+    (warning,) = caplog.messages
+    assert str(here / "work" / "dbfs:") in warning

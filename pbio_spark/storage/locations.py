@@ -1,6 +1,7 @@
 """Paths as users give them: from a path to its file system.
 
 A path is plain, or a URL with `://` (DESIGN decision 36): fsspec's `::` is two colons, `%20` three characters.
+Only `file:/data` and `hdfs:/data` may have one slash, as in Hadoop.
 A `Location` is a path that carries the arguments of its file system, such as credentials, to wherever it is opened.
 """
 
@@ -8,6 +9,7 @@ from __future__ import annotations
 
 import inspect
 import io
+import logging
 import os
 import pickle
 import posixpath
@@ -38,6 +40,7 @@ _KEYS = BUCKETS | {"memory"}
 _MASKS = {"?": "\0q", "#": "\0h"}
 """For characters that fsspec would end a path at. No path contains NUL."""
 _URL = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://(.*)", re.DOTALL)
+_ONE_SLASH = re.compile(r"(?!file:)([a-z][a-z0-9+.-]*):/(?!/)(.*)", re.DOTALL | re.IGNORECASE | re.ASCII)
 _FILE = re.compile(r"file:(?://([^/]*))?(.*)", re.DOTALL | re.IGNORECASE)
 _OF_SESSION = re.compile(r"/userFiles-[0-9a-f-]{36}/[0-9a-f-]{36}/?$")
 """The suffix of the folder that Spark Connect makes for the files of a session."""
@@ -45,6 +48,8 @@ _CHAINS = frozenset(
     {"zip", "tar", "libarchive", "reference", "dir", "simplecache", "filecache", "blockcache", "cached"}
 )
 """Protocols of fsspec that wrap another file."""
+
+log = logging.getLogger("pbio_spark.source")
 
 
 class Location(str):
@@ -111,7 +116,44 @@ def load_among(given: Sequence[str], pickled: bytes) -> Any:
 
 def has_scheme(path: str) -> bool:
     """Whether a path says which file system it is in; `~` is the local home."""
-    return bool(_URL.match(path) or _FILE.match(path)) or path == "~" or path.startswith("~/")
+    return any(form.match(path) for form in (_URL, _FILE, _ONE_SLASH)) or path == "~" or path.startswith("~/")
+
+
+def resolve_one_slash(path: str) -> str:
+    """Spell a path whose scheme has one slash as a URL or as a plain path. Other paths stay as they are.
+
+    Raises PBIO_BAD_PATH for a scheme other than those of HDFS, unless the working directory has a folder of that name.
+
+    >>> resolve_one_slash("hdfs:/data")
+    'hdfs:///data'
+    """
+    match = _ONE_SLASH.match(path)
+    if match is None:
+        return path
+    scheme, rest = match.groups()
+    with suppress(OSError, PbioError):  # There may be no working directory.
+        folder = os.path.join(_working_folder(path), f"{scheme}:")
+        if os.path.isdir(folder):
+            _warn_of_local_folder(scheme, folder)
+            return like(f"./{path}", path)
+    if scheme.lower() in ("hdfs", "viewfs"):
+        return like(f"{scheme}:///{rest}", path)
+    if scheme.lower() == "dbfs":
+        remedy = f"give the URL of the bucket, or the place where each machine mounts it, such as file:///dbfs/{rest}"
+    else:
+        remedy = f"write {scheme}://{rest}, as text, since pathlib.Path drops the second slash"
+    reason = f"the scheme {scheme!r} is followed by one slash, which only file, hdfs and viewfs allow"
+    raise PbioError("PBIO_BAD_PATH", reason, file=path, hint=f"{remedy}; or write ./{path} for a local folder")
+
+
+@cache
+def _warn_of_local_folder(scheme: str, folder: str) -> None:
+    log.warning(
+        "paths that begin with %s:/ lead to the local folder %s, since it exists; to keep using it, put ./ before "
+        "them; or move its files to where they belong, and remove it",
+        scheme,
+        folder,
+    )
 
 
 def absolute(path: str) -> str:
@@ -233,7 +275,7 @@ def _text(path: object) -> str:
         ) from None
     if "\0" in text:
         raise PbioError("PBIO_BAD_PATH", "the path contains a NUL character", file=text, hint="leave the character out")
-    return text
+    return resolve_one_slash(text)
 
 
 def _local(text: str) -> str | None:

@@ -19,7 +19,17 @@ from typing import Any, Self
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.hadoop import DEFAULT_FS, USER, hadoop_to_arguments
 from pbio_spark.storage.identity import overridden
-from pbio_spark.storage.locations import AZURE, GCS, HDFS, S3, Location, absolute, arguments_of, has_scheme
+from pbio_spark.storage.locations import (
+    AZURE,
+    GCS,
+    HDFS,
+    S3,
+    Location,
+    absolute,
+    arguments_of,
+    has_scheme,
+    resolve_one_slash,
+)
 
 STORAGE = "storage"
 """The option that holds arguments for the file system, and the prefix of those that are one each."""
@@ -55,6 +65,7 @@ class StorageSettings:
         Args:
             beside: the location of the data. If that is in a store of another kind, the options are not for this path.
         """
+        path = resolve_one_slash(path)
         path = path if has_scheme(path) else self._qualified(path)
         if not _store(path):
             return path

@@ -25,6 +25,7 @@ from pbio_spark.base.plugins import load_plugin
 from pbio_spark.engine.pushdown.pruning import Pushdown, chosen
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import with_histories
+from pbio_spark.storage.locations import resolve_one_slash
 from pbio_spark.storage.settings import with_options
 from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS, Scan, Table
 from pbio_spark.tables.column_notes import UntaggedTable
@@ -160,7 +161,7 @@ def read_formats(paths: Path | Sequence[Path], **storage_options: Any) -> list[F
     Raises PBIO_PATH_NOT_FOUND, PBIO_NOT_FFS, PBIO_BAD_OPTION.
     """
     listed = listed_paths(paths)
-    check_storage_options(storage_options, (), is_local=not any("://" in path for path in listed))
+    check_storage_options(storage_options, (), is_local=not any("://" in resolve_one_slash(path) for path in listed))
     return list(with_histories(paths_to_formats([with_options(path, storage_options) for path in listed])))
 
 

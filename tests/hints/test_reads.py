@@ -25,6 +25,13 @@ STEP = '[{"from": "r@2", "to": "r@1", "changes": {}}]'
 WIDER = '{"r": {"x": "float64", "a": "int32", "b": "int32"}}'
 
 
+def read_bad_records(text):
+    """Takes an option and a column, and tells for each row whether that column reports it."""
+    option, column = text.split()
+    schema = pa.schema({"n": pa.int32(), column: pa.struct({"reason": pa.string()})})
+    return pbio.read_arrow("in", schema=schema, **to_options(option))[column].is_valid().to_pylist()
+
+
 def plain(path="in/1.ffs"):
     put(PLAIN, {"x": 1}, {"x": 5}, path=path)
 
@@ -191,6 +198,14 @@ FILES = [
         r"ignoreCorruptFiles=\w+",
         BOTH,
         given=lambda: (plain(), Path("in/2.ffs.gz").write_bytes(b"\x1f\x8b\x08\0" + b"\xff" * 40)),
+    ),
+    Hint(
+        read_bad_records,
+        r"use (\S+), and add the column (\w+)",
+        [False, True],
+        "badRecordsPath=bad bad",
+        r"\1 \2",
+        given=lambda: put({"r": {"n": "int64"}}, {"n": 1}, {"n": 2**40}),
     ),
     Hint(read, r"truncatedTail=\w+", {"x": [1.0]}, given=edited(lambda data: data[:-3])),
     *(

@@ -64,6 +64,16 @@ def test_save_modes_and_a_partitioned_table(spark, hdfs):
     assert read(url) == [1, 2, 7]
 
 
+def test_a_url_with_one_slash_leads_to_the_default_name_node_as_for_parquet(spark, hdfs):
+    url = unused_url(hdfs)
+    with configured(spark, {"fs.defaultFS": f"hdfs://{hdfs.rpc}"}, adapter=True):
+        for source in ("pbio", "parquet"):
+            path = f"hdfs:{path_of(url)}/{source}"
+            spark.range(2).selectExpr("id AS n").write.format(source).save(path)
+            assert numbers(spark.read.format(source).load(path)) == [0, 1]
+            assert numbers(spark.read.format(source).load(f"{url}/{source}")) == [0, 1]
+
+
 def test_a_stream_keeps_its_schema_its_checkpoint_and_its_sink_there(spark, hdfs):
     root = unused_url(hdfs)
     for n in (1, 2):

@@ -28,6 +28,7 @@ from ecode.text import TextError
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.plugins import load_plugin
 from pbio_spark.formats.open_store import is_kafka
+from pbio_spark.storage.locations import resolve_one_slash
 from pbio_spark.storage.settings import STORAGE, StorageSettings, is_storage
 from pbio_spark.tables.options.options import (
     DECODES,
@@ -229,7 +230,7 @@ def _is_location(name: str, value: str) -> bool:
     """Whether a value is a path in a store. Files that only the driver reads are on its disk unless they are URLs."""
     if name in ("format_store", "base_path", "schema_location"):
         return not is_kafka(value)
-    return name in ("write_format", "transforms", "c_header") and re.match(r"\w+://", value) is not None
+    return name in ("write_format", "transforms", "c_header") and re.match(r"(?!file:/[^/])\w+:/", value) is not None
 
 
 def check_known(names: Collection[str], *scopes: Scope) -> None:
@@ -384,6 +385,8 @@ def _unknown(table_of: type[Any], key: str, scopes: tuple[Scope, ...]) -> PbioEr
     if name in elsewhere:
         own = elsewhere[name]
         hint = f"it is called {own!r} here" + ("" if own in known else f", an option of {places[own]}")
+    if key.lower() == "badrecordspath" and table_of is Options:  # an option of Databricks
+        hint = "use mode=PERMISSIVE, and add the column _corrupt_record to the schema, which then holds bad records"
     return PbioError("PBIO_UNKNOWN_OPTION", f"unknown option {name!r} for {place}", hint=hint)
 
 
@@ -407,6 +410,7 @@ def paths_of(given: Mapping[str, str]) -> tuple[str, ...]:
 def locations_of(paths: Sequence[str], given: Mapping[str, str]) -> tuple[str, ...]:
     """Paths with the settings that options give for their stores. Raises what `StorageSettings.location` raises."""
     settings = _settings(given)
+    paths = [resolve_one_slash(path) for path in paths]
     found = tuple(settings.location(path) if HADOOP in given or "://" in path else path for path in paths)
     others = (value for name, value in given.items() if not is_storage(name) and name != HADOOP)
     if settings.arguments and not any("://" in text for text in (*found, *others)):

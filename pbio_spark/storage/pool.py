@@ -13,9 +13,8 @@ import threading
 from collections import deque
 from collections.abc import Callable, Generator, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
-from contextlib import suppress
 from functools import cache, partial
-from typing import ParamSpec, TypeVar
+from typing import Any, ParamSpec, TypeVar
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -27,24 +26,41 @@ _NAME = "pbio-requests"
 
 
 class Threads(ThreadPoolExecutor):
-    """Also for a caller that outlives the main thread: Python then refuses new work, so the caller does it."""
+    """A pool that runs each piece of work once, in the caller's thread if Python refuses it.
+
+    Python refuses work after the main thread has ended, and when the system has no room for another thread.
+    """
 
     def submit(self, function: Callable[P, R], /, *given: P.args, **named: P.kwargs) -> Future[R]:
-        with suppress(RuntimeError):
-            return super().submit(function, *given, **named)
-        return _run_here(partial(function, *given, **named))
+        work = partial(function, *given, **named)
+        queued = [work]
+        submitting = threading.Lock()
+
+        def run_unless_withdrawn() -> Any:
+            with submitting:
+                is_withdrawn = not queued
+            return None if is_withdrawn else queued[0]()
+
+        with submitting:
+            try:
+                return super().submit(run_unless_withdrawn)
+            except RuntimeError:
+                queued.clear()  # Python queues the work before it tries to start a thread.
+        return _run_here(work)
 
 
 @cache
-def _pool(pid: int) -> Threads:
-    """By the process, since a fork inherits no threads."""
+def _pool() -> Threads:
     return Threads(REQUESTS, _NAME)
+
+
+os.register_at_fork(after_in_child=_pool.cache_clear)  # A child inherits no threads.
 
 
 def submit(work: Callable[[], R]) -> Future[R]:
     """Start some work."""
     is_in_pool = threading.current_thread().name.startswith(_NAME)
-    return _run_here(work) if is_in_pool else _pool(os.getpid()).submit(work)
+    return _run_here(work) if is_in_pool else _pool().submit(work)
 
 
 def _run_here(work: Callable[[], R]) -> Future[R]:

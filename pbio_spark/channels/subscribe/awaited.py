@@ -9,11 +9,12 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable, Coroutine, Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future
 from typing import Any, Self, TypeAlias
 
 from pbio_spark.channels.subscribe.delivered import Event
 from pbio_spark.channels.subscribe.held import HeldEvents, Task
+from pbio_spark.storage.pool import Threads
 
 Ready: TypeAlias = Iterator[Event]
 """Decoded events. Taking one never blocks, and counts as its delivery."""
@@ -32,7 +33,7 @@ class AwaitedEvents:
         """
         self._held = held
         self._open_polls, self._polls = open_polls, open_polls()
-        self._thread = ThreadPoolExecutor(1, "pbio poll")
+        self._thread = Threads(1, "pbio poll")
         self._ready: Ready | None = iter(())
         self._fetch: Future[Ready | None] | None = None
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from ecode import library
+from ecode.caching import cached_property
 from ecode.environment import Function, Param, Vocabulary
 from ecode.errors import CompileError, ParameterError
 from ecode.interpreter import Interpreter

@@ -20,11 +20,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property, lru_cache, reduce
+from functools import lru_cache, reduce
 from typing import TypeAlias, cast
 from weakref import WeakKeyDictionary
 
 import ecode
+from ecode.caching import cached_property
 from ecode.in_a_row import EACH
 from ecode.types import Default, Field, Record
 from morph import linear

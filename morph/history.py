@@ -15,9 +15,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
-from functools import cached_property
 from itertools import permutations
 
+from ecode.caching import cached_property
 from ecode.types import Record
 from morph.errors import MorphError
 from morph.grouping.finder import VersionFinder

@@ -7,9 +7,11 @@ with, and `tests/ecode/native/test_internals.py` shows that each function does w
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import cache, cached_property
+from functools import cache
 from types import BuiltinFunctionType
 from typing import Any
+
+from ecode.caching import cached_property
 
 
 def symbol(compiled: Any) -> str:

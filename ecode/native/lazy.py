@@ -6,9 +6,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import astuple
-from functools import cached_property, lru_cache
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from ecode.caching import cached_property
 from ecode.native.compile import compile_kernel
 from ecode.native.kernel import EntryPoint, Kernel
 from ecode.native.plain import is_runnable, to_function

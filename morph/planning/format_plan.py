@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from functools import cached_property
 from typing import NamedTuple
 
+from ecode.caching import cached_property
 from ecode.types import Basic, Default, Record
 from morph.effects import Copy, Effect, Effects, Linear, Unwritten, effect_at
 from morph.grafts import Donor, graft

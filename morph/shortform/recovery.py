@@ -24,11 +24,12 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cached_property, lru_cache
+from functools import lru_cache
 from itertools import pairwise, takewhile
 
 from ecode import Mode, Program
 from ecode.analysis.slices import written_paths
+from ecode.caching import cached_property
 from ecode.syntax import tree as syntax
 from ecode.syntax.lexer import Lexeme, Lexer
 from ecode.syntax.text_to_syntax import text_to_syntax

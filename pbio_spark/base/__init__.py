@@ -6,6 +6,7 @@ remedies        the hint of an error, in the options of the command or stream th
 stored_formats  the version of each format that this package stores
 plugins         what the core takes from channels and connectors
 moved           the import paths of earlier releases
+forks           locks that are free in a forked child
 extras          optional libraries, and what to install if one is missing
 keywords        misspelled keyword arguments
 quantities      sizes and durations, as users write them

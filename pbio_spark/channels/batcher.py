@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Generic, TypeVar
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.channels.lifetime import fork_safe
+from pbio_spark.channels.lifetime import awaited_by_fork
 
 Item = TypeVar("Item")
 
@@ -67,7 +67,7 @@ class Batcher(Generic[Item]):
         self._count, self._size, self._capacity = count, min(size, capacity), capacity
         self._lock = threading.Lock()
         self._changed = threading.Condition(self._lock)
-        self._committing = fork_safe(threading.RLock(), is_awaited=True)
+        self._committing = awaited_by_fork(threading.RLock())
         self._batch: _Batch[Item] = _Batch()
         self._last = _future()
         """Of the last batch that has items."""

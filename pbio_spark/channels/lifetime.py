@@ -17,7 +17,7 @@ from contextlib import AbstractContextManager, suppress
 from enum import IntEnum
 from itertools import groupby
 from types import MethodType
-from typing import Any, TextIO, TypeVar
+from typing import Any, TextIO
 
 # Its hook for forks must be the older one, and so run after that of this module: a commit may need the compiler.
 from ecode.native.guard import deferring
@@ -30,8 +30,6 @@ _LONGEST_COMMIT = 10.0
 """The seconds for which a fork waits for the commits of other threads."""
 _PACKAGE, _HANDLER_CALLS = "pbio_spark.channels.", "pbio_spark.channels.subscribe.calls"
 
-AnyLock = TypeVar("AnyLock")
-
 
 class ExitOrder(IntEnum):
     """The order of closing: each hands its events to those after it."""
@@ -42,7 +40,8 @@ class ExitOrder(IntEnum):
     NODE = 4
 
 
-_locks: weakref.WeakKeyDictionary[Any, bool] = weakref.WeakKeyDictionary()
+_awaited: weakref.WeakKeyDictionary[threading.RLock, None] = weakref.WeakKeyDictionary()
+"""The locks that a fork waits for, in the order of their creation."""
 _resets: weakref.WeakKeyDictionary[object, Callable[..., object]] = weakref.WeakKeyDictionary()
 _forking = threading.local()
 _open: dict[Callable[[], object], ExitOrder] = {}
@@ -50,9 +49,9 @@ _watched = 0
 """The number of the worker of `multiprocessing` whose end is watched for."""
 
 
-def fork_safe(lock: AnyLock, *, is_awaited: bool = False) -> AnyLock:
-    """A lock that is free in a forked child. With `is_awaited`, an `RLock`, a fork first lets its holder finish."""
-    _locks[lock] = is_awaited
+def awaited_by_fork(lock: threading.RLock) -> threading.RLock:
+    """Return a lock whose holder may finish before a fork. In the child it is free in any case."""
+    _awaited[lock] = None
     return lock
 
 
@@ -107,8 +106,8 @@ def deferring_interrupt() -> AbstractContextManager[None]:
 
 def _before_fork() -> None:
     deadline, _forking.held = time.monotonic() + _LONGEST_COMMIT, []
-    for lock in (reference() for reference in reversed(_locks.keyrefs())):  # a sender before its space
-        if lock is not None and _locks[lock] and lock.acquire(timeout=max(deadline - time.monotonic(), 0)):
+    for lock in (reference() for reference in reversed(_awaited.keyrefs())):  # a sender before its space
+        if lock is not None and lock.acquire(timeout=max(deadline - time.monotonic(), 0)):
             _forking.held.append(lock)
 
 
@@ -118,7 +117,7 @@ def _in_parent() -> None:
 
 
 def _in_child() -> None:
-    for lock in set(_locks).difference(_forking.held):
+    for lock in set(_awaited).difference(_forking.held):
         lock._at_fork_reinit()  # as the standard library does with its own
     _in_parent()
     _open.clear()

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal, Self, Unpack
 
 from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.forks import fork_safe
 from pbio_spark.base.keywords import suggesting
 from pbio_spark.base.quantities import Duration, Size
 from pbio_spark.channels.channel import Channel
@@ -29,7 +30,6 @@ from pbio_spark.channels.derive.reports import DerivationReport, state_to_report
 from pbio_spark.channels.derive.source import Source
 from pbio_spark.channels.display import show_space
 from pbio_spark.channels.layout import LIVE
-from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.live.tcp import LiveTcp
 from pbio_spark.channels.log.files import Folder, Path
 from pbio_spark.channels.log.history import CommitHistory

@@ -7,8 +7,9 @@ without a transform, and from an unlinked type of events to the version that it 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from functools import cache, cached_property, lru_cache
+from functools import cache, lru_cache
 
+from ecode.caching import cached_property
 from morph import Route
 from morph.matcher import Matcher
 from morph.meanings.table import Certainty

@@ -12,11 +12,11 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator
-from functools import cached_property
 from html import escape
 from itertools import islice
 from typing import Any, TypeAlias
 
+from ecode.caching import cached_property
 from ecode.escaping import valid_text
 from pbio_spark.base.extras import require
 from pbio_spark.base.text import printable, table

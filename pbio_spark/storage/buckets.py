@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias, TypeVar, cast
 from cachetools import LRUCache
 
 from pbio_spark.base.errors import LimitError, PbioError
+from pbio_spark.base.forks import fork_safe
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.errors import past_conflicts, status_of
 from pbio_spark.storage.locations import AZURE, BUCKETS, GCS, S3, full_path, protocols
@@ -317,7 +318,7 @@ class _Gcs(Bucket):
     """A download names its generation, but only the object's metadata has the ETag that listings show."""
 
     _versions: ClassVar[LRUCache[tuple[str, str], FileVersion]] = LRUCache(1 << 14)
-    _lock = Lock()
+    _lock = fork_safe(Lock())
 
     def _get(self, *path: str, **arguments: Any) -> Any:
         return self._run(lambda: self.fs._call("GET", *path, **arguments))

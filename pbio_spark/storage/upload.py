@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import io
+import os
 from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future, wait
 from contextlib import nullcontext, suppress
-from functools import partial
+from functools import cache, partial
 from tempfile import SpooledTemporaryFile
 from threading import BoundedSemaphore
 from typing import IO, Any
@@ -21,8 +22,8 @@ PART = 8 << 20
 _DOUBLING = 1000
 IN_MEMORY = 1 << 20
 """How many bytes of a file wait in memory; more wait in a temporary file, since a task may have many files open."""
-_SENDING = BoundedSemaphore(8)
-"""For parts that are back in memory, to be sent."""
+_SENDING = 8
+"""The most parts that are back in memory, to be sent."""
 
 
 class Upload(io.RawIOBase):
@@ -108,8 +109,16 @@ class Upload(io.RawIOBase):
         self._waiting = _new_buffer()
 
 
+@cache
+def _sending_slots() -> BoundedSemaphore:
+    return BoundedSemaphore(_SENDING)
+
+
+os.register_at_fork(after_in_child=_sending_slots.cache_clear)  # A child lacks the threads that would free their slots.
+
+
 def _send(buffer: IO[bytes], request: Callable[[bytes], object]) -> None:
-    with buffer, _SENDING if buffer.tell() > IN_MEMORY else nullcontext():
+    with buffer, _sending_slots() if buffer.tell() > IN_MEMORY else nullcontext():
         buffer.seek(0)
         request(buffer.read())
 

@@ -18,6 +18,7 @@ import ecode
 from ecode.columns import loop_kernels
 from ecode.native import Kernel, adopt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.forks import fork_safe
 from pbio_spark.channels.commits.derivation import NO_BLOCK, Derivation
 from pbio_spark.channels.commits.groups import NO_NUMBER, Groups, Int64s
 from pbio_spark.channels.datafiles.prepared import Prepared
@@ -38,7 +39,6 @@ from pbio_spark.channels.derive.step import (
     select,
 )
 from pbio_spark.channels.derive.writes import as_run
-from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.types import channel_format
 from pbio_spark.engine.columns import Encoded

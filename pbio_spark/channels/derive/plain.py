@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 import pyarrow as pa
 
 import ecode
+from ecode.caching import cached_property
 from ecode.in_a_row import EACH, Inputs
 from ecode.interpreter.convert import NULL
 from ecode.types import Array, Basic, Default, Field, Pointer, Record, Ref, Struct, Type, item_type

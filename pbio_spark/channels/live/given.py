@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import threading
-from functools import cached_property
 from typing import Any
 
+from ecode.caching import cached_property
 from morph import Rejection
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.admission import Admission

@@ -22,6 +22,7 @@ from msgspec import MsgspecError, structs
 
 from ecode.escaping import valid_text
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.forks import fork_safe
 from pbio_spark.channels import lifetime, times
 from pbio_spark.channels.live.descriptors import PER_LINK, count_spare, disown_sockets
 from pbio_spark.channels.live.directory import MOST_CHANNELS, RENEWAL, ROLES, Directory, Entry, Role, processes
@@ -524,7 +525,7 @@ class LiveNode:
         self.directory.remove(self.id, with_files=True)
 
 
-_lock = lifetime.fork_safe(threading.Lock())
+_lock = fork_safe(threading.Lock())
 _nodes: dict[tuple[str, str, LiveTcp | None], LiveNode] = {}
 
 

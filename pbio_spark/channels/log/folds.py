@@ -16,11 +16,11 @@ from threading import RLock
 import msgspec
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.forks import fork_safe
 from pbio_spark.base.stored_formats import FOLD
 from pbio_spark.channels.commits.checked import Size, bad, parse, typed
 from pbio_spark.channels.commits.commit_json import digest_of, json_to_prior
 from pbio_spark.channels.layout import LAST_GUARD, fold_path, name_of, name_to_fold
-from pbio_spark.channels.lifetime import fork_safe
 from pbio_spark.channels.log.files import Folder
 
 SIZES = (100, 10_000)

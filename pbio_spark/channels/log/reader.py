@@ -12,13 +12,14 @@ from typing import TypeVar
 from cachetools import FIFOCache
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.forks import fork_safe
 from pbio_spark.base.stored_formats import GROUPS, STATES
 from pbio_spark.channels.commits.checked import MOST, PUT_BACK, bad, parse
 from pbio_spark.channels.commits.commit import Commit, Data, DataFile
 from pbio_spark.channels.commits.commit_json import digest_of, json_to_commit, json_to_states, sizes_of
 from pbio_spark.channels.commits.groups import Group, Groups, Int64s, bound, json_to_groups
 from pbio_spark.channels.layout import commit_path
-from pbio_spark.channels.lifetime import fork_safe
+from pbio_spark.channels.lifetime import awaited_by_fork
 from pbio_spark.channels.log.base import LogBase, Remnant
 from pbio_spark.channels.log.blocks import FoldBlock, fold_to_block
 from pbio_spark.channels.log.folds import Fold, prior_of
@@ -68,7 +69,7 @@ class LogReader:
     def __init__(self, log: FolderLog, space: str) -> None:
         self._log = log
         self._space = space
-        self.lock = fork_safe(RLock(), is_awaited=True)
+        self.lock = awaited_by_fork(RLock())
         self._directory: tuple[str, Groups] = "", Groups()
         self._chain = Chain()
         self._joined: Fold | None = None

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, TypeAlias
 
 from ecode.types import Record
 from pbio_spark.base.errors import PbioError
-from pbio_spark.channels.lifetime import fork_safe
+from pbio_spark.base.forks import fork_safe
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error

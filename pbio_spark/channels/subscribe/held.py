@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from pbio_spark.channels.lifetime import fork_safe
+from pbio_spark.base.forks import fork_safe
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.subscribe.delivered import Event
 

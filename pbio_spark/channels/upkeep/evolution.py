@@ -8,8 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
-from functools import cache, cached_property
+from functools import cache
 
+from ecode.caching import cached_property
 from morph import PAPER, Policy, Rejection
 from morph.meanings.table import Certainty
 from pbio_spark.base.doubts import Doubt

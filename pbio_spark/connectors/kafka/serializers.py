@@ -16,12 +16,12 @@ from __future__ import annotations
 import os
 import threading
 from collections.abc import Iterable, Mapping
-from functools import cached_property
 from typing import Any, TypeAlias
 
 import pyarrow as pa
 from cachetools import FIFOCache
 
+from ecode.caching import cached_property
 from ecode.types import Record
 from morph import Rejection
 from morph.units import NO_UNITS

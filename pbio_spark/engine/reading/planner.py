@@ -39,6 +39,7 @@ from morph import Rejection
 from morph.planning.format_plan import FormatPlan
 from morph.units import NO_UNITS, Path, Units, has_units
 from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.forks import fork_safe
 from pbio_spark.engine.columns import RecordRoute, SharedPlans
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.catalogue import Catalogue, ReaderType, order_versions
@@ -78,7 +79,7 @@ if TYPE_CHECKING:
 
 __all__ = ["FUSED", "InputSummary", "ReadPlanner", "plan_in_task"]
 
-_in_task = Lock()
+_in_task = fork_safe(Lock())
 """Threads that read one plan share what it has learnt of its formats."""
 
 

@@ -25,6 +25,7 @@ from typing import BinaryIO
 from cachetools import LRUCache, cached
 
 from pbio_spark.base.errors import LimitError, PbioError, StillOpenError
+from pbio_spark.base.forks import fork_safe
 from pbio_spark.storage.codecs import codec_of_name
 from pbio_spark.storage.compressed import Decompressed, FrameIndex, decompressed
 from pbio_spark.storage.errors import translated
@@ -138,7 +139,7 @@ def _find_frames(file: ListedFile, stamp: str) -> FrameIndex | None:
             return None
 
 
-_settled_frames = cached(LRUCache(1 << 17), key=lambda file, stamp: stamp, lock=Lock())(_find_frames)
+_settled_frames = cached(LRUCache(1 << 17), key=lambda file, stamp: stamp, lock=fork_safe(Lock()))(_find_frames)
 
 
 def stat_files(files: Iterable[ListedFile]) -> list[FileStat]:
@@ -148,7 +149,7 @@ def stat_files(files: Iterable[ListedFile]) -> list[FileStat]:
 
 _summarized: LRUCache[tuple[str, str], FrameIndex | None] = LRUCache(1 << 17)
 """By the path and the stamp of a compressed file, the frames that a summary has for it."""
-_summarized_lock = Lock()
+_summarized_lock = fork_safe(Lock())
 
 
 def _with_summarized_frames(files: list[ListedFile]) -> list[ListedFile]:

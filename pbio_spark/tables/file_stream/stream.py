@@ -7,11 +7,12 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
-from functools import cached_property, partial
+from functools import partial
 from typing import Any, BinaryIO
 
 import pyarrow as pa
 
+from ecode.caching import cached_property
 from morph.units import Path, same_unit
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError, StillOpenError

@@ -61,11 +61,13 @@ class ScanPlanner:
         may_fuse = request.pushdown is None and size >= FUSED
         case = common, scan.files, scan.formats, described, may_fuse
         has_store = scan.options.format_store is not None  # It may have gained a version since the last query.
-        if self._planner is None or has_store or case != self._case:
-            self._planner = ReadPlanner(request, options_to_catalogue(scan.options))
-            self._case = case
-        self._planner.push_down(request.pushdown)
+        planner = self._planner
+        self._planner = None  # A fork or an interrupt must not leave a planner that is halfway through its work.
+        if planner is None or has_store or case != self._case:
+            planner = ReadPlanner(request, options_to_catalogue(scan.options))
+        planner.push_down(request.pushdown)
         counts = scan.counts if scan.is_whole else None
-        return self._planner.plan(
-            InputSummary(scan.formats, described, size, counts, files=FileHistories(scan.file_indexes))
-        )
+        plan = planner.plan(InputSummary(scan.formats, described, size, counts, files=FileHistories(scan.file_indexes)))
+        self._case = case
+        self._planner = planner
+        return plan

@@ -13,6 +13,7 @@ import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import require
+from pbio_spark.base.forks import fork_safe
 from pbio_spark.base.markup import Markup, tag, to_output, to_table
 from pbio_spark.base.text import printable, table
 from pbio_spark.engine.pushdown.predicates import TRUE
@@ -38,7 +39,7 @@ _ROWS, _LETTERS = 5, 40
 _FRAME_BYTES = 8 << 20
 """How much Polars gets at once, since each frame costs it a conversion and a query."""
 _TESTED_DUCKDB = "2.0."
-_planning = Lock()
+_planning = fork_safe(Lock())
 """Polars plans the two sides of a join at once."""
 
 
@@ -76,7 +77,7 @@ class LazyTable:
     """
 
     _is_scan = True
-    """Tells a channel, which cannot import this class, that the rows are as they were read."""
+    """Tells channels and the engine, which cannot import this class, that the rows are as they were read."""
 
     def __init__(self, query: TableQuery, *, skips_corrupt_files: bool = False) -> None:
         self._skips_corrupt_files = skips_corrupt_files

@@ -17,10 +17,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from functools import cached_property
 
 import pyarrow as pa
 
+from ecode.caching import cached_property
 from morph.meanings.table import Certainty
 from morph.units import NO_UNITS
 from morph.versions import Version

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import cached_property
 
+from ecode.caching import cached_property
 from morph.errors import MorphError
 from morph.history import History
 from morph.meanings.frozen import seems_same

@@ -9,13 +9,13 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
 from io import FileIO
 from typing import BinaryIO
 
 import numpy as np
 import numpy.typing as npt
 
+from ecode.caching import cached_property
 from ecode.native.lazy import AnyKernel
 from ecode.native.table import address_of
 from pbio_spark.base.errors import PbioError

@@ -9,11 +9,11 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
 from typing import BinaryIO
 
 import numpy as np
 
+from ecode.caching import cached_property
 from ecode.native import Kernel, Table
 from ecode.native.table import address_of
 from pbio_spark.base.doubts import Doubt

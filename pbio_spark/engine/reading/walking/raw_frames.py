@@ -10,12 +10,12 @@ import os
 from collections.abc import Iterator
 from dataclasses import replace
 from enum import IntEnum
-from functools import cached_property
 from io import BytesIO
 from typing import BinaryIO
 
 import numpy as np
 
+from ecode.caching import cached_property
 from ecode.native import Table
 from ecode.native.table import address_of
 from pbio_spark.base.errors import PbioError

@@ -98,16 +98,16 @@ def with_tags(
     return pa.schema((_with_metadata(column, metadata.get(column.name, {})) for column in schema), schema.metadata)
 
 
-def mark_varying(schema: pa.Schema, varying: Sequence[str], *, is_fixed: bool) -> pa.Schema:
-    """Tagged columns with `VARYING_KEY` and `FIXED_KEY`.
+def carries_steps(schema: pa.Schema) -> bool:
+    """Whether a column carries a history with steps. Otherwise a write cannot tell a whole record from a part."""
+    return had_steps(schema) and any(_read_metadata(column, HISTORY_KEY) for column in schema)
 
-    The list is left out if it is too long, or if no column carries the history: a write could not tell a whole record
-    from a part then.
-    """
+
+def mark_varying(schema: pa.Schema, varying: Sequence[str] | None, *, is_fixed: bool) -> pa.Schema:
+    """Tagged columns with `VARYING_KEY` and `FIXED_KEY`. The list is left out if it is None or too long."""
     marks = {FIXED_KEY: "true"} if is_fixed else {}
     names = json.dumps(varying)
-    has_history = any(_read_metadata(column, HISTORY_KEY) for column in schema)
-    if has_history and had_steps(schema) and len(schema) * len(names) <= MOST_CARRIED:
+    if varying is not None and len(schema) * len(names) <= MOST_CARRIED:
         marks[VARYING_KEY] = names
     columns = (_with_metadata(column, marks) if _read_tag(column) else column for column in schema)
     return pa.schema(columns, schema.metadata)

@@ -26,7 +26,7 @@ from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.engine.reading.version_names import is_end
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.arrow.tags import mark_varying, with_tags
+from pbio_spark.formats.arrow.tags import carries_steps, mark_varying, with_tags
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import are_one_history, without_history
@@ -207,7 +207,7 @@ def tag_columns(
     schema = with_tags(
         schema, tags, has_steps=has_steps, is_plain=is_plain, is_moving=is_moving, is_corrected=is_corrected
     )
-    varying = list_varying(tags, known, is_fixed=is_fixed) if has_steps else []
+    varying = list_varying(tags, known, is_fixed=is_fixed) if carries_steps(schema) else None
     return mark_varying(schema, varying, is_fixed=is_fixed)
 
 

@@ -80,7 +80,7 @@ def with_unsigned_columns(plan: ReadPlan, formats: Iterable[Format]) -> ReadPlan
         return plan
     unsigned = dict(plan.unsigned)
     for format_ in formats:
-        route = find_route(plan, format_)
+        route = find_route(plan, format_)  # Compiling may have replaced the route that matching found.
         if not isinstance(route, Rejection) and route.plan is not None:
             unsigned[format_.id] = tuple(find_unsigned_columns(plan.selection, route.plan))
     return replace(plan, unsigned=unsigned)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
@@ -11,13 +11,10 @@ import numpy.typing as npt
 from ecode.native.table import address_of
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.chunks import Chunk
-from pbio_spark.engine.reading.walking.raw_short import fill_masks, pad_records
+from pbio_spark.engine.reading.walking.raw_short import Bytes, Int64s, fill_masks, pad_records
 from pbio_spark.formats.c.header import CStruct
 from pbio_spark.formats.c.unpacking import BitField, ByteCopy, ElementCount, Nested, Unpacking
 from pbio_spark.formats.machine import ByteOrder
-
-Bytes: TypeAlias = npt.NDArray[np.uint8]
-Int64s: TypeAlias = npt.NDArray[np.int64]
 
 
 def unpack_structs(struct: CStruct, data: Bytes, starts: Int64s, ends: Int64s) -> tuple[Bytes, Int64s, Int64s]:

@@ -257,6 +257,9 @@ class _Either:
         self._version = None if channel is None else ProducerVersion(gateway._catalog, incoming.name, channel)
         incoming.plan = None if self._version is None else self._version.plan
         self.waiting: asyncio.Task[None] | None = None
+        """Makes the peer a consumer, unless an event cancels it."""
+        self._telling: asyncio.Task[None] | None = None
+        """Tells a producer that its events are refused; further events must not cancel it."""
         self._others = 0
         """How many events of other names arrived before the channel existed."""
         self._reason = ""
@@ -320,7 +323,7 @@ class _Either:
             with suppress(PbioError, OSError):
                 await self._session.unsubscribe(self._incoming)
 
-        self.waiting = asyncio.create_task(tell())
+        self._telling = asyncio.create_task(tell())
 
     async def settle(self) -> str | None:
         """The subscription ends."""

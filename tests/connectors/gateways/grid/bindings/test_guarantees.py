@@ -133,3 +133,29 @@ def test_success_never_follows_an_event_that_was_not_understood(tmp_path, messag
     space = new_space(tmp_path)
     asyncio.run(main())
     assert loads_in(space) == [1.5] * (2 - is_first)
+
+
+def test_a_producer_is_told_of_a_refusal_although_it_sends_further_events(tmp_path):
+    space = new_space(tmp_path)
+
+    async def main():
+        first, second = GridProducer(TYPES), GridProducer(TYPES)
+        async with (
+            serving(space, archive=NAME) as address,
+            await first.connect(address) as owner,
+            await second.connect(address) as rival,
+        ):
+            await owner.subscribe(NAME, subscription_id="load")
+            await first.publish(NAME, VALUES, sequence=0)
+            while not loads_in(space):
+                await asyncio.sleep(0.02)
+            refused = await rival.subscribe(NAME, subscription_id="load")
+            for number in range(1, 201):
+                await second.publish(NAME, VALUES, sequence=number)
+            async with asyncio.timeout(10):
+                while not refused.is_over:
+                    await asyncio.sleep(0.02)
+            return await second.publish(NAME, VALUES, sequence=201)
+
+    assert asyncio.run(main()) == 0
+    assert loads_in(space) == [1.5]

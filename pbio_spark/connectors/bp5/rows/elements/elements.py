@@ -179,17 +179,18 @@ class _Rows:
         own = {name: blocks.of_rows(np.array([row])) for name, blocks in self.arrays.items() if blocks.present[row]}
         if not own:
             return
-        local = {name: one.variable.shape is Shape.LOCAL_ARRAY for name, one in own.items()}
-        if all(local.values()):
-            places = {
-                name: list(zip(one.writer.tolist(), one.number.tolist(), strict=True)) for name, one in own.items()
-            }
-            self._same(row, places)
-            for block in range(len(next(iter(places.values())))):
-                yield self._unit(row, {name: as_array(one.take(np.array([block]))) for name, one in own.items()})
+        local = [name for name, one in own.items() if one.variable.shape is Shape.LOCAL_ARRAY]
+        if not local:
+            yield self._unit(row, own)
             return
-        self._same(row, local)
-        yield self._unit(row, own)
+        for name, one in own.items():
+            if name not in local:
+                reason = f"{local[0]!r} is a local array, whose blocks have no place in the {one.variable.shape} {name!r}"
+                raise self._fail(row, reason, "read local arrays by themselves")
+        places = {name: list(zip(one.writer.tolist(), one.number.tolist(), strict=True)) for name, one in own.items()}
+        self._same(row, places, "their blocks, each given as (writer, number)")
+        for block in range(len(places[local[0]])):
+            yield self._unit(row, {name: as_array(one.take(np.array([block]))) for name, one in own.items()})
 
     def _unit(self, row: int, arrays: dict[str, Blocks]) -> Unit:
         shapes = {name: tuple(blocks.shape[0].tolist()) for name, blocks in arrays.items()}
@@ -198,7 +199,7 @@ class _Rows:
                 if shape[:1] != (0,):
                     self._check_width(row, name, shape[1:])
             shapes = {name: shape[:1] for name, shape in shapes.items()}
-        self._same(row, shapes)
+        self._same(row, shapes, "their number of rows" if self.is_table else "shape")
         shape = next(iter(shapes.values()))
         if len(shape) != len(self.wanted.index_names):
             reason = f"arrays have {len(shape)} dimensions, but {len(self.wanted.index_names)} index columns"
@@ -222,15 +223,15 @@ class _Rows:
             error.hint = f"steps differ: with {math.prod(width)} names in the option columns this one can be read"
             raise error
 
-    def _same(self, row: int, facts: Mapping[str, object]) -> None:
+    def _same(self, row: int, facts: Mapping[str, object], subject: str) -> None:
         (first, fact), *others = facts.items()
         for name, other in others:
             if other != fact:
-                raise self._fail(row, f"{first!r} and {name!r} differ in shape: {fact} and {other}")
+                raise self._fail(row, f"{first!r} and {name!r} differ in {subject}: {fact} and {other}")
 
-    def _fail(self, row: int, reason: str) -> PbioError:
+    def _fail(self, row: int, reason: str, hint: str = "read variables of other shapes by themselves") -> PbioError:
         error = bad(reason, file=self.folder.path, step=self.steps[row].number, code="PBIO_INCOMPATIBLE_TYPE")
-        error.hint = "read variables of other shapes by themselves"
+        error.hint = hint
         return error
 
     def _most(self, unit: Unit) -> int:

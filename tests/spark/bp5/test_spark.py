@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 
 from tests.connectors.bp5.made import Maker, make
+from tests.connectors.bp5.rows.test_differing_runs import TABLE, write_depth, write_table
 from tests.connectors.bp5.test_corpus import expected_rows
 from tests.connectors.bp5.test_golden import GOLDEN, REFUSED
 from tests.connectors.bp5.values import spelled
@@ -84,3 +85,28 @@ def test_format_pbio_names_this_source_for_a_bp5_folder(spark: SparkSession, tmp
     run = make(tmp_path / "run.bp", [{"t": 1}])
     with pytest.raises(Exception, match=r'PBIO_NOT_FFS.*\n.*\n.*format\("bp5"\)'):
         spark.read.format("pbio").load(str(run))
+
+
+def test_each_run_names_its_own_columns(spark: SparkSession, tmp_path: Path) -> None:
+    write_table(tmp_path / "a.bp", x=1, y=2)
+    write_table(tmp_path / "b.bp", z=4, x=3)
+    table = spark.read.format("bp5").load(str(tmp_path), **TABLE)
+    assert [tuple(row) for row in table.where("x = 3").select("x", "y", "z").collect()] == [(3, None, 4)]
+
+
+def test_different_units_stop_only_a_session_with_strict_all(spark: SparkSession, tmp_path: Path) -> None:
+    write_depth(tmp_path / "runs/a.bp", 1.0, units="m")
+    write_depth(tmp_path / "runs/b.bp", 100.0, units="cm")
+    runs = str(tmp_path / "runs")
+    try:
+        spark.conf.set("spark.pbio.strict", "true")
+        assert [row["depth"] for row in spark.read.format("bp5").load(runs).collect()] == [[1.0], [100.0]]
+        spark.conf.set("spark.pbio.strict", "all")
+        with pytest.raises(Exception, match="PBIO_TWO_MEANINGS"):
+            spark.read.format("bp5").load(runs).collect()
+        stream = spark.readStream.format("bp5").schema("depth ARRAY<DOUBLE>").load(runs)
+        writer = stream.writeStream.format("noop").option("checkpointLocation", str(tmp_path / "checkpoint"))
+        with pytest.raises(Exception, match="PBIO_TWO_MEANINGS"):
+            writer.trigger(availableNow=True).start().awaitTermination()
+    finally:
+        spark.conf.unset("spark.pbio.strict")

@@ -16,6 +16,7 @@ from pbio_spark.connectors.bp5.table.options import parse_bp5_options
 from pbio_spark.spark.stream import StreamReader
 from pbio_spark.tables.options.options import Scope
 from tests.connectors.bp5.made import Maker, make
+from tests.connectors.bp5.rows.test_differing_runs import TABLE, write_depth, write_table
 from tests.connectors.bp5.values import read
 from tests.spark.local import next_offset
 
@@ -200,3 +201,54 @@ def test_a_dataset_that_is_gone_does_not_stop_a_query_that_takes_what_is_there(t
     stream = Stream(tmp_path / "a.bp", offset=stream.offset)
     stream.reader.prepareForTriggerAvailableNow()
     assert stream.batch() == []
+
+
+def test_a_later_run_names_its_own_columns(tmp_path: Path) -> None:
+    write_table(tmp_path / "a.bp", x=1, y=2)
+    write_table(tmp_path / "b.bp", y=4, x=3)
+    stream = Stream(tmp_path, schema=pa.schema([("x", pa.int64()), ("y", pa.int64())]), **TABLE)
+    assert stream.batch("y") == [2, 4]
+    write_table(tmp_path / "a.bp", y=6, x=5)
+    write_table(tmp_path / "c.bp", z=8, x=7)
+    assert stream.batch("y") == [6, None]
+
+
+@pytest.mark.parametrize("second", ["a.bp", "b.bp"])
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_later_run_in_another_unit_is_reported_once(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, second: str, restarts: bool
+) -> None:
+    schema = pa.schema([("depth", pa.list_(pa.float64()))])
+    write_depth(tmp_path / "a.bp", 1.0, units="m")
+    stream = Stream(tmp_path, schema=schema)
+    assert (stream.batch("depth"), caplog.text) == ([[1.0]], "")
+    if restarts:
+        stream = Stream(tmp_path, schema=schema, offset=stream.offset)
+    for depth in (100.0, 200.0):
+        write_depth(tmp_path / second, depth, units="cm")
+        assert stream.batch("depth") == [[depth]]
+        assert caplog.text.count("PBIO_TWO_MEANINGS") == 1
+
+
+def test_a_restart_ignores_the_units_of_runs_that_the_predicate_leaves_out(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    for run, unit in ((1, "m"), (2, "cm")):
+        (tmp_path / f"run={run}").mkdir()
+        write_depth(tmp_path / f"run={run}/a.bp", float(run), units=unit)
+    schema = pa.schema([("depth", pa.list_(pa.float64())), ("run", pa.int32())])
+    stream = Stream(tmp_path, schema=schema, predicate="run = 2")
+    assert stream.batch("depth") == [[2.0]]
+    write_depth(tmp_path / "run=2/b.bp", 3.0, units="cm")
+    stream = Stream(tmp_path, schema=schema, offset=stream.offset, predicate="run = 2")
+    assert (stream.batch("depth"), caplog.text) == ([[3.0]], "")
+
+
+def test_a_stream_restarts_with_a_folder_whose_column_was_renamed(tmp_path: Path) -> None:
+    (tmp_path / "n=7").mkdir()
+    write_depth(tmp_path / "n=7/a.bp", 1.0, units="m")
+    schema = pa.schema([("depth", pa.list_(pa.float64())), ("_n", pa.int32())])
+    stream = Stream(tmp_path, schema=schema)
+    assert stream.batch("_n") == [7]
+    write_depth(tmp_path / "n=7/b.bp", 2.0, units="m")
+    assert Stream(tmp_path, schema=schema, offset=stream.offset).batch("_n") == [7]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Literal, TypeAlias
 
 import pyarrow as pa
@@ -21,6 +21,9 @@ if TYPE_CHECKING:
 
 Mode: TypeAlias = Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"]
 RowShape: TypeAlias = Literal["steps", "elements", "blocks", "variables", "attributes", "series"]
+
+NO_VARIABLE = "\0"
+"""A name that no variable can have."""
 
 CORRUPT_TYPE = pa.struct(
     [
@@ -60,6 +63,19 @@ class ColumnOf:
     part: int | None = None
 
 
+@dataclass(frozen=True, slots=True)
+class Layout:
+    """How the arrays of a run make a table.
+
+    Attributes:
+        parts: the columns by name.
+        widths: the shape of a row of each array.
+    """
+
+    parts: Mapping[str, ColumnOf]
+    widths: Mapping[str, tuple[int, ...]]
+
+
 @dataclass(frozen=True)
 class Bp5ReadPlan:
     """What a reader wants, the same for every dataset.
@@ -73,6 +89,8 @@ class Bp5ReadPlan:
         index_columns: those of them that the schema has, and their dimensions.
         parts: the columns of a table, wanted or not, by name.
         widths: of a table, the shape of a row of each array.
+        layouts: if runs name a table's columns differently, by dataset each layout and the step where it begins.
+            `parts` then has the names of all runs, and `in_layout` gives the plan for one.
         partition_columns: whose values the `DatasetPart` gives.
         ignore_corrupt: whether corrupt steps are left out under FAILFAST.
         uncovered: the value of an element that no block has.
@@ -93,6 +111,7 @@ class Bp5ReadPlan:
     index_columns: Mapping[str, int] = field(default_factory=dict)
     parts: Mapping[str, ColumnOf] = field(default_factory=dict)
     widths: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
+    layouts: Mapping[str, Mapping[int, Layout]] = field(default_factory=dict)
     partition_columns: tuple[str, ...] = ()
     mode: Mode = "FAILFAST"
     ignore_corrupt: bool = False
@@ -121,6 +140,13 @@ class Bp5ReadPlan:
     @property
     def is_table(self) -> bool:
         return bool(self.parts)
+
+    def in_layout(self, layout: Layout) -> Bp5ReadPlan:
+        """The plan for the steps of one layout, in which the columns that only other runs have are absent."""
+        parts = {name: layout.parts.get(name, ColumnOf(name, NO_VARIABLE)) for name in self.parts}
+        folded = {name.lower(): part for name, part in parts.items()}
+        columns = tuple(replace(folded.get(column.name.lower(), column), name=column.name) for column in self.columns)
+        return replace(self, columns=columns, parts=parts, widths=layout.widths, layouts={})
 
     def part_of(self, name: str) -> int | None:
         """The number of the column of the table with that name; None if there is none."""

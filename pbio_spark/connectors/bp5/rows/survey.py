@@ -29,6 +29,8 @@ CHUNK = 16 << 20
 """About how many bytes of metadata are held at once."""
 SEPARATOR = "/"
 UNIT_SI = "unitSI"
+UNIT_NAMES = ("units", "unit")
+"""The attributes of a variable that name its unit."""
 DATA = "/__data__"
 """The end of the names of arrays in series whose attributes are variables, as openPMD-api 0.14 and 0.15 can write."""
 NO_NUMBERS = (11, STRING, STRUCTURE)
@@ -42,6 +44,7 @@ class Survey:
     Attributes:
         types: by variable, each form that a format gives it, with its dimensions; no variable that all steps lack.
         attributes: those after the last step, whichever step defined them.
+        changed: of the attributes that had several values, each value and the step from which it holds.
         first: by variable, the number of the first step that has it.
         units: by variable, each value that its `unitSI` had, and the step that set it.
         errors: what is wrong with steps that were left out.
@@ -50,9 +53,26 @@ class Survey:
     dataset: Dataset
     types: dict[str, list[tuple[Variable, int]]] = field(default_factory=dict)
     attributes: dict[str, DatasetAttribute] = field(default_factory=dict)
+    changed: dict[str, list[tuple[int, Any]]] = field(default_factory=dict)
     first: dict[str, int] = field(default_factory=dict)
     units: dict[str, list[tuple[int, Any]]] = field(default_factory=dict)
     errors: list[PbioError] = field(default_factory=list)
+
+    def history(self, attribute: str) -> list[tuple[int, Any]]:
+        """Each value of an attribute, and the step from which it holds. The first value holds from step 0."""
+        if attribute not in self.attributes:
+            return []
+        return self.changed.get(attribute) or [(0, self.attributes[attribute].value)]
+
+
+def since(history: Sequence[tuple[int, Any]], first: int) -> list[tuple[int, Any]]:
+    """The entry of a history that holds in a step, and the later ones.
+
+    >>> since([(0, "m"), (2, "cm"), (5, "mm")], 3)
+    [(2, 'cm'), (5, 'mm')]
+    """
+    before = [entry for entry in history if entry[0] <= first]
+    return [*before[-1:], *history[len(before) :]]
 
 
 def survey(dataset: Dataset, folder: DatasetFolder, steps: Sequence[Step], *, strict: bool) -> Survey:
@@ -72,6 +92,12 @@ def survey(dataset: Dataset, folder: DatasetFolder, steps: Sequence[Step], *, st
     _take_unit_variables(found, folder, dataset.steps[: last + 1])
     found.units |= {name + DATA: values for name, values in found.units.items() if name + DATA in found.types}
     return found
+
+
+def add_attributes(found: Survey, folder: DatasetFolder, steps: Sequence[Step]) -> None:
+    """Add the attributes and units of further steps to a survey. Damage is left to the reading of its step."""
+    _take_attributes(found, folder, steps, strict=False)
+    _take_unit_variables(found, folder, steps)
 
 
 def chunks(steps: Sequence[Step], most: int = CHUNK) -> Iterator[Sequence[Step]]:
@@ -133,6 +159,9 @@ def _take_attributes(found: Survey, folder: DatasetFolder, steps: Sequence[Step]
             _take_attributes(found, folder, [step], strict=False)
         return
     for step, attribute in changes:
+        former = found.attributes.get(attribute.name, attribute)
+        if former.value != attribute.value:
+            found.changed.setdefault(attribute.name, [(0, former.value)]).append((step.number, attribute.value))
         found.attributes[attribute.name] = attribute
         if attribute.name.endswith(SEPARATOR + UNIT_SI):
             is_alone = attribute.is_array and len(attribute.value) == 1
@@ -186,8 +215,7 @@ def scales_of(found: Survey, names: Iterable[str]) -> dict[str, float]:
         values, first = found.units.get(name, []), found.first.get(name, 0)
         if not values or name not in found.types:
             continue
-        before = [one for one in values if one[0] <= first]
-        (step, value), *others = before[-1:] + values[len(before) :]
+        (step, value), *others = since(values, first)
         reason = None
         if others:
             reason = f"unitSI changes from {value} to {others[0][1]} in step {others[0][0]}"
@@ -230,7 +258,12 @@ def columns_of(
                 types[name] = merged_type(types[name], own, name, found.dataset.path)
         for attribute in found.attributes.values():
             if (owner := owner_of(attribute.name, found.types)) in notes:
-                notes[owner].append((attribute.name[len(owner) + 1 :], attribute.value))
+                note = attribute.name[len(owner) + 1 :]
+                notes[owner].append((note, attribute.value))
+                if note in (*UNIT_NAMES, UNIT_SI):  # the last unit must not label the values of an earlier one
+                    notes[owner] += [
+                        (note, unit) for _, unit in since(found.history(attribute.name), found.first[owner])
+                    ]
     return [pa.field(valid_text(name), type_, metadata=agreed(notes[name])) for name, type_ in types.items()]
 
 

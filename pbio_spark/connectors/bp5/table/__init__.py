@@ -9,6 +9,7 @@ elements   rows=elements: the columns of elements
 series     the options species and mesh: the iterations and columns of an openPMD series
 selection  the option where -> a compiled program
 fitting    whether variables fit the types of columns
+units      the doubt about a column whose unit differs between runs
 plan       what to read, and the parts for tasks
 pruning    the variables, steps and blocks that a query does not need
 api        `read_bp5`: rows without Spark

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 
 import numpy as np
 import pyarrow as pa
@@ -13,8 +13,8 @@ from ecode.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.folder import DatasetFolder
 from pbio_spark.connectors.bp5.meta.variables import Shape
-from pbio_spark.connectors.bp5.rows.plan import ColumnOf
-from pbio_spark.connectors.bp5.rows.survey import Survey, columns_of
+from pbio_spark.connectors.bp5.rows.plan import ColumnOf, Layout
+from pbio_spark.connectors.bp5.rows.survey import Survey, columns_of, merged_type, since
 from pbio_spark.connectors.bp5.table.options import STEP, Bp5Options, free_name
 from pbio_spark.connectors.bp5.table.resolve import resolve
 
@@ -31,12 +31,18 @@ class ElementColumns:
         index: the names of the index columns.
         parts: for a table, whose rows are those of the first dimension of the arrays, its columns by name.
         widths: for a table, the shape of a row of each array.
+        all_parts: for a table, each column once for each place that it has in some run.
+        layouts: if runs name the columns differently, by dataset each layout and the step where it begins.
+        unnamed: the datasets whose attributes do not name their columns, and that get the first names found.
     """
 
     variables: tuple[str, ...]
     index: tuple[str, ...]
     parts: Mapping[str, ColumnOf] = field(default_factory=dict)
     widths: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
+    all_parts: tuple[ColumnOf, ...] = ()
+    layouts: Mapping[str, Mapping[int, Layout]] = field(default_factory=dict)
+    unnamed: tuple[str, ...] = ()
 
 
 def plan_elements(surveys: Sequence[Survey], options: Bp5Options, *, is_stream: bool = False) -> ElementColumns:
@@ -56,8 +62,10 @@ def plan_elements(surveys: Sequence[Survey], options: Bp5Options, *, is_stream: 
     shapes = _shapes(surveys, variables) if is_asked or (count > 1 and len(variables) > 1) else {}
     if not is_asked and len(dimensions) == 1 and len({shape[1:] for shape in shapes.values()}) <= 1:
         plan = ElementColumns(variables, _index(options, count, list(map(valid_text, variables))))
+    elif options.column_attributes is None:
+        plan = _table(variables, [_layout(variables, shapes, named, options)], options)
     else:
-        plan = _table(variables, shapes, named, options)
+        plan = _table_of_runs(surveys, variables, shapes, named, options)
     _check_names(options, plan.index, tuple(plan.parts) or tuple(map(valid_text, variables)))
     return plan
 
@@ -81,16 +89,66 @@ def _shapes(surveys: Sequence[Survey], variables: Sequence[str]) -> dict[str, tu
     return shapes
 
 
-def _table(
-    variables: tuple[str, ...], shapes: Mapping[str, tuple[int, ...]], named: Sequence[str], options: Bp5Options
+def _column_count(shapes: Mapping[str, tuple[int, ...]]) -> int:
+    return sum(math.prod(shape[1:]) for shape in shapes.values())
+
+
+def _table(variables: tuple[str, ...], layouts: Sequence[Layout], options: Bp5Options) -> ElementColumns:
+    """The table that has the columns of all layouts, in the order in which they first occur."""
+    all_parts = tuple(dict.fromkeys(part for layout in layouts for part in layout.parts.values()))
+    parts: dict[str, ColumnOf] = {}
+    for part in all_parts:
+        parts.setdefault(part.name, part)
+    widths = {variable: width for layout in layouts for variable, width in layout.widths.items()}
+    return ElementColumns(variables, _index(options, 1, list(parts)), parts, widths, all_parts)
+
+
+def _table_of_runs(
+    surveys: Sequence[Survey],
+    variables: tuple[str, ...],
+    first_shapes: Mapping[str, tuple[int, ...]],
+    first_names: tuple[str, ...],
+    options: Bp5Options,
 ) -> ElementColumns:
+    """The table of runs whose attributes name their columns: (x, y) and (z, x) give x, y and z.
+
+    A run whose names do not fit its arrays gets the first names, unless it contradicts them.
+    """
+    by_names: dict[tuple[str, ...], Layout] = {}
+    by_dataset: dict[str, dict[int, Layout]] = {}
+    spellings: dict[str, str] = {}
+    unnamed: list[str] = []
+    for surveyed in surveys:
+        for begin, names in _names_by_step(surveyed, variables, options).items():
+            shapes = first_shapes
+            if names and len(names) != _column_count(shapes):
+                own_shapes = _shapes([surveyed], variables)
+                shapes = own_shapes if len(names) == _column_count(own_shapes) else shapes
+            fits = bool(names) and len(names) == _column_count(shapes)
+            agrees = all(name == first for name, first in zip(names, first_names, strict=False))
+            if not fits and agrees and names != first_names:
+                unnamed.append(surveyed.dataset.path)
+                names = first_names
+            if names not in by_names:
+                # Spark does not distinguish case, so a name keeps the spelling of the first run that has it.
+                spelled = [spellings.get(name.lower(), name) for name in names]
+                spellings |= {name.lower(): name for name in spelled}
+                by_names[names] = _layout(variables, shapes, spelled, options)
+            by_dataset.setdefault(surveyed.dataset.path, {})[begin] = by_names[names]
+    table = _table(variables, list(by_names.values()), options)
+    return replace(table, layouts=by_dataset if len(by_names) > 1 else {}, unnamed=tuple(unnamed))
+
+
+def _layout(
+    variables: tuple[str, ...], shapes: Mapping[str, tuple[int, ...]], named: Sequence[str], options: Bp5Options
+) -> Layout:
     """Arrays that share their first dimension: `x` of N x 2 gives `x_0` and `x_1`, and `u` of N x 1 gives `u`."""
     widths = {name: shape[1:] for name, shape in shapes.items()}
     if named and not any(widths.values()):
         reason = "columns of a table need a variable of two dimensions"
         hint = "name such a variable, or leave columns and columnAttributes out"
         raise PbioError("PBIO_BAD_OPTION", reason, field=", ".join(variables), hint=hint)
-    count = sum(map(math.prod, widths.values()))
+    count = _column_count(shapes)
     if named and len(named) != count:
         if options.mode == "FAILFAST" or len(widths) > 1:
             reason = f"the table has {count} columns, but {len(named)} are named"
@@ -111,19 +169,35 @@ def _table(
             columns.append(ColumnOf(named[len(columns)] if named else name, variable, part if width else None))
     names = [column.name for column in columns]
     _check_names(options, (), names)
-    return ElementColumns(variables, _index(options, 1, names), dict(zip(names, columns, strict=True)), widths)
+    return Layout(dict(zip(names, columns, strict=True)), widths)
+
+
+def variables_by_column(parts: Iterable[ColumnOf]) -> dict[str, list[str]]:
+    """By the name of a table's column, the variables that fill it in some run."""
+    variables: dict[str, list[str]] = {}
+    for part in parts:
+        variables.setdefault(part.name, []).append(part.variable)
+    return variables
 
 
 def element_fields(surveys: Sequence[Survey], options: Bp5Options) -> list[pa.Field]:
     """All columns of elements. Raises as `plan_elements` and `columns_of`."""
     plan = plan_elements(surveys, options)
     fields = [pa.field(name, pa.int64()) for name in plan.index]
+    by_variable: dict[str, pa.Field] = {}
     for column in columns_of(surveys, plan.variables, options.unsigned_long_as, scaled=options.apply_unit_si):
         type_ = column.type
         while pa.types.is_list(type_):
             type_ = type_.value_type
-        names = [name for name, part in plan.parts.items() if valid_text(part.variable) == column.name]
-        fields += [column.with_type(type_).with_name(name) for name in (names if plan.parts else [column.name])]
+        by_variable[column.name] = column.with_type(type_)
+    if not plan.parts:
+        return [*fields, *by_variable.values()]
+    for name, variables in variables_by_column(plan.all_parts).items():
+        column, *others = (by_variable[valid_text(variable)] for variable in variables)
+        for other in others:
+            type_ = merged_type(column.type, other.type, name, surveys[0].dataset.path)
+            column = pa.field(name, type_, metadata=column.metadata if column.metadata == other.metadata else None)
+        fields.append(column.with_name(name))
     return fields
 
 
@@ -183,17 +257,38 @@ def _index(options: Bp5Options, dimensions: int, columns: Sequence[str]) -> tupl
     return tuple(free_name("index" if dimensions == 1 else f"index{i}", taken) for i in range(dimensions))
 
 
+def _name_histories(surveyed: Survey, options: Bp5Options) -> list[list[tuple[int, object]]]:
+    """The history of each attribute that names a column."""
+    histories: list[list[tuple[int, object]]] = []
+    while history := surveyed.history(f"{options.column_attributes} {len(histories)}"):
+        histories.append(history)
+    return histories
+
+
+def _names_in(histories: Sequence[Sequence[tuple[int, object]]], step: int) -> tuple[str, ...]:
+    return tuple(valid_text(str(since(history, step)[0][1])) for history in histories)
+
+
+def _names_by_step(surveyed: Survey, variables: Sequence[str], options: Bp5Options) -> dict[int, tuple[str, ...]]:
+    """The names of a dataset's columns, by the step from which they hold; an appended run may change them."""
+    first = min((surveyed.first[name] for name in variables if name in surveyed.types), default=None)
+    if first is None:
+        return {}
+    histories = _name_histories(surveyed, options)
+    if surveyed.dataset.index.header.flatten:  # all steps count as one
+        return {0: _names_in(histories, len(surveyed.dataset.steps))}
+    changes = sorted({step for history in histories for step, _ in history if step > first})
+    return {0: _names_in(histories, first)} | {step: _names_in(histories, step) for step in changes}
+
+
 def _parts(surveys: Sequence[Survey], options: Bp5Options) -> tuple[str, ...]:
-    """The names of a table's columns."""
+    """The names of a table's columns; if attributes give them, those that the first such dataset ends with."""
     if options.columns or options.column_attributes is None:
         return options.columns
     prefix = options.column_attributes
     for surveyed in surveys:
-        names: list[str] = []
-        while (attribute := surveyed.attributes.get(f"{prefix} {len(names)}")) is not None:
-            names.append(valid_text(str(attribute.value)))
-        if names:
-            return tuple(names)
+        if names := _names_in(_name_histories(surveyed, options), len(surveyed.dataset.steps)):
+            return names
     raise PbioError(
         "PBIO_BAD_OPTION",
         f"no dataset has the attribute {prefix + ' 0'!r}, which names the first column",

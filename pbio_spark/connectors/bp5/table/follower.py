@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
@@ -15,9 +16,10 @@ from pbio_spark.connectors.bp5.dataset import Dataset
 from pbio_spark.connectors.bp5.folder import DatasetFolder
 from pbio_spark.connectors.bp5.meta.blocks import read_blocks
 from pbio_spark.connectors.bp5.meta.index import HEADER, NAME, Step, parse_index
+from pbio_spark.connectors.bp5.rows.plan import Bp5ReadPlan
 from pbio_spark.connectors.bp5.table.options import Bp5Options
 from pbio_spark.connectors.bp5.table.paths import is_pattern, list_datasets
-from pbio_spark.connectors.bp5.table.plan import plan_parts, prepare_scan, read_parts, scan_to_read_plan
+from pbio_spark.connectors.bp5.table.plan import check_units, plan_parts, prepare_scan, read_parts, scan_to_read_plan
 from pbio_spark.connectors.bp5.table.progress import (
     FolderProgress,
     Progress,
@@ -25,10 +27,14 @@ from pbio_spark.connectors.bp5.table.progress import (
     json_to_progress,
     progress_to_json,
 )
+from pbio_spark.connectors.bp5.table.pruning import wanted_steps
 from pbio_spark.connectors.bp5.table.scan import DatasetScan, Scanned, is_file, scan_dataset
+from pbio_spark.connectors.bp5.table.series import scan_series
+from pbio_spark.connectors.bp5.table.units import SeenUnits
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.tables.base import Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.tables.files.partitions import partition_values
 
 PAUSE = 0.1
 """How long an idle stream waits between checks, since Spark asks all the time."""
@@ -45,6 +51,7 @@ class FolderFollower(Follower):
         self._options = options
         self._fixed: dict[str, int] | None = None
         """The final numbers of steps, once folders are considered complete."""
+        self._units: SeenUnits | None = None
 
     def initial_offset(self) -> Offset:
         at = self._options.starting_step
@@ -84,7 +91,35 @@ class FolderFollower(Follower):
             return []
         scan = prepare_scan(DatasetScan(self._options, tuple(with_steps)), self._schema, is_stream=True)
         wanted = scan_to_read_plan(scan, self._schema, is_stream=True, pushdown=pushdown)
+        if self._units is None:
+            self._units = self._delivered_units(json_to_progress(start), wanted)
+        check_units(scan, wanted, self._units)
         return [partial(read_parts, wanted, parts, self._options) for parts in plan_parts(scan, wanted)]
+
+    def _delivered_units(self, start: Progress, wanted: Bp5ReadPlan) -> SeenUnits:
+        """The units of the steps that were delivered before a restart, as far as their folders still exist."""
+        seen, options = SeenUnits(self._options), self._options
+        if options.starting_step == "latest" or options.rows not in ("steps", "elements", "series"):
+            return seen  # offsets do not say where such a stream began
+        first = 0 if options.starting_step == "earliest" else options.starting_step
+        for file in self._files(start):
+            if file.path not in start or start[file.path].steps <= first:
+                continue
+            with suppress(PbioError):  # what is wrong with delivered steps must not stop the stream
+                if (scanned := scan_dataset(file, options)) is None:
+                    continue
+                dataset = scanned.dataset
+                passed = replace(scanned, steps=dataset.steps[first : start[file.path].steps])
+                # A folder whose column was renamed, such as `_step`, is not found here, and excludes nothing.
+                folders = {name.lower() for name, _ in file.partition}
+                columns = tuple(name for name in wanted.partition_columns if name.lower() in folders)
+                partition = partition_values(file, columns, wanted.schema)
+                steps = wanted_steps(passed, replace(wanted, partition_columns=columns), partition)
+                if steps and options.rows == "series":
+                    seen.add_iterations(file.path, scan_series([(dataset, steps)], options, is_stream=True)[0])
+                elif steps:
+                    seen.add_steps(dataset, steps, dataset.formats.variables)
+        return seen
 
     def _latest(self, start: Progress, max_steps: int | None, max_bytes: int | None) -> dict[str, FolderProgress]:
         """The offset up to which a batch can read. Raises PBIO_ROWS_GONE for a folder that was truncated or

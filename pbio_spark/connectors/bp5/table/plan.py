@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 
 import pyarrow as pa
 
+from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.dataset import Dataset
 from pbio_spark.connectors.bp5.meta.index import Step
@@ -27,6 +28,7 @@ from pbio_spark.connectors.bp5.table.resolve import resolve
 from pbio_spark.connectors.bp5.table.scan import DatasetScan, Scanned, is_ignored
 from pbio_spark.connectors.bp5.table.selection import scan_to_where
 from pbio_spark.connectors.bp5.table.series import check_records, series_fields, series_kinds, with_free_names
+from pbio_spark.connectors.bp5.table.units import SeenUnits
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.files.partitions import infer_partition_columns, partition_values, with_tested_folders
@@ -184,7 +186,7 @@ def _all_wanted(scan: DatasetScan, schema: pa.Schema, *, is_stream: bool) -> Bp5
         return _with_elements(wanted, scan, asked, is_stream=is_stream)
     resolved = resolve(asked, variables, options, is_stream=is_stream, are_columns=True)
     columns = tuple(ColumnOf(name, variable) for name, variable in resolved.items())
-    wanted = replace(wanted, columns=columns, where=scan_to_where(scan, (), {}, is_stream=is_stream))
+    wanted = replace(wanted, columns=columns, where=scan_to_where(scan, (), (), is_stream=is_stream))
     if options.rows == "series":
         check_records(wanted, scan.iterations)
     else:
@@ -269,11 +271,26 @@ def _with_elements(wanted: Bp5ReadPlan, scan: DatasetScan, asked: Sequence[str],
         index_columns={name: index[name.lower()] for name in asked if name.lower() in index},
         parts=plan.parts,
         widths=plan.widths,
-        where=scan_to_where(scan, plan.index, plan.parts, is_stream=is_stream),
+        layouts=plan.layouts,
+        where=scan_to_where(scan, plan.index, plan.all_parts, is_stream=is_stream),
         trust_statistics=scan.options.trust_statistics,
     )
     check_variables(wanted, scan)
+    if plan.unnamed:
+        _report_unnamed(plan.unnamed, scan.options)
     return wanted
+
+
+def _report_unnamed(paths: Sequence[str], options: Bp5Options) -> None:
+    others = f" (nor do those of {len(paths) - 1} more)" if len(paths) > 1 else ""
+    doubt = Doubt(
+        "PBIO_UNFILLED",
+        f"the attributes {options.column_attributes!r} of this run do not name its columns{others}",
+        "read such runs by themselves, and name their columns with the option columns",
+        is_new=True,
+        outcome="The names of the first run that has some are used",
+    )
+    report_doubt(doubt, None, place=paths[0])
 
 
 @dataclass(frozen=True, slots=True)
@@ -289,8 +306,23 @@ def plan_parts(scan: DatasetScan, wanted: Bp5ReadPlan) -> list[tuple[DatasetPart
     return [tuple(sized.part for sized in task) for task in tasks]
 
 
+def check_units(scan: DatasetScan, wanted: Bp5ReadPlan, seen: SeenUnits) -> None:
+    """Add the units of the steps that a query reads to those seen, and report the used variables that have several."""
+    if wanted.rows not in ("steps", "elements", "series"):
+        return
+    variables = _used_variables(wanted)
+    for i, scanned in enumerate(scan.datasets):
+        steps = wanted_steps(scanned, wanted, partition_values(scanned.file, wanted.partition_columns, wanted.schema))
+        if steps and wanted.rows == "series":
+            iterations = [iteration for iteration in scan.iterations[i] if may_be_wanted(iteration, wanted.bounds)]
+            seen.add_iterations(scanned.dataset.path, iterations)
+        elif steps:
+            seen.add_steps(scanned.dataset, steps, variables, scan.surveys[i] if scan.surveys else None)
+    seen.report(variables)
+
+
 def _parts(scan: DatasetScan, wanted: Bp5ReadPlan, most: int) -> Iterator[_Sized]:
-    scan, scaled = prepare_scan(scan, wanted.schema), set(_scaled(wanted))
+    scan, scaled = prepare_scan(scan, wanted.schema), set(_used_variables(wanted))
     for i, scanned in enumerate(scan.datasets):
         partition = partition_values(scanned.file, wanted.partition_columns, wanted.schema)
         pruned_dataset = replace(scanned, steps=wanted_steps(scanned, wanted, partition))
@@ -368,8 +400,11 @@ def _named(scan: DatasetScan, schema: pa.Schema | None, *, folds: bool, is_strea
     return replace(scan, options=options, datasets=tuple(renamed_datasets), is_named=True)
 
 
-def _scaled(wanted: Bp5ReadPlan) -> list[str]:
+def _used_variables(wanted: Bp5ReadPlan) -> list[str]:
     """The variables whose values are used, in columns and in a program."""
+    if wanted.layouts:
+        layouts = {id(layout): layout for by_step in wanted.layouts.values() for layout in by_step.values()}
+        return list(dict.fromkeys(name for one in layouts.values() for name in _used_variables(wanted.in_layout(one))))
     reads = () if wanted.where is None else wanted.where.reads
     asked = [wanted.variable_of(given.name) for given in reads if not given.is_step]
     return list(dict.fromkeys([*(column.variable for column in wanted.columns), *asked]))

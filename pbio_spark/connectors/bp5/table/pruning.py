@@ -39,14 +39,10 @@ def pushed_down(wanted: Bp5ReadPlan, pushdown: Pushdown) -> Bp5ReadPlan:
 def _bounds(wanted: Bp5ReadPlan, predicate: Predicate) -> Iterator[tuple[Given, Condition]]:
     """The comparisons of a predicate with indexes, and with arrays whose elements are rows."""
     names = {name: wanted.index_names[axis] for name, axis in wanted.index_columns.items()}
+    parts = {name.lower(): name for name in wanted.parts}
     for column in wanted.columns if wanted.rows == "elements" else ():
         if column.variable in wanted.variables:
-            own = (
-                name
-                for name, part in wanted.parts.items()
-                if (part.variable, part.part) == (column.variable, column.part)
-            )
-            names[column.name] = next(own, column.variable)
+            names[column.name] = parts.get(column.name.lower(), column.variable)
     if wanted.rows == "series":  # a narrower type than the values have would round them
         names = {
             other.name: other.variable

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -13,6 +13,7 @@ from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.meta.variables import STRING, STRUCTURE, Shape
 from pbio_spark.connectors.bp5.rows.plan import ColumnOf
+from pbio_spark.connectors.bp5.table.elements import variables_by_column
 from pbio_spark.connectors.bp5.table.scan import DatasetScan
 from pbio_spark.connectors.bp5.table.series import series_kinds
 
@@ -28,7 +29,7 @@ _checked: set[str] = set()
 
 
 def scan_to_where(
-    scan: DatasetScan, index: Sequence[str], parts: Mapping[str, ColumnOf], *, is_stream: bool
+    scan: DatasetScan, index: Sequence[str], parts: Sequence[ColumnOf], *, is_stream: bool
 ) -> Where | None:
     """The program, if any. Raises PBIO_BAD_PROGRAM.
 
@@ -36,7 +37,7 @@ def scan_to_where(
     the formats that writers have used so far, but not if the name is close to an existing one.
 
     Args:
-        index, parts: for elements, the names of the index columns and of a table's columns.
+        index, parts: for elements, the names of the index columns, and a table's columns in all runs.
     """
     source, options = scan.options.where, scan.options
     if source is None:
@@ -89,7 +90,7 @@ def _refuse(name: str, known: Sequence[str], scan: DatasetScan, *, is_stream: bo
         log.warning("where: no dataset has a variable %r yet", name)
 
 
-def _given(scan: DatasetScan, index: Sequence[str], parts: Mapping[str, ColumnOf]) -> Iterator[Given]:
+def _given(scan: DatasetScan, index: Sequence[str], parts: Sequence[ColumnOf]) -> Iterator[Given]:
     from pbio_spark.connectors.bp5.rows.where import Given, common_kind
 
     if scan.options.rows == "series":
@@ -100,18 +101,19 @@ def _given(scan: DatasetScan, index: Sequence[str], parts: Mapping[str, ColumnOf
     kinds = _kinds(scan)
     scaled = {name for surveyed in scan.surveys for name in surveyed.units} if scan.options.apply_unit_si else set()
 
-    def kind_of(variable: str) -> str | None:
-        numbers = [kind for kind in kinds[variable] if kind is not None]
+    def kind_of(*variables: str) -> str | None:
+        numbers = [kind for variable in variables for kind in kinds[variable] if kind is not None]
         if not numbers:
             return None
-        return "f8" if variable in scaled else common_kind(numbers)
+        return "f8" if scaled.intersection(variables) else common_kind(numbers)
 
     def is_mixed(variable: str) -> bool:
         return len({kind is None for kind in kinds[variable]}) > 1
 
     yield from (Given(name, "i8") for name in index)
-    yield from (Given(name, kind_of(part.variable)) for name, part in parts.items() if part.variable in kinds)
-    split = {part.variable for part in parts.values() if part.part is not None}
+    sources = variables_by_column(part for part in parts if part.variable in kinds)
+    yield from (Given(name, kind_of(*variables)) for name, variables in sources.items())
+    split = {part.variable for part in parts if part.part is not None}
     yield from (Given(name, kind_of(name), is_mixed=is_mixed(name)) for name in kinds if name not in split)
 
 

@@ -13,7 +13,7 @@ from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.text import printable
 from pbio_spark.connectors.bp5.dataset import Dataset
-from pbio_spark.connectors.bp5.errors import is_damage, log, warn_once
+from pbio_spark.connectors.bp5.errors import is_damage, warn_once
 from pbio_spark.connectors.bp5.folder import DatasetFolder
 from pbio_spark.connectors.bp5.meta.index import Step
 from pbio_spark.connectors.bp5.rows.arrow.leaves import kind_to_leaf, kind_to_type
@@ -48,22 +48,9 @@ def scan_series(
         walked += [dataset.path] if steps else []
         known |= series.known
         is_series = is_series or series.is_openpmd or bool(series.damage)
-    if not options.apply_unit_si:
-        _report_units(by_dataset)
     if walked:
         _check_names(sorted(known), walked[0], options, is_series=is_series, is_stream=is_stream)
     return tuple(by_dataset)
-
-
-def _report_units(iterations: Sequence[Sequence[Iteration]]) -> None:
-    """Warn of columns whose unit is not the same in all iterations."""
-    first: dict[str, float] = {}
-    mixed: dict[str, None] = {}
-    for iteration in (iteration for some in iterations for iteration in some if all(iteration.shape)):
-        mixed |= {name: None for name, unit in iteration.units.items() if first.setdefault(name, unit) != unit}
-    if mixed:
-        names = ", ".join(map(repr, mixed))
-        log.warning("the unit of %s differs between iterations; applyUnitSI=true converts all to SI units", names)
 
 
 def _iteration(snapshot: Snapshot, dataset: Dataset, options: Bp5Options, delivered: int) -> Iteration:

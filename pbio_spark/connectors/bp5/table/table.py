@@ -8,8 +8,16 @@ from functools import partial
 import pyarrow as pa
 
 from pbio_spark.connectors.bp5.table.options import Bp5Options
-from pbio_spark.connectors.bp5.table.plan import plan_parts, prepare_scan, read_parts, scan_to_read_plan, scan_to_schema
+from pbio_spark.connectors.bp5.table.plan import (
+    check_units,
+    plan_parts,
+    prepare_scan,
+    read_parts,
+    scan_to_read_plan,
+    scan_to_schema,
+)
 from pbio_spark.connectors.bp5.table.scan import DatasetScan, scan_datasets
+from pbio_spark.connectors.bp5.table.units import SeenUnits
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.tables.base import Follower, Scan
 from pbio_spark.tables.files.partitions import folder_names
@@ -42,6 +50,7 @@ class Bp5Table:
         """Raises what `scan_datasets` and `scan_to_read_plan` raise."""
         datasets = prepare_scan(self.snapshot or snapshot or scan_datasets(self._paths, self._options), schema)
         plan = scan_to_read_plan(datasets, schema, pushdown=pushdown)
+        check_units(datasets, plan, SeenUnits(datasets.options))
         tasks = [(parts, [part.dataset.path for part in parts]) for parts in plan_parts(datasets, plan)]
         size = sum(file.size for file in datasets.files)
         read = partial(read_parts, plan, options=datasets.options)

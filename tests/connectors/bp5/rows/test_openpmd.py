@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -309,7 +310,7 @@ def test_units_that_change_are_converted_or_reported(tmp_path: Path, caplog: pyt
     assert read_bp5(path, mesh="E", applyUnitSI=True)["E_x"].to_pylist() == pytest.approx([1e-3, 1e-3])
     assert not caplog.text
     read_bp5(path, mesh="E")
-    assert "the unit of 'E_x', 'time', 'r' differs" in caplog.text
+    assert sorted(re.findall(r"PBIO_TWO_MEANINGS\] the unit of '(\w+)'", caplog.text)) == ["E_x", "r", "time"]
 
 
 @pytest.mark.parametrize("options", [{}, {"mode": "DROPMALFORMED"}, {"ignoreCorruptFiles": True}])
@@ -325,3 +326,20 @@ def test_a_limit_is_not_corruption(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     for options in ({}, {"mesh": "E"}, {"rows": "blocks"}):
         with pytest.raises(PbioError, match="more than the 50 allowed"):
             read_bp5(run, ignoreCorruptFiles=True, **options)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_stream_reports_a_unit_that_changes_between_batches(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, restarts: bool
+) -> None:
+    series, path = open_series(tmp_path, "file")
+    for number, unit in enumerate((1e-6, 1e-3)):
+        store(series.write_iterations()[number].meshes["E"]["x"], np.array([float(number)]), unit)
+    series.close()
+    options: dict[str, Any] = {"schema": pa.schema([("E_x", pa.float64())]), "mesh": "E", "maxStepsPerTrigger": "1"}
+    stream = Stream(Path(path), **options)
+    assert (stream.batch("E_x"), caplog.text) == ([0.0], "")
+    if restarts:
+        stream = Stream(Path(path), offset=stream.offset, **options)
+    assert stream.batch("E_x") == [1.0]
+    assert caplog.text.count("PBIO_TWO_MEANINGS") == 1

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import groupby
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -50,11 +51,19 @@ def read_elements(part: DatasetPart, wanted: Bp5ReadPlan) -> Iterator[pa.RecordB
     whole blocks of arrays that an operator made. Damage becomes a row or is left out if `mode` says so."""
     with DatasetFolder(part.dataset.path) as folder:
         counted = CountedColumns()
-        if part.dataset.index.header.flatten:
-            yield from _tolerant(part, wanted, folder, part.steps, counted)
-            return
-        for steps in chunks(part.steps, wanted.max_batch_bytes):
-            yield from _tolerant(part, wanted, folder, steps, counted)
+        for plan, run in _runs(part, wanted):
+            for steps in [run] if part.dataset.index.header.flatten else chunks(run, wanted.max_batch_bytes):
+                yield from _tolerant(part, plan, folder, steps, counted)
+
+
+def _runs(part: DatasetPart, wanted: Bp5ReadPlan) -> Iterator[tuple[Bp5ReadPlan, Sequence[Step]]]:
+    """The steps of a part in ranges whose columns have the same names, each with its plan."""
+    layouts = wanted.layouts.get(part.dataset.path)
+    if not layouts:
+        yield wanted, part.steps
+        return
+    for begin, steps in groupby(part.steps, lambda step: max(begin for begin in layouts if begin <= step.number)):
+        yield wanted.in_layout(layouts[begin]), list(steps)
 
 
 def _tolerant(
@@ -185,7 +194,9 @@ class _Rows:
             return
         for name, one in own.items():
             if name not in local:
-                reason = f"{local[0]!r} is a local array, whose blocks have no place in the {one.variable.shape} {name!r}"
+                reason = (
+                    f"{local[0]!r} is a local array, whose blocks have no place in the {one.variable.shape} {name!r}"
+                )
                 raise self._fail(row, reason, "read local arrays by themselves")
         places = {name: list(zip(one.writer.tolist(), one.number.tolist(), strict=True)) for name, one in own.items()}
         self._same(row, places, "their blocks, each given as (writer, number)")

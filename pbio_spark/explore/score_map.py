@@ -35,7 +35,8 @@ THRESHOLD = Policy().mismatch_threshold
 
 def score_map(scores: Scores | Mapping[str, Record] | Formats, ax: Axes | None = None) -> Axes:
     """A row for each version that is written, a column for each that a reader asks for. A cell has the share of the
-    reader's fields that stay empty without transforms; it is red above the default threshold.
+    reader's fields that have no match without transforms; it is red above the default threshold. The share does not
+    say whether a read succeeds, since one field in another unit fails it. The report of `describe` says that.
 
     Args:
         scores: from `morph.scores`; or record types by their labels, formats or a path, to compare all with all.
@@ -49,13 +50,13 @@ def score_map(scores: Scores | Mapping[str, Record] | Formats, ax: Axes | None =
         raise PbioError("PBIO_BAD_VALUE", "the scores are empty", hint="give morph.scores at least one record type")
     is_narrow = max(rows, columns) > MANY
     name, labels = split_name([*scores.incoming, *scores.wanted])
-    title = f"{name}\nMismatch ratios without transforms".lstrip("\n")
+    title = f"{name}\nMismatch ratios without transforms\n(not whether a read succeeds)".lstrip("\n")
     heads = ColumnHeads(title, (labels[key] for key in scores.wanted), is_narrow=is_narrow)
     writers = [wrap(labels[key]) for key in scores.incoming]
     marks = [
-        ("every field of the reader gets a value", swatch(_colour(0))),
-        (f"up to {THRESHOLD:.0%} of its fields stay empty", swatch(_colour(THRESHOLD))),
-        ("more stay empty: rejected by default", swatch(_colour((1 + THRESHOLD) / 2))),
+        ("every field of the reader has a match", swatch(_colour(0))),
+        (f"up to {THRESHOLD:.0%} have no match, or another unit", swatch(_colour(THRESHOLD))),
+        (f"over {THRESHOLD:.0%}, the default threshold", swatch(_colour((1 + THRESHOLD) / 2))),
         *[("a perfect match", {"marker": "$✓$", "color": INK, "markeredgewidth": 0})] * (not is_narrow),
     ]
     column, row = max(heads.width, 0 if is_narrow else 0.7), max(height_of(writers), 0 if is_narrow else 0.45)
@@ -81,5 +82,5 @@ def score_map(scores: Scores | Mapping[str, Record] | Formats, ax: Axes | None =
 
 
 def _colour(ratio: float) -> str:
-    """The hue of the outcome, and the more of it the greater the ratio."""
+    """The hue of the ratio's range, and the more of it the greater the ratio."""
     return mix(GREEN if ratio == 0 else AMBER if ratio <= THRESHOLD else RED, 0.24 + 0.26 * ratio)

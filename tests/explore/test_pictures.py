@@ -16,6 +16,7 @@ from matplotlib.text import Annotation, Text
 
 from ecode.types import FLOAT32, FLOAT64, INT32, Field, Pointer, Record, Ref, Struct, record
 from morph import Transform, TransformGraph, lineage, scores
+from pbio_spark import describe, scan
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace
 from pbio_spark.explore import channel_flow, lineage_plot, presence_timeline, score_map
@@ -57,6 +58,22 @@ def test_the_map_of_scores_has_a_number_in_every_cell() -> None:
     assert [to_hex(cell) for cell in cells[0]] == keys[:3]
     assert [label.get_text() for label in ax.get_xticklabels()] == ["v1", "v2", "v3"]
     ax.figure.canvas.draw()
+
+
+def test_the_map_of_scores_gives_no_verdict_on_a_read_that_the_report_rejects(tmp_path: Path) -> None:
+    versions = [{"r": {"a": "int32", "b": "int32", "t": {"type": "float64", "units": unit}}} for unit in ("m", "km")]
+    for number, version in enumerate(versions):
+        with open_writer(tmp_path / f"{number}.ffs", version) as writer:
+            writer.write({"a": 1, "b": 2, "t": 3.0})
+    with pytest.raises(PbioError) as raised:
+        scan(tmp_path, readerFormat=versions[0]).to_arrow()
+    assert raised.value.code == "PBIO_REJECTED"
+    assert "r@2 read as r@1: rejected" in describe(tmp_path)._repr_html_()
+
+    ax = score_map(tmp_path)
+    assert [text.get_text() for text in ax.texts] == ["✓", "0.33", "0.33", "✓"]  # below the threshold
+    assert "not whether a read succeeds" in ax.get_title(loc="left")
+    assert [label for label in legend_of(ax) if "reject" in label] == []
 
 
 def test_the_timeline_has_a_bar_where_a_field_is() -> None:

@@ -168,7 +168,8 @@ class ChannelSpace:
                 means seconds.
             tcp: lets live channels reach other machines; by default they reach only this user on this machine.
             strict: whether a doubt about the meaning of a field is an error, before anything is stored or delivered.
-                `"all"` covers every doubt, and `True` those of release 1.4. By default `PBIO_STRICT` decides.
+                `"all"` covers every doubt, and `True` a fixed set that no upgrade extends. By default `PBIO_STRICT`
+                decides.
             storage_options: arguments for fsspec.
 
         Raises PBIO_NO_SPACE, PBIO_CANNOT_CREATE, PBIO_BAD_LOG if it is damaged, PBIO_BAD_OPTION, and PBIO_CONCENTRATOR.

@@ -84,7 +84,7 @@ def evolve(
         upgrade: for a new field, an expression over the old fields. Copies, and linear functions into floating-point
             fields, need none: they are inverted.
         strict: whether a doubt about an expression is an error, and not a warning. `"all"` covers every doubt, and
-            `True` those of release 1.4. By default `PBIO_STRICT` decides.
+            `True` a fixed set that no upgrade extends. By default `PBIO_STRICT` decides.
 
     Raises:
         MorphError: MORPH_BAD_CHANGES, also for an old field that nothing fills; MORPH_BAD_TRANSFORM with all mistakes

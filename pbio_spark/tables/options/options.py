@@ -438,7 +438,7 @@ class Options:
         *ENCODES,
         doc="Whether a doubt about the meaning of a column is an error, before any row is stored or delivered. "
         "Otherwise it is a warning. `all` covers every doubt, including those that later releases add; `true` covers "
-        "those of release 1.4. By default `spark.pbio.strict` or `PBIO_STRICT` decides.",
+        "a fixed set that no upgrade extends. By default `spark.pbio.strict` or `PBIO_STRICT` decides.",
     )
     on_reject: Literal["fail", "drop", "corrupt"] = option(
         values.one_of("fail", "drop", "corrupt"),

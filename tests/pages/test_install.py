@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from tests.conftest import ROOT
-from tests.pages.manual import PROSE
+from tests.pages.manual import DOCS, PROSE
+from tests.platforms.sparks import OLDER
 
 BY_NAME = re.compile(
     r"""(?:\binstall\s+(?:-\S+\s+)*[\\'"`]*pbio[-_]spark\b|\bpbio[-_]spark(?=\[))(?!(?:\[[^]]*\])?\s*@|-\d)""",
@@ -27,6 +28,14 @@ def list_texts() -> list[Path]:
 def test_nothing_installs_the_package_by_name() -> None:
     lines = ((path, line) for path in list_texts() for line in path.read_text(encoding="utf-8").splitlines())
     assert [(str(path.relative_to(ROOT)), line.strip()) for path, line in lines if BY_NAME.search(line)] == []
+
+
+def test_the_commands_that_install_spark_name_the_tested_versions() -> None:
+    page = (DOCS / "operating.md").read_text(encoding="utf-8")
+    pinned = re.findall(
+        r"^pyspark==(\S+)", (ROOT / "conf" / "requirements.txt").read_text(encoding="utf-8"), re.MULTILINE
+    )
+    assert sorted(re.findall(r"`pip install '\.\[spark\]' pyspark==(\S+)`", page)) == sorted([*OLDER, *pinned])
 
 
 @pytest.mark.parametrize(

@@ -24,6 +24,7 @@
             <process>.source, .sink      where a process that uses live channels listens, while it runs
         data/
             <ID>.pbio                    events, in an FFS file that never changes
+            <ID>.gone                    empty: a vacuum on a full disk gave up that file before it could commit a trim
 
 A version has 20 decimal digits, an ID of a file 32 hexadecimal ones. A file that is being written has a temporary name,
 which starts with a dot. Paths are relative to the root, with `/` between the parts; a name is the last part.
@@ -66,11 +67,12 @@ _RETIRED = re.compile(r"(\d+)-(\d+)-[0-9a-f]{32}\.expired")
 _LOCK = re.compile(r"\d+-[0-9a-f]{32}\.lock")
 _LIVE = re.compile(r"(\d{1,20}-[0-9a-f]{12})\.(source|sink)")
 _DATA = re.compile(r"[0-9a-f]{32}\.pbio")
+_GONE = re.compile(r"[0-9a-f]{32}\.gone")
 _OWN = {
     FORMATS: (FORMAT_NAME,),
     LOG: (_COMMIT, _CHECKPOINT, _FOLD, _BASE, _REMNANT, _BESIDE, re.compile(NEWEST.removeprefix(f"{LOG}/"))),
     SUBSCRIBERS: (_SUBSCRIBER, _MISSING, _RETIRED),
-    DATA: (_DATA,),
+    DATA: (_DATA, _GONE),
     RUNNING: (_LOCK,),
 }
 
@@ -114,6 +116,17 @@ def new_beside_path(kind: BesideKind) -> str:
 def new_data_path() -> str:
     """A new path for a data file."""
     return f"{DATA}/{uuid.uuid4().hex}.pbio"
+
+
+def gone_path(data_path: str) -> str:
+    """The path of the mark which says that a data file was given up, and not lost."""
+    return f"{data_path.removesuffix('.pbio')}.gone"
+
+
+def gone_to_data_path(path: str) -> str | None:
+    """The path of the data file that a mark stands for; None for any other file."""
+    is_mark = _in_folder(path, DATA) and _GONE.fullmatch(name_of(path)) is not None
+    return f"{path.removesuffix('.gone')}.pbio" if is_mark else None
 
 
 def new_temporary_path() -> str:

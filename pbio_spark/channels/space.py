@@ -638,7 +638,7 @@ class ChannelSpace:
             cut: also give up the commits that nothing needs any more; the first vacuum after `linger` removes them.
                 Releases up to 1.1.0 cannot use the space from then on.
 
-        Raises PBIO_BAD_OPTION.
+        Raises PBIO_BAD_OPTION, and PBIO_NO_ROOM if a disk is still too full after all that may go was removed.
         """
         return vacuum(self.history, self.folder, grace, linger, cut=cut)
 

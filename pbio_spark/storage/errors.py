@@ -29,6 +29,9 @@ UNKNOWN = "PBIO_OUTCOME_UNKNOWN"
 PASSING = frozenset({"PBIO_FILE_SYSTEM", "PBIO_NO_PERMISSION", "PBIO_NO_ROOM", UNKNOWN})
 """Codes of failures that may pass."""
 
+FREE_ROOM = "free some space and try again; in a channel space, `pbio space vacuum` may free some"
+"""The hint for a full disk."""
+
 _OWN = frozenset({"builtins", "click", "ecode", "morph", "pbio_spark", "numba", "numpy", "pyarrow", "typer"})
 """Modules whose exceptions do not come from a file system."""
 
@@ -231,8 +234,7 @@ def _refusal(path: str, error: BaseException) -> PbioError | None:
         hint = "write smaller files; the file system, or a limit of the process (`ulimit -f`), allows no larger ones"
         return PbioError("PBIO_NO_ROOM", f"no room: {_said(error)}", file=path, hint=hint)
     if number in (errno.ENOSPC, errno.EDQUOT):
-        hint = "free some space and try again; in a channel space, `pbio space vacuum` may free some"
-        hint = _noted_hint(error) or hint
+        hint = _noted_hint(error) or FREE_ROOM
         return PbioError("PBIO_NO_ROOM", f"no room: {_said(error)}", file=path, hint=hint)
     return None
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TypeAlias, TypeVar, cast
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_storage_options
-from pbio_spark.channels.layout import FOLDERS, is_own, is_temporary, new_temporary_path
+from pbio_spark.channels.layout import FOLDERS, gone_path, is_own, is_temporary, new_temporary_path
 from pbio_spark.storage.atomic import CREATING_STORES, create_file, may_create, replace_file, sync_folder
 from pbio_spark.storage.buckets import requests_of
 from pbio_spark.storage.errors import definite, translated
@@ -181,6 +181,13 @@ class Folder:
             return self.modified(name)
         finally:
             self.remove(name)
+
+    def is_given_up(self, data_path: str) -> bool:
+        """Whether a vacuum on a full disk has removed a data file of expired events, which the log may still keep.
+
+        The mark is removed after the log has the trim, so ask this first, and then read the log.
+        """
+        return self.size(data_path) is None and self.size(gone_path(data_path)) is not None
 
     def strangers(self) -> list[str]:
         """Foreign files in the folders of a space, which programs neither read nor remove."""

@@ -29,6 +29,8 @@ from pbio_spark.storage.errors import translated
 
 log = logging.getLogger("pbio_spark.channels")
 
+_CONTINUE = "fail_on_loss=False, in Spark failOnDataLoss=false, continues after them"
+
 
 class DataFiles:
     """Reads stretches from the data files of one space.
@@ -74,12 +76,15 @@ class DataFiles:
         history.catch_up(is_behind=True)
         skipped = None
         for part in _split_by_file(stretch):
-            if (opened := self._open_moved(history, part)) is not None:
-                yield part, *opened
+            source, name, shift = self._open_moved(history, part)
+            if source is not None:
+                yield part, source, name, shift
                 continue
+            is_given_up = self._folder.is_given_up(name)
+            path = self._folder.path(part.path)
             for channel in dict.fromkeys(part.runs["channel"].tolist()):
                 loss = loss_to_error(
-                    history, channel, part.channels[channel], part.version, self._folder.path(part.path)
+                    history, channel, part.channels[channel], part.version, path, is_given_up=is_given_up
                 )
                 if self._fail_on_loss or loss.code == "PBIO_BAD_LOG":
                     raise loss
@@ -87,8 +92,8 @@ class DataFiles:
         if skipped is not None:
             log.warning("%s", skipped)
 
-    def _open_moved(self, history: CommitHistory, part: FileRange) -> tuple[Any, str, int] | None:
-        """Follow the events of one committed file through compactions; None if they are lost."""
+    def _open_moved(self, history: CommitHistory, part: FileRange) -> tuple[Any, str, int]:
+        """Follow the events of one committed file through compactions; the open file is None if they are lost."""
         entry, missing = history.entry(part.version), part.path
         while entry is not None and isinstance(entry.change, Data):
             history.catch_up()
@@ -98,7 +103,7 @@ class DataFiles:
             with suppress(FileNotFoundError):
                 return self._folder.open(name), name, shift - int(part.runs["shift"][0])
             missing = name
-        return None
+        return None, missing, 0
 
 
 def _split_by_file(stretch: FileRange) -> Iterator[FileRange]:
@@ -117,14 +122,19 @@ def _open_history(folder: Folder) -> CommitHistory:
     return CommitHistory(FolderLog(folder), space)
 
 
-def loss_to_error(history: CommitHistory, channel: int, name: str, version: int, path: str) -> PbioError:
+def loss_to_error(
+    history: CommitHistory, channel: int, name: str, version: int, path: str, *, is_given_up: bool = False
+) -> PbioError:
     """Why a data file of a channel is lost: PBIO_EVENTS_GONE, PBIO_UNKNOWN_CHANNEL or PBIO_BAD_LOG."""
     info = history.channel(channel)
     if info is None:
         return dropped_to_error(name)
-    if version >= info.first:
-        return PbioError("PBIO_BAD_LOG", "a data file that the log names is missing", file=path, hint=PUT_BACK)
-    return gone_to_error(info)
+    if version < info.first:
+        return gone_to_error(info)
+    if is_given_up:
+        reason = f"the events of {info.name!r} in commit {version} are no longer kept"
+        return PbioError("PBIO_EVENTS_GONE", reason, file=path, hint=_CONTINUE)
+    return PbioError("PBIO_BAD_LOG", "a data file that the log names is missing", file=path, hint=PUT_BACK)
 
 
 def gone_to_error(info: ChannelInfo) -> PbioError:
@@ -132,5 +142,5 @@ def gone_to_error(info: ChannelInfo) -> PbioError:
     return PbioError(
         "PBIO_EVENTS_GONE",
         f"the events of {info.name!r} before {info.gone} are no longer kept",
-        hint="fail_on_loss=False, in Spark failOnDataLoss=false, continues after them",
+        hint=_CONTINUE,
     )

@@ -14,7 +14,7 @@ from pbio_spark.channels.commits.commit import Compact, Create, Data
 from pbio_spark.channels.commits.groups import Group
 from pbio_spark.channels.datafiles.footer import DamagedFooterError, read_footer
 from pbio_spark.channels.datafiles.footer_builder import file_to_footer
-from pbio_spark.channels.layout import DATA, commit_path
+from pbio_spark.channels.layout import DATA, commit_path, is_data_path
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.state import State
 from pbio_spark.channels.log.state_json import is_checkpoint
@@ -111,7 +111,7 @@ def _subscriber_problems(space: ChannelSpace, end: Position | None) -> Iterator[
 
 def leftovers(space: ChannelSpace) -> list[str]:
     """The data files that no commit names, left by active or dead writers."""
-    found = {f"{DATA}/{name}" for name in space.folder.names(DATA)}.difference(space.folder.strangers())
+    found = {path for name in space.folder.names(DATA) if is_data_path(path := f"{DATA}/{name}")}
     return sorted(found.difference(FileUsage(space.history).unneeded_since()))
 
 
@@ -155,6 +155,8 @@ def _parts(
 def _file_problems(space: ChannelSpace, path: str, parts: Iterable[_Part]) -> Iterator[PbioError]:
     """Errors of a data file, which is fetched once: of the events that commits say it has, then of its footer."""
     with space.folder.fetched(path) as source:
+        if source is None and space.folder.is_given_up(path):
+            return
         for part in parts:
             try:
                 _check_part(space, path, source, part)

@@ -7,6 +7,7 @@ from functools import lru_cache
 
 import numpy as np
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.base.quantities import Size, to_bytes
 from pbio_spark.channels.commits.checked import Keep, bad
 from pbio_spark.channels.commits.commit import Compact, DataFile
@@ -76,7 +77,7 @@ def _merge(history: CommitHistory, folder: Folder, files: Sequence[Committed]) -
     for part in files:
         source, start = part.place or (part.file.path, 0)
         old = read(source)
-        if old is None and is_outdated(history.catch_up()):
+        if old is None and (folder.is_given_up(source) or is_outdated(history.catch_up())):
             return 0
         if old is not None and part.moves:
             old = old[start : start + part.file.bytes]
@@ -92,7 +93,13 @@ def _merge(history: CommitHistory, folder: Folder, files: Sequence[Committed]) -
     path = new_data_path()
     folder.add(path, bytes(data))
     change = Compact(files[0].version, files[-1].version, DataFile(path, len(data)), tuple(parts))
-    if history.commit(lambda state: None if is_outdated(state) else change) is None:
+    try:
+        version = history.commit(lambda state: None if is_outdated(state) else change)
+    except PbioError as error:
+        if error.code == "PBIO_NO_ROOM":  # no commit names the file, and it may have taken the last room
+            folder.remove(path)
+        raise
+    if version is None:
         folder.remove(path)
         return 0
     return len(files)

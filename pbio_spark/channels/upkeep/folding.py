@@ -5,6 +5,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Iterator
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit_json import json_to_commit
 from pbio_spark.channels.layout import LOG, commit_path, fold_path, name_to_commit
@@ -42,7 +43,12 @@ def _make_folds(history: CommitHistory, folder: Folder) -> int:
             continue
         fold = Fold(first, written)
         fold.check()
-        folder.add(fold_path(first, len(written)), fold_to_bytes(fold))
+        try:
+            folder.add(fold_path(first, len(written)), fold_to_bytes(fold))
+        except PbioError as error:
+            if error.code != "PBIO_NO_ROOM" or len(written) <= folds.SIZES[0]:
+                raise
+            continue  # the smaller folds inside it may fit, and they free room
         spans.append((first, last))
         made += 1
     return made

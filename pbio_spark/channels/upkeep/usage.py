@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -41,6 +41,11 @@ class Committed:
     def place(self) -> tuple[str, int] | None:
         """As `CommitHistory.located` says it."""
         return self.moves[-1][:2] if self.moves else None
+
+    @property
+    def path(self) -> str:
+        """The path of the file that has its events now."""
+        return self.moves[-1].path if self.moves else self.file.path
 
 
 class FileUsage:
@@ -109,6 +114,25 @@ class FileUsage:
         """How long the remaining events of a file are kept; empty if none remain."""
         kept = (channel for channel in committed.channels if is_alive([channel], committed.version, self.state))
         return frozenset(self.state.owner_of(channel).keep for channel in kept)
+
+    def freed_by(self, trims: Iterable[Trim]) -> list[str]:
+        """The data files that have kept events now, and would have none after some trims; the oldest first."""
+        firsts = {info.id: info.first for info in self.state.channels.values()}
+        firsts |= {trim.channel: trim.before for trim in trims}
+        kept = [committed for committed in self.data.values() if self.keeps_of(committed)]
+        staying = set()
+        for committed in kept:
+            if any(committed.version >= firsts[channel] for channel in committed.channels & firsts.keys()):
+                staying.add(committed.path)
+        return list(dict.fromkeys(committed.path for committed in kept if committed.path not in staying))
+
+    def ends_of(self, paths: Container[str]) -> dict[int, int]:
+        """For each channel with events in some data files, the version after the last commit of these events."""
+        ends: dict[int, int] = {}
+        for committed in self.data.values():
+            if committed.path in paths:
+                ends |= dict.fromkeys(committed.channels, committed.version + 1)
+        return ends
 
     def unneeded_since(self) -> dict[str, float]:
         """For each file that a commit names, since when no new reader needs it; infinite if one does."""

@@ -267,7 +267,7 @@ def test_events_that_have_expired_do_not_count(clock, space, sensors):
 def test_a_vacuum_under_way_respects_a_longer_keep(clock, space, sensors, monkeypatch):
     space.evolve_channel(sensors, keep="1h")
     clock.go(hours=2)
-    before(monkeypatch, retention, "_trim", lambda: again(space).evolve_channel("sensors", keep="always"))
+    before(monkeypatch, retention, "_find_trims", lambda: again(space).evolve_channel("sensors", keep="always"))
     space.vacuum(grace=0, linger=0)
     assert values(sensors) == [row(1, 1)]
 

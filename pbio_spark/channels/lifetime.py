@@ -40,7 +40,7 @@ class ExitOrder(IntEnum):
     NODE = 4
 
 
-_awaited: weakref.WeakKeyDictionary[threading.RLock, None] = weakref.WeakKeyDictionary()
+_awaited: weakref.WeakKeyDictionary[Any, None] = weakref.WeakKeyDictionary()
 """The locks that a fork waits for, in the order of their creation."""
 _resets: weakref.WeakKeyDictionary[object, Callable[..., object]] = weakref.WeakKeyDictionary()
 _forking = threading.local()

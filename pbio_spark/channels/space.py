@@ -636,7 +636,6 @@ class ChannelSpace:
                 take longer.
             linger: how long files stay that are no longer needed, because a reader may be reading them.
             cut: also give up the commits that nothing needs any more; the first vacuum after `linger` removes them.
-                Releases up to 1.1.0 cannot use the space from then on.
 
         Raises PBIO_BAD_OPTION, and PBIO_NO_ROOM if a disk is still too full after all that may go was removed.
         """

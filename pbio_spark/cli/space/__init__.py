@@ -370,9 +370,7 @@ def compact(
 def vacuum(
     root: Root,
     grace: Annotated[float, duration(unit="h", doc="Files younger than this stay.")] = 24,
-    cut: Annotated[
-        bool, typer.Option("--cut", help="Also cut the log. Releases up to 1.1.0 then refuse the space.")
-    ] = False,
+    cut: Annotated[bool, typer.Option("--cut", help="Also give up the commits that nothing needs any more.")] = False,
 ) -> None:
     """Remove expired subscribers, events beyond retention, and files that nothing needs.
 

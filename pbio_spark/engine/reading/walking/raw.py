@@ -21,7 +21,8 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import Plan, beyond_to_text, explain
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK, Chunk, read_into
-from pbio_spark.engine.reading.walking.raw_unpacking import Bytes, Int64s, explain_count, unpack_structs
+from pbio_spark.engine.reading.walking.raw_short import Bytes, Int64s
+from pbio_spark.engine.reading.walking.raw_unpacking import explain_count, unpack_structs
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CStruct
 from pbio_spark.storage.archives import UNPACK

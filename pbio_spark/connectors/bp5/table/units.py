@@ -43,6 +43,8 @@ class SeenUnits:
             if not (self._converts and owner in surveyed.units):
                 self._as_stored.add(variable)
                 histories.append((UNIT_SI, surveyed.units.get(owner, [])))
+            if self._converts:
+                self._add_conversion(variable, surveyed.units.get(owner, []), dataset.path)
             for attribute, history in histories:
                 for step, unit in since(history, first):
                     if step <= last:
@@ -57,8 +59,9 @@ class SeenUnits:
 
     def report(self, variables: Iterable[str]) -> None:
         """Warn once of each of these variables that has several units. Raises PBIO_TWO_MEANINGS under strict=all."""
+        conversion = "" if self._converts else "applyUnitSI=true converts all to SI units; or "
         for variable in filter(self._as_stored.__contains__, variables):
-            for attribute, remedy in ((UNIT_SI, "applyUnitSI=true converts all to SI units; or "), ("units", "")):
+            for attribute, remedy in ((UNIT_SI, conversion), ("units", "")):
                 places = list(self._places.get((variable, attribute), {}).items())
                 if len(places) > 1:
                     name, units = valid_text(variable), ", but ".join(f"{unit} in {at}" for unit, at in places[:2])
@@ -68,6 +71,11 @@ class SeenUnits:
                     doubt = Doubt("PBIO_TWO_MEANINGS", reason, hint, name, is_new=True, outcome=outcome)
                     report_doubt(doubt, None, reported=self._reported)
                     break
+
+    def _add_conversion(self, variable: str, factors: Sequence[tuple[int, object]], path: str) -> None:
+        """Note whether `applyUnitSI` changes the values of a run, or leaves them for want of a factor."""
+        if not factors or any(factor != 1 for _, factor in factors):
+            self._places.setdefault((variable, UNIT_SI), {}).setdefault("applied" if factors else "missing", path)
 
     def _add(self, variable: str, attribute: str, unit: object, place: str) -> None:
         if isinstance(unit, list) and len(unit) == 1:

@@ -130,3 +130,17 @@ def test_a_local_array_beside_a_global_one_is_called_local(tmp_path: Path) -> No
         pbio.read_bp5(run, rows="elements", variables="density,potential")
     assert raised.value.code == "PBIO_INCOMPATIBLE_TYPE"
     assert pbio.read_bp5(run, rows="elements", variables="potential")["potential"].to_pylist() == [0.0, 1.0, 2.0]
+
+
+@pytest.mark.parametrize("factor", [0.001, 1.0])
+def test_converting_only_some_runs_is_a_new_doubt_if_it_changes_them(tmp_path, monkeypatch, factor):
+    write_depth(tmp_path / "a.bp", 5.0, units="mm", unitSI=factor)
+    write_depth(tmp_path / "b.bp", 5.0, units="mm")
+    monkeypatch.setenv("PBIO_STRICT", "true")
+    assert pbio.read_bp5(tmp_path, applyUnitSI=True)["depth"].to_pylist() == [[5.0 * factor], [5.0]]
+    monkeypatch.setenv("PBIO_STRICT", "all")
+    if factor == 1:
+        assert pbio.read_bp5(tmp_path, applyUnitSI=True).num_rows == 2
+    else:
+        with pytest.raises(pbio.PbioError, match=r"TWO_MEANINGS.*applied in .*a\.bp, but missing in .*b\.bp"):
+            pbio.read_bp5(tmp_path, applyUnitSI=True)

@@ -7,6 +7,7 @@ verify     `pbio verify`: checks every byte
 index      `pbio index`: file indexes beside files, for splitting
 convert    `pbio convert`: records as Parquet, CSV, JSON lines or Arrow, and JSON lines as records
 tables     the files of columns that `convert` writes
+outputs    where a command writes a file by itself
 flatten    structures and arrays as the columns of CSV
 to_tables  the folders of `convert --all`
 from_json  JSON lines as records

@@ -16,6 +16,7 @@ from pbio_spark.base.remedies import EntryOptions, fitting_hints
 from pbio_spark.cli.console import Files, TypeText, expand, printable, progress_bar, said_type
 from pbio_spark.cli.formats import Depth, Name
 from pbio_spark.cli.matching import formats_beside, one_format
+from pbio_spark.cli.outputs import local_output
 from pbio_spark.cli.query import (
     SkipBad,
     TableFlags,
@@ -28,7 +29,6 @@ from pbio_spark.cli.query import (
 from pbio_spark.cli.tables import FileKind, table_writer, target_of
 from pbio_spark.cli.to_records import expand_glob, parquet_to_records, rewrite_records
 from pbio_spark.storage.codecs import without_codec_suffix
-from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.wire.writer import open_items
 
 if TYPE_CHECKING:
@@ -210,7 +210,7 @@ def _convert_all(
     if kind is not FileKind.PARQUET or query.keys() & {"format_name", "columns", "predicate", "reader_format"}:
         raise typer.BadParameter("--all writes Parquet, without --name, --columns, --predicate and --reader-format")
     with open_input(files, query, skip_bad, options, reads_all=True) as given, fitting_hints(lambda: _OF_ALL):
-        tables = write_tables(*given, Path(_local_path(output)), skip_bad=skip_bad)
+        tables = write_tables(*given, Path(local_output(output)), skip_bad=skip_bad)
     return tables.total(), f"{len(tables)} table{'s' * (len(tables) != 1)}"
 
 
@@ -228,25 +228,9 @@ def _whole(target: str) -> Iterator[str]:
 
 def _local_file(output: str) -> str:
     """The path of a file on the local disk. Raises PBIO_BAD_PATH for a folder and for other file systems."""
-    if os.path.isdir(target := _local_path(output)) or output.endswith("/"):
+    if os.path.isdir(target := local_output(output)) or output.endswith("/"):
         hint = "name a file in it, such as " + os.path.join(output, "records.parquet")
         raise PbioError("PBIO_BAD_PATH", "the output is a folder, but must be a file", file=output, hint=hint)
-    return target
-
-
-def _local_path(output: str) -> str:
-    """Raises PBIO_BAD_PATH for other file systems, and PBIO_PATH_NOT_FOUND without the folder above."""
-    fs, target = locate(output)
-    if not is_local(fs):
-        raise PbioError(
-            "PBIO_BAD_PATH",
-            "the output must be on the local disk",
-            file=output,
-            hint="convert to a local file and copy it, or write with Spark",
-        )
-    folder = os.path.dirname(target)
-    if folder and not os.path.isdir(folder):
-        raise PbioError("PBIO_PATH_NOT_FOUND", "the output's folder does not exist", file=folder, hint="make it first")
     return target
 
 

@@ -51,6 +51,7 @@ def c_sender(
       pbio generate c readings.ffs --machine cortex-m
       pbio generate c '{"T": {"id": "int"}}' --older '{"T": {"n": "int"}}' --transform '{"changes": {"n": "id"}}'
     """
+    from pbio_spark.cli.outputs import local_output
     from pbio_spark.connectors.c_sender import format_to_header
     from pbio_spark.formats.evolve import evolve
 
@@ -66,9 +67,10 @@ def c_sender(
         print(text, end="")
         return
     sources = (split_choice(said.removeprefix("@"), os.path.exists)[0] for said in (type_, *(older or ())))
-    if os.path.exists(output) and any(os.path.exists(path) and os.path.samefile(path, output) for path in sources):
+    target = local_output(output)
+    if os.path.exists(target) and any(os.path.exists(path) and os.path.samefile(path, target) for path in sources):
         raise PbioError("PBIO_BAD_PATH", "the output would replace an input", file=output, hint="name another file")
-    with open(output, "w", encoding="utf-8") as file:
+    with open(target, "w", encoding="utf-8") as file:
         file.write(text)
     print(f"{printable(output)}: a sender of {printable(form.name)} for the machine {machine}")
 

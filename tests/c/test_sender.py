@@ -288,6 +288,13 @@ def test_a_type_may_be_a_header_which_is_never_replaced(pbio, tmp_path) -> None:
     assert pbio("generate", "c", header, "--older", header).code == 2
 
 
+def test_the_output_is_a_path_as_in_other_commands(pbio, tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert "PBIO_BAD_PATH" in pbio("generate", "c", '{"r": {"n": "int8"}}', "-o", "dbfs:/mnt/r.h").err
+    assert pbio("generate", "c", '{"r": {"n": "int8"}}', "-o", f"file:{tmp_path}/r.h").code == 0
+    assert "struct r {" in (tmp_path / "r.h").read_text()
+
+
 OWN = """
 #include <stdint.h>
 #include <axes.h>

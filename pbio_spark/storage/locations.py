@@ -139,7 +139,9 @@ def resolve_one_slash(path: str) -> str:
     if scheme.lower() in ("hdfs", "viewfs"):
         return like(f"{scheme}:///{rest}", path)
     if scheme.lower() == "dbfs":
-        remedy = f"give the URL of the bucket, or the place where each machine mounts it, such as file:///dbfs/{rest}"
+        remedy = (
+            f"give the URL of the bucket; to read, a mount on each machine also serves, such as file:///dbfs/{rest}"
+        )
     else:
         remedy = f"write {scheme}://{rest}, as text, since pathlib.Path drops the second slash"
     reason = f"the scheme {scheme!r} is followed by one slash, which only file, hdfs and viewfs allow"

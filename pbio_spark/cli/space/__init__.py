@@ -369,7 +369,7 @@ def compact(
 @app.command()
 def vacuum(
     root: Root,
-    grace: Annotated[float, duration(unit="h", doc="Files younger than this stay.")] = 24,
+    grace: Annotated[float, duration(unit="h", doc="Files younger than this stay; a plain number means hours.")] = 24,
     cut: Annotated[bool, typer.Option("--cut", help="Also give up the commits that nothing needs any more.")] = False,
 ) -> None:
     """Remove expired subscribers, events beyond retention, and files that nothing needs.

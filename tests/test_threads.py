@@ -69,6 +69,7 @@ def test_work_runs_once_if_threads_start_only_later(refuse_threads, failures):
     assert sorted(calls) == list(range(20))
 
 
+@pytest.mark.essential
 def test_a_scan_that_can_start_only_one_thread_gives_all_rows_in_order(tmp_path, monkeypatch, refuse_threads):
     for part in range(12):
         pbio.write(pa.table({"n": range(part * 100, part * 100 + 100)}), tmp_path / f"t/part={part:02}")
@@ -124,6 +125,7 @@ worker.join(60)
 """
 
 
+@pytest.mark.essential
 def test_a_worker_that_is_forked_while_a_thread_plans_can_scan(tmp_path):
     ran = subprocess.run([sys.executable, "-c", FORKING], cwd=tmp_path, capture_output=True, text=True, check=False)
     assert ran.stdout == "[{'n': 7}] [{'n': 7}]\n", ran.stderr

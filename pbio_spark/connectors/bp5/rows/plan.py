@@ -64,7 +64,7 @@ class ColumnOf:
 
 
 @dataclass(frozen=True, slots=True)
-class Layout:
+class RunLayout:
     """How the arrays of a run make a table.
 
     Attributes:
@@ -111,7 +111,7 @@ class Bp5ReadPlan:
     index_columns: Mapping[str, int] = field(default_factory=dict)
     parts: Mapping[str, ColumnOf] = field(default_factory=dict)
     widths: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
-    layouts: Mapping[str, Mapping[int, Layout]] = field(default_factory=dict)
+    layouts: Mapping[str, Mapping[int, RunLayout]] = field(default_factory=dict)
     partition_columns: tuple[str, ...] = ()
     mode: Mode = "FAILFAST"
     ignore_corrupt: bool = False
@@ -141,7 +141,7 @@ class Bp5ReadPlan:
     def is_table(self) -> bool:
         return bool(self.parts)
 
-    def in_layout(self, layout: Layout) -> Bp5ReadPlan:
+    def in_layout(self, layout: RunLayout) -> Bp5ReadPlan:
         """The plan for the steps of one layout, in which the columns that only other runs have are absent."""
         parts = {name: layout.parts.get(name, ColumnOf(name, NO_VARIABLE)) for name in self.parts}
         folded = {name.lower(): part for name, part in parts.items()}

@@ -13,7 +13,7 @@ from ecode.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.folder import DatasetFolder
 from pbio_spark.connectors.bp5.meta.variables import Shape
-from pbio_spark.connectors.bp5.rows.plan import ColumnOf, Layout
+from pbio_spark.connectors.bp5.rows.plan import ColumnOf, RunLayout
 from pbio_spark.connectors.bp5.rows.survey import Survey, columns_of, merged_type, since
 from pbio_spark.connectors.bp5.table.options import STEP, Bp5Options, free_name
 from pbio_spark.connectors.bp5.table.resolve import resolve
@@ -41,7 +41,7 @@ class ElementColumns:
     parts: Mapping[str, ColumnOf] = field(default_factory=dict)
     widths: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
     all_parts: tuple[ColumnOf, ...] = ()
-    layouts: Mapping[str, Mapping[int, Layout]] = field(default_factory=dict)
+    layouts: Mapping[str, Mapping[int, RunLayout]] = field(default_factory=dict)
     unnamed: tuple[str, ...] = ()
 
 
@@ -93,7 +93,7 @@ def _column_count(shapes: Mapping[str, tuple[int, ...]]) -> int:
     return sum(math.prod(shape[1:]) for shape in shapes.values())
 
 
-def _table(variables: tuple[str, ...], layouts: Sequence[Layout], options: Bp5Options) -> ElementColumns:
+def _table(variables: tuple[str, ...], layouts: Sequence[RunLayout], options: Bp5Options) -> ElementColumns:
     """The table that has the columns of all layouts, in the order in which they first occur."""
     all_parts = tuple(dict.fromkeys(part for layout in layouts for part in layout.parts.values()))
     parts: dict[str, ColumnOf] = {}
@@ -114,8 +114,8 @@ def _table_of_runs(
 
     A run whose names do not fit its arrays gets the first names, unless it contradicts them.
     """
-    by_names: dict[tuple[str, ...], Layout] = {}
-    by_dataset: dict[str, dict[int, Layout]] = {}
+    by_names: dict[tuple[str, ...], RunLayout] = {}
+    by_dataset: dict[str, dict[int, RunLayout]] = {}
     spellings: dict[str, str] = {}
     unnamed: list[str] = []
     for surveyed in surveys:
@@ -141,7 +141,7 @@ def _table_of_runs(
 
 def _layout(
     variables: tuple[str, ...], shapes: Mapping[str, tuple[int, ...]], named: Sequence[str], options: Bp5Options
-) -> Layout:
+) -> RunLayout:
     """Arrays that share their first dimension: `x` of N x 2 gives `x_0` and `x_1`, and `u` of N x 1 gives `u`."""
     widths = {name: shape[1:] for name, shape in shapes.items()}
     if named and not any(widths.values()):
@@ -169,7 +169,7 @@ def _layout(
             columns.append(ColumnOf(named[len(columns)] if named else name, variable, part if width else None))
     names = [column.name for column in columns]
     _check_names(options, (), names)
-    return Layout(dict(zip(names, columns, strict=True)), widths)
+    return RunLayout(dict(zip(names, columns, strict=True)), widths)
 
 
 def variables_by_column(parts: Iterable[ColumnOf]) -> dict[str, list[str]]:

@@ -65,7 +65,7 @@ test-oldest: $(READY)
 endif
 
 test-against: $(READY)  ## Check that jobs which were right on the commit RELEASE (1.6.0) give the same values; SEEDS=100
-	@$(BIN)/python -m tests.releases.compare $(or $(RELEASE),b9d57a65) $(or $(SEEDS),100)
+	@$(BIN)/python -m tests.releases.compare $(or $(RELEASE),ca79db1f) $(or $(SEEDS),100)
 
 test-sparks: $(READY)  ## Run the main Spark tests on each minor version of Spark; ONLY=4.1.4 picks some
 	@$(SPARK) $(BIN)/python -m tests.platforms.sparks $(ONLY)

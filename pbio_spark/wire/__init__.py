@@ -6,6 +6,7 @@ Reading goes down this list, writing goes up:
     container   the items of a file: comments, formats, records, index blocks
     resync      where reading continues after damage
     indexes     index blocks and sidecar indexes: where items are, checked against them
+    holes       whether zeros are damage, or wait for their writer
     attributes  attribute lists, which an index attaches to records
     header      the header of a record
     images      the values of a format in memory

@@ -47,7 +47,7 @@ MOST_SEARCHED = 1 << 24
 
 GO_ON = (
     "everything before this offset is valid; to continue after the corruption, set resync=true and mode=DROPMALFORMED "
-    "or PERMISSIVE in a batch, or use `pbio cat --skip-bad`"
+    "or PERMISSIVE in a batch, or use `pbio cat --skip-bad`; or have the file sent again"
 )
 _TAIL = "everything before this offset is valid; truncatedTail=ignore reads only that"
 LONGEST_HEAD = 20

@@ -18,6 +18,7 @@ from pbio_spark.tables.file_stream.digest import Digest, Mark
 from pbio_spark.tables.files.chunking import count_formats
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.wire import TruncatedError
+from pbio_spark.wire.holes import find_hole
 
 ChunkerMaker = Callable[[Iterable[Format]], Chunker | StructChunker]
 """Gives a new chunker of an open file, which knows some formats."""
@@ -38,6 +39,7 @@ class Advance:
         damage: the damage after it, if any.
         cut: the incomplete last record of the file; None if the file ends properly.
         junk: the bytes of a framed log after it that are no record, and that none follows so far.
+        hole: the zeros that `cut` takes for an unfinished tail, if they are damage.
     """
 
     start: Mark
@@ -49,6 +51,7 @@ class Advance:
     damage: PbioError | None
     cut: TruncatedError | None
     junk: int = 0
+    hole: range | None = None
 
     @property
     def is_empty(self) -> bool:
@@ -115,7 +118,8 @@ def advance(
             return advance(open_chunker, file, end, start, before, {**known, **earlier}, room)
     formats = {form.id: form for form in chunker.formats}
     forms = tuple(form for number, form in enumerate(chunker.formats) if number in used)
-    return Advance(start, to, digest.head, formats, forms, is_all, damage, cut, junk if is_all else 0)
+    hole = find_hole(chunker.source, cut.offset) if isinstance(chunker, Chunker) and cut and cut.offset else None
+    return Advance(start, to, digest.head, formats, forms, is_all, damage, cut, junk if is_all else 0, hole)
 
 
 def formats_before(open_chunker: ChunkerMaker, end: int) -> dict[bytes, Format]:

@@ -7,9 +7,9 @@ A file is read as far as its records are complete. It is identified by what was 
 from __future__ import annotations
 
 import logging
-import math
 import time
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import accumulate
@@ -31,6 +31,7 @@ from pbio_spark.tables.file_stream.digest import Mark
 from pbio_spark.tables.file_stream.folders import Folders
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
 from pbio_spark.tables.file_stream.matching import SAME_TIME, Comparer, Matched, match
+from pbio_spark.tables.file_stream.omissions import DAMAGE_HINT, Omissions, name_some
 from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, read_to
 from pbio_spark.tables.file_stream.queue import FileQueue
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_files
@@ -39,17 +40,16 @@ from pbio_spark.tables.files.chunking import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.raw import check_finished
 from pbio_spark.tables.files.splits import FILE_ERRORS, is_corrupt_file
-from pbio_spark.tables.options.options import Options, Unstated
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.schema import announce, is_wanted, new_format, several_formats
 from pbio_spark.wire import TruncatedError
+from pbio_spark.wire.container import GO_ON
 
 IDLE = 20.0
 """The pause after checking an unchanged folder, as a multiple of the time that the check took."""
 LONGEST_IDLE = 1.0
 REMEMBERED = 1000
 """The least number of vanished files that are remembered in case they return."""
-NAMED = 20
-"""The most files that a warning names."""
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -110,8 +110,7 @@ class FileFollower:
         """The formats with records in that batch that the options do not select."""
         self.left_out: dict[str, str] = {}
         """By key, the files that this run has passed over, each with the name of its metric."""
-        self._late: set[str] = set()
-        """The keys of the files that were too old at the last check."""
+        self._omissions = Omissions(options)
         self._were_found: dict[tuple[str, Mark], bool] = {}
         """Whether the files of the last batch were there when its tasks were planned."""
 
@@ -136,6 +135,7 @@ class FileFollower:
         survey, self._begun = self._begun or self._survey(start, max_files, max_bytes), None
         stats, matched = survey.stats, survey.matched
         taken = self._take(survey, max_files, max_bytes)
+        self._omissions.report_rests(stats)
         gone = {(file.key, file.to.digest) for file in matched.gone}
         # Of files in a folder that is gone nothing is known; a file that has returned is missed no longer.
         self._missed = self._missed & gone if self.folders.absent else gone
@@ -144,7 +144,7 @@ class FileFollower:
         # A file whose object has other records, or none, has left it: later files are not its copies.
         objects = {stat.id for stat in stats if stat.is_unique}
         left = any(file.id in objects and file.to.digest for file in matched.gone)
-        is_changed = survey.is_taken_back or not self._late.issubset(start.late)
+        is_changed = survey.is_taken_back or not self._omissions.keys.issubset(start.late)
         lost = any(file.has_more for file in matched.gone)
         if not (taken or lost or left or is_changed or any(self._is_news(*pair) for pair in pairs)):
             return start
@@ -161,12 +161,15 @@ class FileFollower:
             refuse_loss(replace(file, start=None), options=self._options)
             self.left_out[file.key] = "missingFiles"
         self._report_returned(matched)
-        self._find_late(start, [stat for stat in stats if stat.path not in matched.origins])
-        waiting: list[FileWalk] = []
         is_being_archived = self._archives.look(stats)
+        unread = [stat for stat in stats if stat.path not in matched.origins]
+        archives = {stat.key for stat in unread if is_being_archived(stat)}
+        self._omissions.report_late(start, [stat for stat in unread if stat.key not in archives])
+        self.left_out |= dict.fromkeys(self._omissions.late, "tooOldFiles")
+        waiting: list[FileWalk] = []
         for stat in self._queue.order(stats):
             origin = matched.origins.get(stat.path)
-            if origin is None and (stat.key in self._late or is_being_archived(stat)):
+            if origin is None and (stat.key in self._omissions.late or stat.key in archives):
                 continue
             if stat.file.size > (0 if origin is None else origin.to.offset):
                 end = stat.file.size if self._fixed is None else self._fixed.get(stat.id or stat.path, 0)
@@ -214,18 +217,19 @@ class FileFollower:
     def _report_returned(self, matched: Matched) -> None:
         """A task may have missed a file that planning had found, and no offset tells."""
         if paths := [path for path, origin in matched.origins.items() if origin.is_gone]:
-            log.warning("files have returned, and their earlier records count as read: %s", _name_some(paths))
+            log.warning("files have returned, and their earlier records count as read: %s", name_some(paths))
 
-    def _find_late(self, start: Progress, unread: Sequence[FileStat]) -> None:
-        """Note the files that are too old to be read, and name each once."""
-        age = self._options.max_file_age
-        age = math.inf if self._options.schema_location and isinstance(age, Unstated) else age
-        oldest, named = min(start.watermark, time.time()) - age, {*start.late, *self._late}
-        late = {stat.key: stat.path for stat in unread if stat.file.modified < oldest}
-        if paths := [path for key, path in late.items() if key not in named]:
-            log.warning("files older than maxFileAge are left out: %s. Raise it to read them", _name_some(paths))
-        self._late = set(late)
-        self.left_out |= dict.fromkeys(late, "tooOldFiles")
+    def _report_again(self, end: Progress, stats: Sequence[FileStat], matched: Matched) -> None:
+        """Report what a repeated batch still leaves out, since only its tasks may know that the session is strict."""
+        keys = set(end.late)
+        named = [stat for stat in stats if stat.key in keys]
+        for stat in named:
+            origin = matched.origins.get(stat.path)
+            with suppress(FileNotFoundError, PbioError):  # The next batch reports such a file.
+                if (step := self._walk_of(stat, origin, stat.file.size).run(1)) is not None:
+                    self._omissions.note_rest(stat, step)
+        self._omissions.report_late(end, [stat for stat in named if stat.path not in matched.origins])
+        self._omissions.report_rests(stats)
 
     def _look(self, start: Progress) -> tuple[list[FileStat], Matched]:
         """The existing files and what was read of them; twice, if a file may have moved during the listing."""
@@ -293,6 +297,7 @@ class FileFollower:
                 return _together(batch, seen, matched)
         stats = self._list(end)
         matched = self.match(end.files, stats)
+        self._report_again(end, stats, matched)
         located = _together(batch, stats, matched)
         for path in self._comparer.still_open.intersection(stat.path for _, stat in located):
             reason = "the rows of an unfinished batch cannot be found while a sender has the file open"
@@ -371,11 +376,14 @@ class FileFollower:
         junk = 0 if step is None else step.junk
         if step is not None and junk and is_strict:
             raise junk_to_error(junk).at(file=stat.path, offset=step.to.offset)
+        if step is not None:
+            self._omissions.note_rest(stat, step)
         damage = None if step is None else step.damage
         if step is not None and damage is not None:
             if origin is not None and origin.damaged is not None and step.to.offset == start.offset:
                 step = None  # already reported
             elif is_strict:
+                damage.hint = DAMAGE_HINT if damage.hint == GO_ON else damage.hint
                 raise damage
             else:
                 log.warning("%s", damage)
@@ -418,7 +426,7 @@ class FileFollower:
         self._told = {key for key in self._told if key[0] in stamps}
         self._new, self._stats = new, {stat.path: stat for stat in stats if stat.path in taken}
         self._were_found = {}
-        return Progress(names, formats, watermark, (*files, *gone), late=tuple(sorted(self._late)))
+        return Progress(names, formats, watermark, (*files, *gone), late=tuple(sorted(self._omissions.keys)))
 
     def _is_news(self, origin: FileProgress, stat: FileStat) -> bool:
         """Whether the next offset must record the identity of a file of which nothing is read, in case it returns.
@@ -499,6 +507,8 @@ class FileFollower:
         key = stat.stamp, offset
         if not self._seen[key] or key in self._told or self._options.truncated_tail == "ignore":
             return
+        if stat.key in self._omissions.keys:  # Its doubt has said more.
+            return
         is_renamed = origin is not None and origin.key != stat.key
         if is_renamed or time.time() - stat.file.modified > ABANDONED:
             self._told.add(key)
@@ -523,10 +533,6 @@ def refuse_loss(file: FileProgress, options: Options) -> None:
     if not options.ignore_missing_files:
         raise error
     log.warning("%s", error)
-
-
-def _name_some(paths: Sequence[str]) -> str:
-    return ", ".join(paths[:NAMED]) + f" and {len(paths) - NAMED} more" * (len(paths) > NAMED)
 
 
 def _together(

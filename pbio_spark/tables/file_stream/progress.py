@@ -86,8 +86,8 @@ class Progress:
         reader_types: for each name in `readerFormat`, the ID of the format that it meant at the first start.
         references: for each column, the ID of a format of the version that it has meant.
         columns: the paths of those without parts; offsets of release 1.2.0 and earlier lack them.
-        late, renamed: the keys of the files that are too old, and the IDs of the formats that `formatName` misses, as
-            far as a warning has named them.
+        late, renamed: the keys of the files that are too old or whose rest is left out, and the IDs of the formats that
+            `formatName` misses, as far as a warning has named them.
     """
 
     names: tuple[str, ...] = ()

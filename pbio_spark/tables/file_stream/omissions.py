@@ -1,0 +1,130 @@
+"""The whole records that a stream leaves out although no option asks for it: in late files, and after damage.
+
+Each is a doubt for as long as its file stays as it is, so a strict query fails again after a restart.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+import time
+from collections.abc import Collection, Sequence
+
+from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.tables.file_stream.advance import Advance
+from pbio_spark.tables.file_stream.progress import NOWHERE, Progress
+from pbio_spark.tables.file_stream.stat import FileStat
+from pbio_spark.tables.file_stream.walks import FileWalk
+from pbio_spark.tables.options.options import Options, Unstated
+from pbio_spark.tables.query.schema import is_wanted
+
+NAMED = 20
+"""The most files that a warning names."""
+
+_LATE_HINT = (
+    "give maxFileAge=36500d to read them, but a file that was read, removed and forgotten would then come twice; "
+    "or give maxFileAge=7d to leave them out"
+)
+DAMAGE_HINT = (
+    "have the file sent again to the same path; or give ignoreCorruptFiles=true to go on without the rest of it"
+)
+
+log = logging.getLogger("pbio_spark.source")
+
+
+class Omissions:
+    """Finds and reports what one run of a stream leaves out.
+
+    Attributes:
+        late: the keys of the files that were too old at the last check.
+    """
+
+    def __init__(self, options: Options) -> None:
+        self._options = options
+        self.late: set[str] = set()
+        self._has_records: dict[str, bool] = {}
+        """By the stamp of a late file, whether the stream would read anything of it."""
+        self._rests: dict[str, Doubt] = {}
+        """By the stamp of a file, the doubt about what follows its readable part."""
+        self._reported: dict[str, set[Doubt]] = {}
+        """By the key of such a file, the doubts of which this run has warned."""
+
+    @property
+    def keys(self) -> set[str]:
+        """The keys of all files that have been reported, and are still left out as a whole or in part."""
+        return self.late | self._reported.keys()
+
+    def report_late(self, start: Progress, unread: Sequence[FileStat]) -> None:
+        """Find the files that are too old to be read. A warning names each once, also across restarts."""
+        age = self._options.max_file_age
+        is_default = isinstance(age, Unstated)
+        if is_default and self._options.schema_location:
+            age = math.inf
+        oldest = min(start.watermark, time.time()) - age
+        late = [stat for stat in unread if stat.file.modified < oldest]
+        named = {*start.late, *self.late}
+        self.late = {stat.key for stat in late}
+        if is_default:
+            late = self._select_with_records(late)
+        if not late:
+            return
+        new = [stat for stat in late if stat.key not in named]
+        reason = f"files older than maxFileAge are left out: {name_some([stat.path for stat in new or late])}"
+        if is_default:
+            doubt = Doubt("PBIO_LEFT_OUT", reason, _LATE_HINT, is_new=True)
+            report_doubt(doubt, self._options.strict, reported=None if new else {doubt})
+        elif new:
+            log.warning("%s. Raise it to read them", reason)
+
+    def note_rest(self, stat: FileStat, step: Advance) -> None:
+        """Note why a walk has ended before the end of its file."""
+        options = self._options
+        self._rests.pop(stat.stamp, None)
+        if options.ignore_corrupt_files or options.mode == "DROPMALFORMED":
+            return
+        if step.hole is not None and options.truncated_tail != "ignore":
+            damage = f"{len(step.hole)} zero bytes at offset {step.hole.start}"
+        elif step.damage is not None and options.mode == "FAILFAST":  # A more lenient run has passed over it.
+            damage = f"corrupt bytes at offset {step.damage.offset}"
+        else:
+            return
+        reason = f"the file has {damage}, and all that follows them is left out"
+        self._rests[stat.stamp] = Doubt("PBIO_BAD_ITEM", reason, DAMAGE_HINT, is_new=True)
+
+    def report_rests(self, stats: Collection[FileStat]) -> None:
+        """Report what has been noted of the existing files, and forget the others."""
+        stalled = [stat for stat in stats if stat.stamp in self._rests] if self._rests else []
+        self._rests = {stat.stamp: self._rests[stat.stamp] for stat in stalled}
+        self._reported = {stat.key: self._reported.get(stat.key, set()) for stat in stalled}
+        for stat in stalled:
+            doubt = self._rests[stat.stamp]
+            report_doubt(doubt, self._options.strict, place=stat.path, reported=self._reported[stat.key])
+
+    def _select_with_records(self, stats: Sequence[FileStat]) -> list[FileStat]:
+        """No offset remembers a file without a whole record, so each of them becomes late in time."""
+        known = self._has_records
+        self._has_records = {
+            stat.stamp: known[stat.stamp] if stat.stamp in known else self._may_have_records(stat) for stat in stats
+        }
+        return [stat for stat in stats if self._has_records[stat.stamp]]
+
+    def _may_have_records(self, stat: FileStat) -> bool:
+        walk = FileWalk(stat, NOWHERE, stat.file.size, "", {}, self._options.format_name)
+        try:
+            for max_bytes in (1, None):  # The first record mostly decides.
+                step = walk.run(max_bytes)
+                assert step is not None
+                has_unknown_formats = step.to.ordinal and not step.formats
+                if has_unknown_formats or any(is_wanted(form, self._options) for form in step.used):
+                    return True
+                self.note_rest(stat, step)
+        except FileNotFoundError:
+            return False
+        except PbioError:
+            return not self._options.ignore_corrupt_files
+        return False
+
+
+def name_some(paths: Sequence[str]) -> str:
+    return ", ".join(paths[:NAMED]) + f" and {len(paths) - NAMED} more" * (len(paths) > NAMED)

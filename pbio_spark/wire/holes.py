@@ -1,0 +1,75 @@
+"""Tells a hole in a file, such as a zeroed sector, from zeros that a writer will still fill.
+
+| the zeros                                                                     | are                    |
+| ----------------------------------------------------------------------------- | ---------------------- |
+| reach the end of the file                                                     | preallocated space     |
+| are where the next index block is due, before no more items than it can name  | a reserved index block |
+| any others                                                                    | a hole                 |
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from pbio_spark.base.errors import PbioError
+from pbio_spark.wire.container import INDEX_BLOCK, MOST_SEARCHED, ItemKind, Scanner
+from pbio_spark.wire.indexes.index import BLOCK_WORD, ENTRY_LIMIT, HEAD, MAX_FILE
+from pbio_spark.wire.window import CHUNK, Source, Window
+
+_MAX_ENTRIES = (ENTRY_LIMIT - HEAD.size) // 20
+"""The most items that an index block names, since an entry has at least 20 bytes."""
+
+
+def find_hole(source: Source, offset: int) -> range | None:
+    """Return the hole at an item boundary where a scanner has stopped, or None if the file is only unfinished."""
+    end = skip_padding(source, offset)
+    if end is None or end < offset + INDEX_BLOCK:
+        return None
+    is_block = end == offset + INDEX_BLOCK and _is_block_due(source, offset)
+    if is_block and (last := _skip_announced_items(source, end)) is not None:
+        hole = find_hole(source, last)
+    else:
+        hole = range(offset, end)
+    # A writer may have filled the zeros, and gone on, while they were searched.
+    return hole if hole and skip_padding(source, hole.start) == hole.stop else None
+
+
+def skip_padding(source: Source, offset: int, padding: bytes = b"\0") -> int | None:
+    """Return the place of the first other byte than `padding` from an offset on, or None if there is none.
+
+    A stream asks in each batch, so of a log that ends in padding only the next `MOST_SEARCHED` bytes are read.
+
+    >>> skip_padding(b"a\\0\\0b\\0", 1), skip_padding(b"a\\0\\0b\\0", 4)
+    (3, None)
+    """
+    window = Window(source)
+    size = window.size()
+    for start in range(offset, size, CHUNK):
+        if start == offset + MOST_SEARCHED and not window.read(size - CHUNK, CHUNK).strip(padding):
+            break
+        data = window.read(start, CHUNK)
+        if data != padding * len(data):
+            return start + len(data) - len(data.lstrip(padding))
+    return None
+
+
+def _is_block_due(source: Source, offset: int) -> bool:
+    """Whether only comments precede an offset, or an index block names it as the place of the next one."""
+    first = next((item for item in Scanner(source).items(offset) if item.kind is not ItemKind.COMMENT), None)
+    if first is None or first.kind is not ItemKind.INDEX:
+        return first is None
+    # That block is near, whereas the chain from the first one leads through the whole file.
+    head = BLOCK_WORD + (offset & MAX_FILE).to_bytes(4)
+    window = Window(source)
+    return any(head in window.read(start, CHUNK + len(head)) for start in reversed(range(0, offset, CHUNK)))
+
+
+def _skip_announced_items(source: Source, offset: int) -> int | None:
+    """Return the end of the whole items from an offset on, or None if one last index block cannot name them all."""
+    scanner = Scanner(source, offset=offset, search=False)
+    items = (item for item in scanner.items() if item.kind is not ItemKind.COMMENT)
+    with suppress(PbioError):  # The last item may be incomplete.
+        for number, item in enumerate(items):
+            if item.kind is ItemKind.INDEX or number == _MAX_ENTRIES:
+                return None
+    return scanner.offset

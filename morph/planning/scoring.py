@@ -1,7 +1,7 @@
 """`Scorer`: turns the candidates that MaxMatch has ranked into an answer, for reads and for `morph.resolve`.
 
 If the best candidate is within the thresholds, the answer is a `Resolution`. Otherwise it is a `Rejection`, whose hint
-suggests the `changes` or the threshold that would make this candidate match.
+asks for a transform, or names the threshold that would make this candidate match.
 """
 
 from __future__ import annotations
@@ -9,30 +9,24 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
-from itertools import islice
 from types import MappingProxyType
 from typing import NamedTuple
 
 from ecode.suggest import did_you_mean
 from ecode.types import Record
-from morph.errors import MorphError, Problem
-from morph.evolution.changes import NO_RENAMES
-from morph.evolution.renames import known_renames
-from morph.evolution.suggest import changes_to_json, suggest_changes
+from morph.errors import Problem
 from morph.explain import FIELDS_SHOWN, describe
 from morph.field_map import StructMap, map_fields
 from morph.matcher import Matcher
 from morph.policy import Policy
 from morph.resolution import Candidate, Rejection, Resolution, Verdict
 from morph.transforms import Key, Route, Transform, TransformGraph
-from morph.units import Path, UnitConflict, Units, record_to_fields, record_to_paths
+from morph.units import Path, Units, record_to_fields, record_to_paths
 
 NO_PROBLEMS: Mapping[Transform, Problem] = MappingProxyType({})
 
 MAX_CANDIDATES = 8
 """The number of candidates that an answer keeps."""
-
-CHANGES_SHOWN = 20
 
 
 class _Explanation(NamedTuple):
@@ -124,7 +118,7 @@ class Scorer:
         wanted = labels.get(best.wanted, best.wanted)
         reached = labels.get(best.reached, best.reached)
         conflict = units.conflict(self.graph.known(best.reached))
-        transform = f"add a transform from {reached} to {wanted}{self._show_changes(best, conflict)}"
+        transform = f"add a transform from {reached} to {wanted}"
         if conflict:
             return _Explanation(str(conflict), f"{transform}, which converts the unit; or leave the field out")
         reason = f"the nearest reader schema is {wanted} with {describe(best.comparison)}: {best.verdict}"
@@ -137,26 +131,6 @@ class Scorer:
         if did_you_mean(name, names):
             return _Explanation(reason, f"the format is called {name!r}; is a reader schema misspelled?")
         return _Explanation(reason, f"call the reader schema {name!r}, or add a transform to it")
-
-    def _show_changes(self, candidate: Candidate, conflict: UnitConflict | None) -> str:
-        """The short form that would make a candidate match, as far as names and types suggest it."""
-        graph = self.graph
-        wanted = self.matcher.wanted[candidate.wanted]
-        try:
-            key = graph.find_type(wanted)
-            renames = NO_RENAMES if key is None else known_renames(graph, key, candidate.reached)
-            changes = suggest_changes(wanted, graph.known(candidate.reached), renames)
-        except MorphError:
-            return ""
-        if len(changes) <= CHANGES_SHOWN and conflict:
-            if (name := ".".join(conflict.path)) in changes:
-                changes[name] = "..."  # No factor between its units is known, so it needs an expression.
-            # A field that keeps its name does not show which unit a type has, so its entry must name both types.
-            entry = {"from": candidate.reached, "to": candidate.wanted, "changes": changes}
-            return f", such as [{changes_to_json(entry)}]"
-        if len(changes) <= CHANGES_SHOWN:
-            return f', such as "changes": {changes_to_json(changes)}'
-        return f', whose "changes" begin with {changes_to_json(dict(islice(changes.items(), CHANGES_SHOWN)))}'
 
     def _map_fields(self, reached: Key, wanted: Key) -> tuple[StructMap, ...]:
         return map_fields(self.graph.known(reached), self.matcher.wanted[wanted], self.policy.convertible)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import re
 from collections import Counter, defaultdict
@@ -55,22 +54,12 @@ def write_tables(paths: Sequence[str], options: Mapping[str, Any], target: Path,
 
 def _report_table(name: str, error: PbioError) -> None:
     error.reason = f"the table {name!r} is left out: {error.reason}"
-    _suggest_entry(name, error)
     report(error)
 
 
 def _stop_at_table(name: str, error: PbioError) -> None:
-    _suggest_entry(name, error)
     error.hint = "; ".join(filter(None, (error.hint, f"--skip-bad converts the tables other than {name!r}")))
     raise error
-
-
-def _suggest_entry(name: str, error: PbioError) -> None:
-    """Show the form of the entry of `--transforms` that merges a field of two versions, unless the hint has one."""
-    if error.code == "PBIO_CANNOT_MERGE" and error.field and "transforms=" not in (error.hint or ""):
-        changes = {error.field.removeprefix("$."): "EXPRESSION"}
-        entry = json.dumps([{"from": f"{name}@2", "to": f"{name}@1", "changes": changes}])
-        error.hint = f"link the versions that `pbio lineage` shows with --transforms, such as {entry}"
 
 
 def _gather(batches: Iterable[tuple[str, pa.RecordBatch]]) -> Iterator[tuple[str, pa.Table]]:

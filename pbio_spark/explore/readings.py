@@ -12,14 +12,18 @@ from morph import Problem, Rejection, Resolution, TransformGraph
 from morph.compatibility import Compatibility, compatibilities
 from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange
 from morph.evolution.lineages import Relative
-from morph.history import History
+from morph.evolution.missing_steps import MissingSteps
 from morph.resolution import Verdict
 from pbio_spark.base.errors import PbioError
+from pbio_spark.engine.reading.planning.entry_hints import with_entries
 from pbio_spark.explore.steps import before_and_after
 from pbio_spark.formats import Format
 from pbio_spark.formats.type_names import TypeNames
 
 _UNREAD = (ChangeKind.ADDED, ChangeKind.RENAMED)
+
+_MAX_ENTRIES = 3
+"""A remedy spells out no more, since the report has one for each pair of versions."""
 
 
 class ReadOutcome(StrEnum):
@@ -55,9 +59,10 @@ class Reading:
 
 
 def readings_by(
-    reader: Relative, writers: Sequence[Relative], history: History, labels: Mapping[str, str]
+    reader: Relative, writers: Sequence[Relative], missing: MissingSteps, labels: Mapping[str, str]
 ) -> Iterator[Reading]:
     """What one reader gets of each writer; `labels` has the version of each format. Raises MORPH_TOO_COMPLEX."""
+    history = missing.history
     graph = history.graph
     types = {reader.key: graph.known(reader.key)}
     for writer, found in zip(writers, compatibilities(reader.key, [one.key for one in writers], history), strict=True):
@@ -86,8 +91,15 @@ def readings_by(
             tuple(".".join((*one.path[:-1], one.new.name)) for one in changes if one.new and one.kind in _UNREAD),
             _refusal(answer, found) if isinstance(answer, Rejection) else _acceptance(answer, writer is reader),
             tuple(dict.fromkeys(_problem(one, labels) for one in found.problems)),
-            answer.hint if isinstance(answer, Rejection) else "",
+            _remedy(answer, reader, missing) if isinstance(answer, Rejection) else "",
         )
+
+
+def _remedy(rejection: Rejection, reader: Relative, missing: MissingSteps) -> str:
+    steps = missing.between(rejection.incoming, reader.key)
+    if len(steps) > _MAX_ENTRIES:
+        return "link the versions in between by transforms, which a read as this version suggests"
+    return with_entries(rejection.hint, steps, missing.history, {})
 
 
 def _problem(problem: Problem, labels: Mapping[str, str]) -> str:

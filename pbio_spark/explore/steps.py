@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from operator import itemgetter
 from typing import TYPE_CHECKING
 
 from ecode.types import Field, Record
@@ -12,6 +13,7 @@ from morph import Lineage, MorphError, Transform, TransformGraph
 from morph.evolution.changes import OF_MEANING, ChangeKind, FieldChange, field_changes
 from morph.evolution.declared import declared_changes
 from morph.evolution.lineages import Relative
+from morph.evolution.missing_steps import measure_nearness
 from morph.evolution.moves import find_successors
 from morph.evolution.renames import known_renames
 from morph.units import Path
@@ -49,23 +51,29 @@ class VersionStep:
 
 
 def steps_of(lineage: Lineage, *, only_declared: bool = False, united: Sequence[str] = ()) -> Iterator[VersionStep]:
-    """Each version follows those that its transforms lead to; without any, the one before it of its name.
+    """Each version follows those that its transforms lead to; without any, the nearest earlier one of its name.
 
     Args:
         united: names that count as one.
     """
     by_key = {one.key: one for one in lineage.types}
-    latest: dict[str, Relative] = {}
+    earlier: dict[str, list[Relative]] = {}
     for new in lineage.types:
         olds = [by_key[key] for key in new.older if key != new.key and by_key[key].name]
         name = united[0] if new.name in united else new.name
-        for old in olds or ([latest[name]] if name in latest else []):
+        for old in olds or _find_nearest(new, earlier.get(name, [])):
             transform = None if lineage.graph is None else _find_transform(lineage.graph, old, new)
             if old.record is not None and new.record is not None and (transform or not only_declared):
                 records = old.record, new.record
                 changes = _list_changes(lineage.graph, (old.key, new.key), records, transform)
                 yield VersionStep(old, new, changes, TypeNames(*records), records, transform)
-        latest[name] = new
+        earlier.setdefault(name, []).append(new)
+
+
+def _find_nearest(new: Relative, earlier: Sequence[Relative]) -> list[Relative]:
+    """The nearest of some versions, and of several the latest; none if no type is described."""
+    nearness = [(measure_nearness(new.record, old.record), old) for old in earlier if new.record and old.record]
+    return [old for _, old in sorted(nearness, key=itemgetter(0))[-1:]]
 
 
 def _find_transform(graph: TransformGraph, old: Relative, new: Relative) -> Transform | None:

@@ -13,6 +13,7 @@ from ecode.types import Basic, Kind, Ref
 from morph import Lineage, MorphError, Transform
 from morph.evolution.changes import field_changes
 from morph.evolution.lineages import Relative, history_to_lineage, labels_of
+from morph.evolution.missing_steps import MissingSteps
 from morph.evolution.moves import with_moves
 from morph.evolution.suggest import changes_to_json
 from morph.history import History
@@ -196,9 +197,10 @@ class FormatSurvey:
         done, total = 0, sum(len(family) ** 2 for family in families)
         made = []
         for family in families:
+            missing = MissingSteps(self.history, [version.key for version in family])
             columns = []
             for reader in family:
-                columns.append(list(readings_by(reader, family, self.history, self.labels)))
+                columns.append(list(readings_by(reader, family, missing, self.labels)))
                 self._advance("readers", done := done + len(family), total)
             made.append((family, [list(row) for row in zip(*columns, strict=True)]))
         return made

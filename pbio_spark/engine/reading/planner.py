@@ -43,7 +43,7 @@ from pbio_spark.base.forks import fork_safe
 from pbio_spark.engine.columns import RecordRoute, SharedPlans
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.catalogue import Catalogue, ReaderType, order_versions
-from pbio_spark.engine.reading.doubts.report import check_meanings
+from pbio_spark.engine.reading.doubts.report import check_meanings, check_splits
 from pbio_spark.engine.reading.names import warn_of_new_columns
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planning.bind import bind_request, find_reader_types
@@ -302,6 +302,7 @@ def plan_in_task(
         shared = shared or share_plans(plan)
         matches = match_formats(plan, [form])
         converter = compile_converter(matches.plan, form, matches.routes[form], shared, fused=False)
+        check_splits(matches.plan, [form], selection.schema)
         check_meanings(replace(matches.plan, converters={form.id: converter}), [form], selection.schema)
         return with_unsigned_columns(matches.plan, [form]), converter, shared
 

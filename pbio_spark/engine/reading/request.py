@@ -146,6 +146,7 @@ class Wording:
     is_stream: bool = False
     has_options: bool = False
     machine_doubts: tuple[Doubt, ...] = ()
+    on_unfilled: str | None = "ignore"
 
 
 @dataclass(frozen=True, slots=True)
@@ -210,6 +211,7 @@ class ReadRequest:
             self.is_stream,
             self.has_options,
             self.machine_doubts,
+            self.on_unfilled,
         )
 
     @classmethod

@@ -7,13 +7,11 @@ from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Any
 
 from ecode.types import Kind, Record
-from morph import MorphError
 from morph.comparison.convertible import shape
 from morph.evolution.changes import ChangeKind
-from morph.evolution.complete import complete_transform
 from morph.evolution.moves import Moves
 from morph.evolution.renames import Renames
-from morph.evolution.suggest import suggest_changes
+from morph.evolution.suggest import is_valid, suggest_changes
 from morph.shortform.expressions import path_to_text
 from morph.shortform.numbers import count_decimals
 from morph.units import Path, record_to_paths
@@ -48,11 +46,7 @@ def findings_to_entry(
     upgrade: dict[str, str | None] = {}
 
     def compiles(more_changes: dict[str, str | None], more_upgrade: dict[str, str]) -> bool:
-        try:
-            complete_transform(old, new, changes | more_changes, None, upgrade | more_upgrade, lambda _: None)
-        except MorphError:
-            return False
-        return True
+        return is_valid(old, new, changes | more_changes, upgrade | more_upgrade)
 
     scaled = {finding.path: finding for finding in findings if finding.scale}
     for finding in ({finding.path: finding for finding in findings} | scaled).values():

@@ -20,6 +20,7 @@ from pbio_spark.engine.reading.doubts.links import find_link_doubts
 from pbio_spark.engine.reading.doubts.meanings import find_two_meanings
 from pbio_spark.engine.reading.doubts.names import NO_FILES, FileHistories
 from pbio_spark.engine.reading.doubts.query import ReadQuery, is_among, list_columns
+from pbio_spark.engine.reading.doubts.reader_splits import find_reader_splits
 from pbio_spark.engine.reading.doubts.steps import find_step_doubts
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planning.implied_units import find_implied_conversions
@@ -60,6 +61,18 @@ def check_meanings(
         report_doubts(plan, find_array_doubts(query))
     if plan.wording.is_projection and not plan.wording.has_types:
         report_doubts(plan, _find_implied_units(plan, formats, needed, in_doubt), _of_source)
+
+
+def check_splits(plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema) -> None:
+    """Report the needed columns of `readerFormat` that some formats have renamed. A strict query raises the first."""
+    request, wording = plan.selection.request, plan.wording
+    is_asked = wording.has_types and wording.has_options and wording.on_unfilled != "ignore"
+    # A channel with a type admits only events that fill it.
+    if not is_asked or request is None or request.reader.channel is not None or plan.router is None:
+        return
+    if planner := plan.router.planner_for(formats):
+        query = ReadQuery(plan, request, planner, needed, formats, NO_FILES)
+        report_doubts(plan, find_reader_splits(query), _of_source)
 
 
 def _skip_repeated(plan: ReadPlan, doubts: Iterable[Doubt]) -> Iterator[Doubt]:

@@ -8,5 +8,6 @@ check     reports doubts, and the columns that nothing fills (`unfilled`, `colum
           that are converted to a unit which nobody has stated
 prune     drops the columns and rows that a query does not need
 
-`table_type` infers the columns if the reader names none, and `time_hint` suggests transforms for times that conflict.
+`table_type` infers the columns if the reader names none. `entry_hints` suggests transforms for formats that are
+rejected or do not merge, and `time_hint` for the times of earlier releases.
 """

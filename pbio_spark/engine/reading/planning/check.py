@@ -14,13 +14,15 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+import pyarrow as pa
+
 from morph import Rejection
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.doubts.code import find_idle_entries, find_program_doubts
 from pbio_spark.engine.reading.doubts.names import find_name_doubts
-from pbio_spark.engine.reading.doubts.report import check_meanings, report_doubts
+from pbio_spark.engine.reading.doubts.report import check_meanings, check_splits, report_doubts
 from pbio_spark.engine.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.engine.reading.planning.match import find_route
 from pbio_spark.engine.reading.planning.summary import InputSummary
@@ -57,14 +59,20 @@ class PlanChecker:
     def check(self, reads: Sequence[CompiledRead], pushdown: Pushdown | None) -> None:
         """Check the inputs of one table. Raises PBIO_UNFILLED, PBIO_REJECTED, the error of a misfit, or a doubt."""
         self._report_misfits(reads)
+        unsearched = [read for read in reads if self._needs_search(read, pushdown)]
+        for summary, plan, _ in unsearched:  # A split explains an unfilled column, and its hint mends that.
+            check_splits(plan, summary.formats, _find_needed(plan, pushdown))
         if self._request.on_unfilled != "ignore":
             self._report_unfilled(reads)
-        for summary, plan, _ in reads if self._request.strict != "silent" else ():
-            query = tuple(summary.formats), pushdown
-            last_plan, last_query = self._last_searched.get(summary.channel, (None, None))
-            if plan is not last_plan or query != last_query:  # Most batches of a stream repeat the one before.
-                self._report_doubts(summary, plan, pushdown)
-                self._last_searched[summary.channel] = plan, query
+        for summary, plan, _ in unsearched:
+            self._report_doubts(summary, plan, pushdown)
+            self._last_searched[summary.channel] = plan, (tuple(summary.formats), pushdown)
+
+    def _needs_search(self, read: CompiledRead, pushdown: Pushdown | None) -> bool:
+        """Most batches of a stream repeat the one before, and so have no further doubts."""
+        last_plan, last_query = self._last_searched.get(read.summary.channel, (None, None))
+        is_repeated = read.plan is last_plan and last_query == (tuple(read.summary.formats), pushdown)
+        return self._request.strict != "silent" and not is_repeated
 
     def _report_misfits(self, reads: Sequence[CompiledRead]) -> None:
         """If no format fits or ever will, and no column keeps the records, the columns are at fault."""
@@ -113,8 +121,10 @@ class PlanChecker:
             ends = (end for text in request.transforms for end in (text.source, text.target))
             for name in (*request.type_names, *ends):
                 report_doubts(plan, find_name_doubts(name, catalogue, summary.formats, summary.files, summary.channel))
-        schema = plan.selection.schema
-        needed = schema if pushdown is None else pushdown.needed(schema)
-        check_meanings(plan, summary.formats, needed, summary.files)
+        check_meanings(plan, summary.formats, _find_needed(plan, pushdown), summary.files)
         report_doubts(plan, find_program_doubts(plan, summary.formats))
         report_doubts(plan, find_idle_entries(plan, (*summary.earlier, *summary.formats), catalogue))
+
+
+def _find_needed(plan: ReadPlan, pushdown: Pushdown | None) -> pa.Schema:
+    return plan.selection.schema if pushdown is None else pushdown.needed(plan.selection.schema)

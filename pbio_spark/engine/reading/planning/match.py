@@ -24,6 +24,7 @@ from morph.units import Units, has_units, record_to_paths
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.catalogue import order_versions
 from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.planning.entry_hints import suggest_for_rejection
 from pbio_spark.engine.reading.planning.router import Router
 from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
@@ -41,7 +42,17 @@ class Matches:
 def match_formats(plan: ReadPlan, formats: Sequence[Format]) -> Matches:
     """Raises what `Router.find_route` raises."""
     plan = settle_units(plan, formats)
-    return Matches(plan, {form: find_route(plan, form) for form in formats})
+    return Matches(plan, {form: _match_format(plan, form) for form in formats})
+
+
+def _match_format(plan: ReadPlan, form: Format) -> RecordRoute | Rejection:
+    """A rejection that fails the query suggests entries, if the reader has the option `transforms`."""
+    route = find_route(plan, form)
+    if isinstance(route, Rejection) and plan.wording.has_options:
+        router = find_router(plan)
+        if router.request.on_reject == "fail" and (planner := router.planner_for([form])):
+            return replace(route, hint=suggest_for_rejection(route, planner, router.request))
+    return route
 
 
 def find_route(

@@ -15,7 +15,7 @@ from morph.evolution.complete import StepWarning, complete_transform
 from morph.evolution.links import link_types
 from morph.shortform.expressions import text_to_path
 from morph.suspects.find import Suspect, check_step
-from morph.transforms import record_to_meaning
+from morph.transforms import ComposedTransform, record_to_meaning
 from morph.units import Path, field_at
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
@@ -79,6 +79,11 @@ def bind_transforms(
     if redefined:
         _warn_of_unlinked(redefined, own, catalogue, formats)
     return own
+
+
+def select_named(transforms: Iterable[Transform]) -> tuple[Transform, ...]:
+    """The steps of the entries that have `from` and `to`."""
+    return tuple(step for step in transforms if not isinstance(step, ComposedTransform))
 
 
 def _warn_of_unlinked(

@@ -17,6 +17,7 @@ from morph.planning.partial_types import without_fields
 from morph.units import Path, record_to_fields
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.planning.entry_hints import suggest_for_merge
 from pbio_spark.engine.reading.planning.router import make_planner
 from pbio_spark.engine.reading.planning.time_hint import suggest_time_transforms
 from pbio_spark.engine.reading.request import BoundRequest
@@ -54,7 +55,8 @@ def merge_formats(
             paths = ((field.name,) for record in records for field in record.fields)
             path = next((path for path in paths if f"{error.field}.".replace("[]", "").startswith(f"$.{path[0]}.")), ())
             if not path or is_needed is None or is_needed(path[0]):
-                error.hint = suggest_time_transforms(formats) or error.hint
+                time_hint = suggest_time_transforms(formats)
+                error.hint = time_hint or suggest_for_merge(error.hint or "", formats, catalogue, request)
                 raise
             records = [without_fields(record, [path]) for record in records]
 

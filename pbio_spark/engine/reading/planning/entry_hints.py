@@ -1,0 +1,88 @@
+"""Puts suggested entries of `transforms` into the hints of PBIO_REJECTED, PBIO_CANNOT_MERGE and `describe`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from functools import lru_cache
+
+from ecode.types import Record
+from morph import MorphError, Rejection
+from morph.evolution.missing_steps import MissingStep, MissingSteps, measure_nearness
+from morph.evolution.suggest import entries_to_hint, suggest_entry
+from morph.history import History
+from morph.planning.planner import FormatPlanner
+from morph.planning.reader import ReaderSpec
+from morph.transforms import Key
+from morph.versions import Version
+from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.request import BoundRequest
+from pbio_spark.formats import Format
+
+_suggest_entry = lru_cache(maxsize=1 << 8)(suggest_entry)
+"""The ways of many rejected formats share their steps."""
+
+
+def suggest_for_rejection(rejection: Rejection, planner: FormatPlanner, request: BoundRequest) -> str:
+    """The hint that leads a rejected format over its nearest version to the reader's type."""
+    if not rejection.considered:  # No wanted type has its name.
+        return rejection.hint
+    history = planner.history
+    wanted = rejection.considered[0].wanted
+    versions = rank_versions(history, request.reader, wanted, rejection.name)
+    nearest = versions[0].key
+    steps = find_missing_steps(history, request.reader, versions).between(rejection.incoming, nearest)
+    is_own_type = versions[0] is not _find_exact(history, request.reader, wanted)
+    if is_own_type and isinstance(planner.plan(nearest).answer, Rejection):
+        steps.append(MissingStep(nearest, wanted))
+    types = dict(request.reader.types)
+    return with_entries(rejection.hint, steps, history, types, has_entries=bool(request.transforms))
+
+
+def suggest_for_merge(hint: str, formats: Sequence[Format], catalogue: Catalogue, request: BoundRequest) -> str:
+    """The hint that links all formats of a table to its first."""
+    history = catalogue.trace_history((*request.described, *formats), request.transforms, ())
+    keys = [form.id.hex() for form in formats]
+    missing = MissingSteps(history, keys)
+    steps = dict.fromkeys(step for key in keys for step in missing.between(key, keys[0]))
+    return with_entries(hint, list(steps), history, {}, has_entries=bool(request.transforms))
+
+
+def with_entries(
+    hint: str, steps: Sequence[MissingStep], history: History, types: Mapping[Key, Record], *, has_entries: bool = False
+) -> str:
+    """Replace the first remedy of a hint, which asks for a transform in general words, by the entries of some steps.
+
+    Args:
+        types: the reader's own, at which a step may end.
+    """
+    known = history.graph.known
+    with suppress(MorphError):  # The types are too complex to compare.
+        if entries := [_suggest_entry(s, types.get(s.target) or known(s.target), known(s.source)) for s in steps]:
+            source, target = (history.labels.get(key, key) for key in steps[0])
+            purpose = f"add a transform from {source} to {target}" if len(steps) == 1 else "link the versions"
+            _, *other_remedies = hint.split("; or ")
+            return "; or ".join((entries_to_hint(entries, purpose, has_entries=has_entries), *other_remedies))
+    return hint
+
+
+def rank_versions(history: History, reader: ReaderSpec, wanted: Key, name: str) -> list[Version]:
+    """The versions with a record name and their relatives, from the nearest to a wanted type to the furthest."""
+    record = dict(reader.types)[wanted]
+    exact = _find_exact(history, reader, wanted)
+    versions = history.find_family(version for version in history.versions if version.name == name)
+    return sorted(
+        versions, key=lambda version: (version is exact, measure_nearness(version.shape, record)), reverse=True
+    )
+
+
+def find_missing_steps(history: History, reader: ReaderSpec, ranked: Sequence[Version]) -> MissingSteps:
+    """The steps that are missing among the result of `rank_versions`."""
+    known = {key for version in ranked for key in version.keys}
+    keys = [key for key in history.graph.keys if key in known]
+    return MissingSteps(history, keys, [key for key in reader.earlier if key in known], ranked[0].key)
+
+
+def _find_exact(history: History, reader: ReaderSpec, wanted: Key) -> Version | None:
+    named = dict(reader.named).get(wanted)
+    return history.find_version(dict(reader.types)[wanted]) if named is None else history.version_of(named)

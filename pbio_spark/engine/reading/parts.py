@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from functools import partial
 from typing import BinaryIO
 
 import pyarrow as pa
@@ -90,6 +91,8 @@ def open_chunker(
         return Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption), part
     if isinstance(chunker, FrameChunker):
         chunker.is_split = plan.errors.tail == "planned"
+        if plan.strict != "silent" and not plan.wording.is_stream:
+            chunker.report = partial(report_doubt, strict=plan.strict, place=part.name)
     elif isinstance(chunker, RawChunker) and plan.errors.tail == "error" and plan.errors.mode == "FAILFAST":
         chunker.check_length(part.end)
     if isinstance(chunker, RawChunker) and part.start == 0:
@@ -98,7 +101,12 @@ def open_chunker(
 
 
 def _check_record_size(plan: ReadPlan, part: FilePart, source: BinaryIO, chunker: RawChunker) -> None:
-    """Planning has checked the files of a batch, unless their length is known only once they are decompressed."""
-    is_unchecked = plan.wording.is_stream or isinstance(source, Decompressed)
-    if is_unchecked and plan.strict != "silent" and (doubt := chunker.doubt_size()):
+    """Report the doubt about the bytes after the counted records. A stream's planner checks the count itself."""
+    if plan.strict == "silent":
+        return
+    if doubt := chunker.doubt_size():
+        # Planning has warned of the plain files of a batch, but it may not have known that the session is strict.
+        has_warned = not (plan.wording.is_stream or isinstance(source, Decompressed))
+        report_doubt(doubt, plan.strict, place=part.name, reported={doubt} if has_warned else None)
+    elif not plan.wording.is_stream and (doubt := chunker.doubt_count()):
         report_doubt(doubt, plan.strict, place=part.name)

@@ -9,9 +9,11 @@ from dataclasses import dataclass
 import numpy as np
 
 from ecode.native.table import address_of
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.chunkers import StructChunker
 from pbio_spark.engine.reading.walking.chunks import JUNK, UNKNOWN_FORMAT, Chunker
+from pbio_spark.engine.reading.walking.raw import RawChunker
 from pbio_spark.engine.reading.walking.raw_frames import FrameChunker
 from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.digest import Digest, Mark
@@ -40,6 +42,7 @@ class Advance:
         cut: the incomplete last record of the file; None if the file ends properly.
         junk: the bytes of a framed log after it that are no record, and that none follows so far.
         hole: the zeros that `cut` takes for an unfinished tail, if they are damage.
+        stale_count: the doubt about records after those that the file's header counts.
     """
 
     start: Mark
@@ -52,6 +55,7 @@ class Advance:
     cut: TruncatedError | None
     junk: int = 0
     hole: range | None = None
+    stale_count: Doubt | None = None
 
     @property
     def is_empty(self) -> bool:
@@ -80,7 +84,9 @@ def advance(
     """
     before = digest.copy()
     chunker = open_chunker(known.values())
+    doubts: list[Doubt] = []
     if isinstance(chunker, FrameChunker):
+        chunker.report = doubts.append
         chunker.is_growing = time.time() - file.modified < ABANDONED
     used, to = set[int](), start
     damage: PbioError | None = None
@@ -119,7 +125,10 @@ def advance(
     formats = {form.id: form for form in chunker.formats}
     forms = tuple(form for number, form in enumerate(chunker.formats) if number in used)
     hole = find_hole(chunker.source, cut.offset) if isinstance(chunker, Chunker) and cut and cut.offset else None
-    return Advance(start, to, digest.head, formats, forms, is_all, damage, cut, junk if is_all else 0, hole)
+    stale_count = chunker.doubt_count() if isinstance(chunker, RawChunker) else next(iter(doubts), None)
+    return Advance(
+        start, to, digest.head, formats, forms, is_all, damage, cut, junk if is_all else 0, hole, stale_count
+    )
 
 
 def formats_before(open_chunker: ChunkerMaker, end: int) -> dict[bytes, Format]:

@@ -1,6 +1,7 @@
-"""The whole records that a stream leaves out although no option asks for it: in late files, and after damage.
+"""The whole records that a stream leaves out although no option asks for it.
 
-Each is a doubt for as long as its file stays as it is, so a strict query fails again after a restart.
+They are in late files, after damage, or beyond the count in a file's header. Each case is a doubt for as long as its
+file stays as it is, so a strict query fails again after a restart.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from collections.abc import Collection, Sequence
 
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.tables.file_stream.advance import Advance
+from pbio_spark.tables.file_stream.advance import ABANDONED, Advance
 from pbio_spark.tables.file_stream.progress import NOWHERE, Progress
 from pbio_spark.tables.file_stream.stat import FileStat
 from pbio_spark.tables.file_stream.walks import FileWalk
@@ -45,8 +46,8 @@ class Omissions:
         self.late: set[str] = set()
         self._has_records: dict[str, bool] = {}
         """By the stamp of a late file, whether the stream would read anything of it."""
-        self._rests: dict[str, Doubt] = {}
-        """By the stamp of a file, the doubt about what follows its readable part."""
+        self._rests: dict[str, tuple[Doubt, float]] = {}
+        """By the stamp of a file, the doubt about what follows its readable part, and the time from which it counts."""
         self._reported: dict[str, set[Doubt]] = {}
         """By the key of such a file, the doubts of which this run has warned."""
 
@@ -81,6 +82,8 @@ class Omissions:
         """Note why a walk has ended before the end of its file."""
         options = self._options
         self._rests.pop(stat.stamp, None)
+        if step.stale_count is not None:  # A running logger updates its count after it has written the records.
+            self._rests[stat.stamp] = step.stale_count, stat.file.modified + ABANDONED
         if options.ignore_corrupt_files or options.mode == "DROPMALFORMED":
             return
         if step.hole is not None and options.truncated_tail != "ignore":
@@ -90,16 +93,19 @@ class Omissions:
         else:
             return
         reason = f"the file has {damage}, and all that follows them is left out"
-        self._rests[stat.stamp] = Doubt("PBIO_BAD_ITEM", reason, DAMAGE_HINT, is_new=True)
+        self._rests[stat.stamp] = Doubt("PBIO_BAD_ITEM", reason, DAMAGE_HINT, is_new=True), 0.0
 
     def report_rests(self, stats: Collection[FileStat]) -> None:
         """Report what has been noted of the existing files, and forget the others."""
         stalled = [stat for stat in stats if stat.stamp in self._rests] if self._rests else []
         self._rests = {stat.stamp: self._rests[stat.stamp] for stat in stalled}
-        self._reported = {stat.key: self._reported.get(stat.key, set()) for stat in stalled}
+        earlier = self._reported
+        self._reported = {}
         for stat in stalled:
-            doubt = self._rests[stat.stamp]
-            report_doubt(doubt, self._options.strict, place=stat.path, reported=self._reported[stat.key])
+            doubt, due = self._rests[stat.stamp]
+            if time.time() >= due:
+                reported = self._reported[stat.key] = earlier.get(stat.key, set())
+                report_doubt(doubt, self._options.strict, place=stat.path, reported=reported)
 
     def _select_with_records(self, stats: Sequence[FileStat]) -> list[FileStat]:
         """No offset remembers a file without a whole record, so each of them becomes late in time."""

@@ -84,8 +84,9 @@ def raw_file_index(
             return replace(unknown, points=_boundaries(source, file, layout, options, may_walk=walk)), None
         size = file.size if frames is None else frames.size
         _warn_of_erased_tail(source, file.path, layout, layout.count(size))
-    if frames is None and (doubt := layout.doubt_size(size)):  # a task checks a compressed file
-        report_doubt(doubt, options.strict, place=file.path)
+        # A task checks a compressed file.
+        if frames is None and (doubt := layout.doubt_size(source)):
+            report_doubt(doubt, options.strict, place=file.path)
     points = _points(layout, size, frames, min(options.max_partition_bytes or STEP, STEP))
     counts = tuple(layout.count(size) if number == layout.number else 0 for number in range(len(layout.structs)))
     return FileIndex(size, file.modified, layout.formats, counts, points, True, frames=frames), None

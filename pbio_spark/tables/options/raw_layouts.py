@@ -53,6 +53,8 @@ def options_to_layout(header: CHeader, options: Mapping[str, Any], name: str | N
         layout = RawLayout(tuple(structs), skip, options.get("record_count"), framing=framing)
     else:
         layout = _with_file_header(header, structs, frame, top, options)
+        if isinstance(count := options.get("record_count"), str):
+            layout = replace(layout, count_expression=count)
     checks = tuple(_make_length_check(struct, frame, options) for struct in structs)
     if options.get("c_short_records") == "null":  # only now, since expressions read the structs without masks
         structs = [with_null_masks(struct, header.machine) for struct in structs]

@@ -7,6 +7,7 @@ records like any others, for the same kernels.
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import BinaryIO
@@ -29,10 +30,15 @@ from pbio_spark.storage.archives import UNPACK
 from pbio_spark.wire import MAGIC, TruncatedError
 from pbio_spark.wire.container import archive_of, truncated_frame
 from pbio_spark.wire.header import header_to_bytes
+from pbio_spark.wire.holes import skip_padding
 from pbio_spark.wire.window import Window
 
 _MANY_RECORDS = 16
 """Among fewer records, a trailer often divides evenly by chance."""
+_MAX_END_MARK = 64
+"""The most bytes of text after the counted records that pass for a mark such as "END OF LOG"."""
+_CONFIRMED = "+0"
+"""What `recordCount` ends with if the user vouches for it."""
 
 SIZE_HINT = "check the packing of the struct (#pragma pack, packed), machine and skipBytes"
 SHAPE_HINT = "a file with a trailer needs recordCount, and one with several kinds of record cFrame"
@@ -145,6 +151,7 @@ class RawLayout:
         number: of the struct that all records have, if there is no `framing`.
         unknown_tag: what the header of a file says, if that chooses no struct.
         length_checks: for each struct, unless there are none; None for one that fits records of any length.
+        count_expression: what computes `records` from the header; empty if the user gave a number.
     """
 
     structs: Sequence[CStruct]
@@ -155,6 +162,7 @@ class RawLayout:
     number: int = 0
     unknown_tag: int | None = None
     length_checks: tuple[LengthCheck | None, ...] = ()
+    count_expression: str = ""
 
     @property
     def formats(self) -> tuple[Format, ...]:
@@ -194,7 +202,8 @@ class RawLayout:
             framing = choice.framing and replace(choice.framing, file_header=data.tobytes())
         if framing is not None and framing.step and "cLength" in values:
             framing = replace(framing, step=min(max(values["cLength"], 1), LONGEST))
-        return RawLayout(self.structs, values["skipBytes"], values.get("recordCount"), framing=framing, number=number)
+        layout = RawLayout(self.structs, values["skipBytes"], values.get("recordCount"), framing=framing, number=number)
+        return replace(layout, count_expression=self.count_expression)
 
     def explain_tag(self, file: str) -> PbioError | None:
         """The error of a file whose header chooses no struct; None for any other file."""
@@ -232,12 +241,13 @@ class RawLayout:
         offset, name = end if length > self.skip else 0, self.struct.format.name
         return TruncatedError("PBIO_TRUNCATED", reason, file=file, offset=offset, format=name, hint=hint)
 
-    def doubt_size(self, length: int) -> Doubt | None:
+    def doubt_size(self, source: BinaryIO) -> Doubt | None:
         """What follows the counted records of a file is a trailer, unless it divides evenly among many of them."""
         if self.records is None or self.records < _MANY_RECORDS:
             return None
-        missing, remainder = divmod(length - self.offset(self.records), self.records)
-        if missing <= 0 or remainder:
+        end = self.offset(self.records)
+        missing, remainder = divmod(source.seek(0, os.SEEK_END) - end, self.records)
+        if missing <= 0 or remainder or self._is_end_certain(source, end):
             return None
         reason = (
             f"{self.struct.name} has {self.size} bytes, but the {self.records} records of recordCount would fill "
@@ -245,9 +255,41 @@ class RawLayout:
         )
         hint = (
             f"check the machine and the packing, or add the missing members, such as `unsigned char rest[{missing}];`; "
-            "or, if the rest of the file is a trailer, read it without strict=all"
+            f"or, {self._suggest_count(source)}"
         )
         return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint, is_new=True)
+
+    def doubt_count(self, source: BinaryIO, end: int | None = None) -> Doubt | None:
+        """Records may follow those that the header counts, as when a logger has crashed before it updated the count.
+
+        Args:
+            end: of the counted records, if they have frames.
+        """
+        if self.records is None or not self.count_expression:
+            return None
+        end = self.offset(self.records) if end is None else end
+        rest = source.seek(0, os.SEEK_END) - end
+        if rest < (self.framing or self).size or self._is_end_certain(source, end):
+            return None
+        if rest <= _MAX_END_MARK and re.fullmatch(rb"[ -~\s]+", Window(source).read(end, rest)):
+            return None
+        reason = f"the file's header counts {self.records} records, and the {rest} bytes after them may hold more"
+        return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, self._suggest_count(source), is_new=True)
+
+    def _is_end_certain(self, source: BinaryIO, end: int) -> bool:
+        """Whether the user vouches for the count, or only zeros or erased flash follow the counted records."""
+        is_confirmed = self.count_expression.replace(" ", "").endswith(_CONFIRMED)
+        return is_confirmed or any(skip_padding(source, end, padding) is None for padding in (b"\0", b"\xff"))
+
+    def _suggest_count(self, source: BinaryIO) -> str:
+        if not self.count_expression:
+            return "if the rest of the file is a trailer, read it without strict=all"
+        remedy = "correct it in the file"
+        last = max(source.seek(0, os.SEEK_END) - self.size, 0)
+        if not self._is_end_certain(source, last):  # Without a count, padding would become rows.
+            remedy += ", or leave out recordCount"
+        confirmed = f"recordCount={self.count_expression}{_CONFIRMED}"
+        return f"if the count is stale, {remedy}; or, if the rest of the file is a trailer, give {confirmed}"
 
     def explain(self, number: int, record: bytes, plan: Plan | None, status: int, encoding: str) -> PbioError:
         """The error of a bad entry in a file or a binary value, without its place. See `explain` for the rest.
@@ -357,7 +399,10 @@ class RawChunker:
             raise error
 
     def doubt_size(self) -> Doubt | None:
-        return self._layout.doubt_size(self._source.seek(0, os.SEEK_END))
+        return self._layout.doubt_size(self._source)
+
+    def doubt_count(self) -> Doubt | None:
+        return self._layout.doubt_count(self._source)
 
     def _misfit(self, end: int) -> TruncatedError | None:
         layout, length = self._layout, self._source.seek(0, os.SEEK_END)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from enum import IntEnum
 from io import BytesIO
@@ -18,6 +18,7 @@ import numpy as np
 from ecode.caching import cached_property
 from ecode.native import Table
 from ecode.native.table import address_of
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import FIRST_WINDOW, JUNK, Chunk, read_into
@@ -67,11 +68,13 @@ class FrameChunker:
     Attributes:
         is_split: whether another reader begins at the end of the part, which must then be the end of a record.
         is_growing: whether the rest of a last record may still be written, so that no records are looked for in it.
+        report: gets the doubt about records after those that the file's header counts, when a walk reaches them.
     """
 
     def __init__(self, source: BinaryIO, name: str, layout: RawLayout, limits: BatchLimits) -> None:
         self.formats = list(layout.formats)
         self.is_split = self.is_growing = self._has_warned = False
+        self.report: Callable[[Doubt], None] = lambda doubt: None
         self._source, self._name, self.layout, self._limits = source, name, layout, limits
 
     @cached_property
@@ -102,6 +105,10 @@ class FrameChunker:
             raise PbioError("PBIO_BAD_INDEX", reason, file=name, offset=end, hint=hint)
         error = truncated_frame(source, name, min(start, end)) if end == size else None
         is_complete = layout.records is not None and ordinal >= layout.records
+        if is_complete and end == size and (doubt := layout.doubt_count(source, start)):
+            uncounted = self._walk(start, size, size, None)
+            if any((chunk.formats >= 0).any() for chunk in uncounted):
+                self.report(doubt)
         if end and not is_complete and (start != end or (layout.records is not None and end == size)):
             reason = f"the file ends inside a record, after {end - start} of its bytes"
             reason = reason if start < end else f"the file ends before record {ordinal}, which its header announces"

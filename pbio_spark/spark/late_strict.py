@@ -2,14 +2,18 @@
 
 Spark shows the session's settings to every task. So a reader, a writer or a partition takes along the first doubt of
 which its planning has warned, and each task raises it before its first row if the session is strict.
+
+The same holds for the doubts of finding a stream's offset, and a task raises those of its own rows. These two count
+only under `all`, since `true` must stop no job that ran before.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from pyspark import TaskContext
+from pyspark.sql.datasource import InputPartition
 
 from pbio_spark.base.doubts import collect_doubts
 from pbio_spark.tables.options.session import STRICT_SETTING, setting_to_strict
@@ -24,9 +28,20 @@ def deferring_doubts(name: str, call: Callable[[], Any], owner: Any, *args: Any)
     """
     if not getattr(owner, "follows_session", False):
         return call()
+    if name == "latestOffset":
+        with collect_doubts() as errors:
+            offset = call()
+        owner.offset_doubt = errors.get("all")
+        return offset
     if name in _PLANNING:
         with collect_doubts() as errors:
             result = call()
+        if (offset_doubt := getattr(owner, "offset_doubt", None)) is not None:
+            errors.setdefault("all", offset_doubt)
+        if "all" in errors and result == [] and hasattr(owner, "latestOffset"):
+            # A micro-batch without rows needs a task to fail in.
+            result = [InputPartition(_read_nothing)]
+            errors = {"all": errors["all"]}
         for planned in result if name == "partitions" else [result]:
             # Some of these objects are frozen.
             vars(planned).update(follows_session=True, first_doubts=errors)
@@ -36,4 +51,22 @@ def deferring_doubts(name: str, call: Callable[[], Any], owner: Any, *args: Any)
         for carrier in (owner, *args):
             if (error := getattr(carrier, "first_doubts", {}).get(strict)) is not None:
                 raise error
+        if strict == "all" and name == "read":
+            return _raising_doubts(call())
     return call()
+
+
+def _read_nothing() -> Iterator[Any]:
+    yield from ()
+
+
+def _raising_doubts(batches: Iterator[Any]) -> Iterator[Any]:
+    """The batches of a task, until it warns of a doubt."""
+    while True:
+        with collect_doubts() as errors:
+            batch = next(batches, None)
+        if "all" in errors:
+            raise errors["all"]
+        if batch is None:
+            return
+        yield batch

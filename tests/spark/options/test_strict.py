@@ -11,8 +11,10 @@ from pbio_spark.storage.hadoop import wanted
 from pbio_spark.tables.options.options import Scope
 from pbio_spark.tables.options.parse import HADOOP, parse_options
 from tests.adapter import adapter
+from tests.c.test_stale_counts import COUNTED, pack_log
 from tests.evolution.test_read_doubts import LENGTHS, M
 from tests.evolution.test_rules import fill
+from tests.spark.ingest.test_completeness import offsets, write, zero
 
 SETTING = "spark.pbio.strict"
 
@@ -64,3 +66,30 @@ def test_the_adapter_brings_the_setting_to_planning(session, tmp_path):
         with pytest.raises(Exception, match="PBIO_TWO_MEANINGS"):
             frame.rdd.getNumPartitions()
         assert len(frame.select("id").collect()) == 2
+
+
+def test_a_strict_session_refuses_a_doubt_that_a_task_finds(session, tmp_path):
+    (tmp_path / "a.bin").write_bytes(pack_log(0))
+    frame = session.read.format("pbio").load(str(tmp_path), **COUNTED)
+    session.conf.set(SETTING, "all")
+    with pytest.raises(Exception, match="PBIO_DOUBTFUL_LAYOUT"):
+        frame.collect()
+
+
+@pytest.mark.parametrize("has_adapter", [False, pytest.param(True, marks=pytest.mark.long)])
+def test_a_strict_session_stops_each_run_of_a_stream_that_leaves_records_out(session, tmp_path, has_adapter):
+    def run():
+        with adapter(session, has_adapter):
+            session.conf.set(SETTING, "all")
+            rows = session.readStream.format("pbio").schema("n LONG").load(str(path))
+            sink = rows.writeStream.trigger(availableNow=True)
+            sink.start(str(tmp_path / "table"), checkpointLocation=str(tmp_path / "state")).awaitTermination()
+
+    data = write(path := tmp_path / "a.ffs", 100)
+    path.write_bytes(zero(data, offsets(data)[0]))
+    for _ in range(2):
+        with pytest.raises(Exception, match="PBIO_BAD_ITEM"):
+            run()
+    path.write_bytes(data)
+    run()
+    assert session.read.parquet(str(tmp_path / "table")).count() == 100

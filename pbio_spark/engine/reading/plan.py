@@ -81,7 +81,8 @@ class ReadPlan:
         told: the warnings that its query has given.
         strict: what becomes of a doubt; see `ReadRequest`.
         wording: how the reader has asked.
-        reported: the doubts of which its query has warned.
+        reported: the doubts of which its query has warned, or an earlier query of the same scan.
+        subjects: the code and the versions of each doubt that its own query has met.
         sweep: the kernel for long runs of records, if the input is large enough.
         router: the routes that planning has found; it stays in its process.
     """
@@ -102,6 +103,7 @@ class ReadPlan:
     strict: Strictness = "silent"
     wording: Wording = field(default_factory=Wording)
     reported: set[Doubt] = field(default_factory=set, compare=False)
+    subjects: set[tuple[str, tuple[str, ...]]] = field(default_factory=set, compare=False)
     unsigned: Mapping[bytes, tuple[UnsignedColumn, ...]] = field(default_factory=dict)
 
     @property

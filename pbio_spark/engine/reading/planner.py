@@ -111,7 +111,9 @@ class ReadPlanner:
     It keeps what it has learned: the formats, their converters, the units of the columns, and the warnings given.
     """
 
-    def __init__(self, request: ReadRequest, catalogue: Catalogue | None = None) -> None:
+    def __init__(
+        self, request: ReadRequest, catalogue: Catalogue | None = None, reported: set[Doubt] | None = None
+    ) -> None:
         self.request = request
         self.catalogue = catalogue or Catalogue()
         self._given = self.catalogue.formats  # by the reader, so a space may lack them
@@ -122,7 +124,8 @@ class ReadPlanner:
         the units of its channel's type are settled."""
         self._checker = PlanChecker(request, self.catalogue)
         self._told: set[str] = set()
-        self._reported: set[Doubt] = set()
+        self._reported = set() if reported is None else reported
+        self._subjects: set[tuple[str, tuple[str, ...]]] = set()
 
     def plan(self, summary: InputSummary) -> ReadPlan:
         """The plan of reading some records, compiled and checked.
@@ -139,6 +142,12 @@ class ReadPlanner:
         compiled = [self._compile(summary, matches) for summary, matches in zip(summaries, matched, strict=True)]
         self._checker.check(compiled, self.request.pushdown)
         return [self._prune(read) for read in compiled]
+
+    def begin_query(self, pushdown: Pushdown | None) -> None:
+        """Go on to another query, for whose doubts those of the earlier ones do not stand in."""
+        if pushdown != self.request.pushdown:
+            self._subjects.clear()
+        self.push_down(pushdown)
 
     def push_down(self, pushdown: Pushdown | None) -> None:
         """Prune later plans to other columns and rows, since the batches of a stream may need different ones."""
@@ -229,6 +238,7 @@ class ReadPlanner:
             strict=request.strict,
             wording=request.wording,
             reported=self._reported,
+            subjects=self._subjects,
         )
 
     # Questions that need no converter

@@ -18,7 +18,7 @@ from morph.comparison.convertible import shape
 from morph.effects import Copy, Unwritten
 from morph.planning.columns import fold
 from morph.units import Path, record_to_leaves, units_differ
-from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.base.doubts import Doubt, report_doubt, resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.metadata import nested_fields
 
@@ -152,7 +152,8 @@ def _check_values(plan: ReadPlan, column: UnsignedColumn, values: Iterable[Any],
     if beyond is None or plan.strict == "silent":
         return
     name = ".".join(column.path)
-    if not any((doubt.code, doubt.column) == (_CODE, name) for doubt in tuple(plan.reported)):
+    has_warned = any((doubt.code, doubt.column) == (_CODE, name) for doubt in tuple(plan.reported))
+    if not has_warned or resolve_strict(plan.strict) == "all":
         reason = f"the column {name!r} has the value {beyond}, which does not fit the reader's type, uint{column.bits}"
         hint = "read the records as their sender's version, or as a type in which this field is wider or signed"
         report_doubt(Doubt(_CODE, reason, hint, name, is_new=True), plan.strict, place=place, reported=plan.reported)

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pyarrow as pa
 
+from pbio_spark.base.doubts import Doubt, resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.doubts.names import FileHistories
@@ -23,6 +24,7 @@ class ScanPlanner:
     def __init__(self) -> None:
         self._planner: ReadPlanner | None = None
         self._case: object = None
+        self._reported: set[Doubt] = set()
 
     def __reduce__(self) -> tuple[object, ...]:
         return ScanPlanner, ()
@@ -59,13 +61,13 @@ class ScanPlanner:
         common = replace(request, pushdown=None, selection=replace(request.selection, query=""))
         # The converters of all columns are fused only for a query that runs them.
         may_fuse = request.pushdown is None and size >= FUSED
-        case = common, scan.files, scan.formats, described, may_fuse
+        case = common, scan.files, scan.formats, described, may_fuse, resolve_strict(scan.options.strict)
         has_store = scan.options.format_store is not None  # It may have gained a version since the last query.
         planner = self._planner
         self._planner = None  # A fork or an interrupt must not leave a planner that is halfway through its work.
         if planner is None or has_store or case != self._case:
-            planner = ReadPlanner(request, options_to_catalogue(scan.options))
-        planner.push_down(request.pushdown)
+            planner = ReadPlanner(request, options_to_catalogue(scan.options), self._reported)
+        planner.begin_query(request.pushdown)
         counts = scan.counts if scan.is_whole else None
         plan = planner.plan(InputSummary(scan.formats, described, size, counts, files=FileHistories(scan.file_indexes)))
         self._case = case

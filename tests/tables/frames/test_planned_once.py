@@ -1,6 +1,7 @@
 """The queries of one scan share their plan, and give what separate reads give."""
 
 import pickle
+from contextlib import nullcontext
 
 import polars as pl
 import pyarrow as pa
@@ -41,6 +42,26 @@ def test_a_doubt_stops_each_query_that_needs_its_column_and_no_other(trips):
         assert frame.select("id").collect()["id"].to_list() == [1, 2]
         with pytest.raises(Exception, match="PBIO_TWO_MEANINGS"):
             frame.select("length").collect()
+
+
+@pytest.mark.parametrize(("strict", "warnings"), [(False, 2), (True, 1)])
+def test_each_query_gets_its_own_doubt_and_each_warning_comes_once(tmp_path, caplog, strict, warnings):
+    write(tmp_path / "1.ffs", OLD, id=10, length=2.0)
+    write(tmp_path / "2.ffs", pbio.evolve(OLD, NEW, changes={"id": "id / 10 * 10"}), id=25, length=500.0)
+    frame = pbio.scan(tmp_path, readerFormat="latest", strict=strict).to_polars()
+    for _ in range(2):
+        frame.select("id").collect()
+        with pytest.raises(Exception, match="PBIO_TWO_MEANINGS") if strict else nullcontext():
+            frame.select("length").collect()
+    assert caplog.text.count("PBIO_TWO_MEANINGS") == warnings
+
+
+def test_a_query_that_has_warned_fails_once_the_process_is_strict(trips, monkeypatch):
+    scan = pbio.scan(trips)
+    scan.to_arrow()
+    monkeypatch.setenv("PBIO_STRICT", "1")
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS"):
+        scan.to_arrow()
 
 
 def test_a_scan_with_a_schema_follows_the_files_as_they_come_and_go(trips):

@@ -34,6 +34,7 @@ def report_doubts(plan: ReadPlan, doubts: Iterable[Doubt], log: logging.Logger =
     if plan.strict != "silent":
         for doubt in doubts:
             report_doubt(doubt, plan.strict, reported=plan.reported, log=log)
+            plan.subjects.add((doubt.code, doubt.versions))
 
 
 def check_meanings(
@@ -76,9 +77,9 @@ def check_splits(plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema) -
 
 
 def _skip_repeated(plan: ReadPlan, doubts: Iterable[Doubt]) -> Iterator[Doubt]:
-    """One doubt about two versions is enough, whichever columns and formats lead to it."""
+    """One doubt about two versions is enough for a query, whichever columns and formats lead to it."""
     for doubt in doubts:
-        is_repeated = any((told.code, told.versions) == (doubt.code, doubt.versions) for told in plan.reported)
+        is_repeated = (doubt.code, doubt.versions) in plan.subjects
         if not is_repeated or doubt.code == "PBIO_DOUBTFUL_CODE":  # each of those has its own place
             yield doubt
 

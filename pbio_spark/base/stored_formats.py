@@ -69,10 +69,11 @@ def reading_offset(said: object, stored: StoredFormat, problem: str, hint: str) 
         raise PbioError(stored.code, f"the checkpoint's offset {str(said)[:200]} {problem}: {why}", hint=hint) from None
 
 
-FIELD_NOTES = StoredFormat("block of notes", 3, "PBIO_BAD_OPT_INFO")
+FIELD_NOTES = StoredFormat("block of notes", 4, "PBIO_BAD_OPT_INFO")
 """Version 1 is written without its key, which would change the ID of every format with notes. Version 2 has the
 same content. It is written only for a format whose steps releases up to 1.1.0 would ignore: one with the type of an
-ancestor and another meaning, or with a step that they cannot run. Version 3 is the same for release 1.2.0."""
+ancestor and another meaning, or with a step that they cannot run. Version 3 is the same for release 1.2.0.
+Version 4 is written only for the default of a decimal that has a fraction, or from 19 digits on is a number."""
 UPGRADE_BLOCK = StoredFormat("block of an upgrade", 1, "PBIO_BAD_OPT_INFO")
 """Version 1 is written without its key."""
 SIDECAR = StoredFormat("sidecar index", 3, "PBIO_BAD_INDEX")

@@ -21,6 +21,7 @@ from typing import Any, Literal, Never, TypeAlias
 from ecode.semantics.arithmetic import limits
 from ecode.types import (
     CHAR,
+    INT64,
     NO_NOTES,
     NULL_BITS,
     STRING,
@@ -52,6 +53,7 @@ Nulls: TypeAlias = Literal["pointer", "mask", "none"]
 _NOT_FINITE = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf}
 _REAL_NAME = re.compile("[^\0\ud800-\udc7f\udd00-\udfff]+")
 """What a stored name can hold, too: no NUL, and only those surrogates that stand for bytes."""
+_AMOUNT = re.compile(r"-?[0-9]+(\.[0-9]+)?([eE][-+]?[0-9]{1,2})?")
 _KEYS = tuple(f.name for f in fields(Notes))
 
 
@@ -113,13 +115,27 @@ def _text(data: bytes, what: str) -> str:
 
 def notes_to_opt_info(noted: Iterable[Field], stored_names: Mapping[str, str] | None = None) -> tuple[OptInfo, ...]:
     """The block of notes on the stored fields of one structure, with their real names if those differ; or nothing."""
+    noted = list(noted)
     said = {field.name: _to_json(field.notes) for field in noted if field.notes != NO_NOTES}
     for name, stored in (stored_names or {}).items():
         said[stored] = {"name": name, **said.get(stored, {})}
     if not said:
         return ()
-    text = json.dumps({"fields": said}, separators=(",", ":"), allow_nan=False)
+    version = {FIELD_NOTES.key: 4} if any(map(_needs_version_4, noted)) else {}
+    text = json.dumps({**version, "fields": said}, separators=(",", ":"), allow_nan=False)
     return (OptInfo(NOTES, text.encode("ascii")),)
+
+
+def _needs_version_4(field: Field) -> bool:
+    """Earlier versions judge the default of a decimal by the integer or the characters that store it."""
+    default = field.notes.default
+    return _is_amount(field.type, field.notes.logical, default) and not default_fits(field.type, (), default)
+
+
+def _is_amount(type_: Type, logical: str | None, value: object) -> bool:
+    """Whether a field is a decimal, and a value is a number or its text."""
+    is_decimal = (logical or "").startswith("decimal(") and type_ in (INT64, Array(CHAR, (16,)))
+    return is_decimal and _AMOUNT.fullmatch(str(value)) is not None
 
 
 def with_versioned_notes(blocks: Collection[OptInfo], version: int) -> tuple[OptInfo, ...]:
@@ -260,7 +276,7 @@ def json_to_notes(name: str, type_: Type, values: Mapping[str, Any]) -> Notes:
         symbols=symbols,
         units=values.get("units"),
         accuracy=values.get("accuracy"),
-        default=_default(name, type_, symbols, values.get("default")),
+        default=_default(name, type_, symbols, values.get("logical"), values.get("default")),
         weight=None if weight is None else float(weight),
         hidden=hidden,
         null_bit=bit,
@@ -298,17 +314,17 @@ def _symbols(name: str, type_: Type, pairs: object) -> tuple[tuple[str, int], ..
     return tuple(symbols)
 
 
-def _default(name: str, type_: Type, symbols: tuple[tuple[str, int], ...], value: Any) -> Default:
+def _default(name: str, type_: Type, symbols: tuple[tuple[str, int], ...], logical: str | None, value: Any) -> Default:
     if isinstance(value, str) and isinstance(type_, Basic) and type_.kind is Kind.FLOAT:
         value = _NOT_FINITE.get(value, value)
-    if not default_fits(type_, symbols, value):
+    if not (default_fits(type_, symbols, value) or _is_amount(type_, logical, value)):
         _bad("`default` must be a value that the field can hold", name)
     checked: Default = value
     return checked
 
 
 def default_fits(type_: Type, symbols: tuple[tuple[str, int], ...], value: object) -> bool:
-    """Whether a field can have a default."""
+    """Whether every version of the notes can state a default for a field."""
     match type_:
         case _ if value is None:
             return True

@@ -10,6 +10,7 @@
 How a program is processed, in order:
 
     types            record types: what parameters look like
+    defaults         what a program reads for a field that a record lacks
     environment      what a host hands to a program: parameters, functions, constants
     library          what every program may call: mathematics, strings, attribute lists
     syntax           text -> syntax tree

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple, TypeAlias
 
+from ecode.defaults import Stored
 from ecode.environment import Mode, Param
 from ecode.errors import ParameterError
-from ecode.types import Basic, Default, Record
+from ecode.types import Basic, Record
 
 EACH = "\0"
 """In a path, the step from an array to its elements."""
@@ -25,7 +26,7 @@ class InputField(NamedTuple):
 
 Inputs: TypeAlias = frozenset[InputField]
 
-Absences: TypeAlias = Mapping[tuple[str, ...], Inputs | Default]
+Absences: TypeAlias = Mapping[tuple[str, ...], Inputs | Stored]
 """Fields in a transform's output, in all elements of the arrays around them, whose values the next program lacks.
 It finds them absent where one of some inputs is null, or with None always; or it always finds a default."""
 

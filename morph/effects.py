@@ -26,6 +26,7 @@ from weakref import WeakKeyDictionary
 
 import ecode
 from ecode.caching import cached_property
+from ecode.defaults import copied_default, shown_default
 from ecode.in_a_row import EACH
 from ecode.types import Default, Field, Record
 from morph import linear
@@ -269,7 +270,18 @@ class _Step:
         changed = set(self.changed)
         kept = (pair for pair in self.inputs.items() if pair[0] in self.outputs and pair[0] not in changed)
         fields = (*self.outputs.items(), *kept)
-        return {path: Unwritten(own.notes.default) for path, own in fields if own.notes.default is not None}
+        return {path: Unwritten(shown_default(own)) for path, own in fields if own.notes.default is not None}
+
+    @cached_property
+    def _recoded(self) -> dict[Path, Field]:
+        """The source of each copy whose numbers then have another scale or other symbols."""
+        recoded = {}
+        for path, effect in self.effects.items():
+            source = self.inputs.get(effect.source) if isinstance(effect, Copy) else None
+            notes = self.outputs[path].notes
+            if source and (source.notes.logical, source.notes.symbols) != (notes.logical, notes.symbols):
+                recoded[path] = source
+        return recoded
 
     def follow(self, first: Effects) -> Effects:
         namesakes = dict(zip(self.effects, map(first.get, self.effects), strict=True))
@@ -278,6 +290,9 @@ class _Step:
         if not all(namesakes.values()):
             namesakes = {path: effect or self._before(first, path) for path, effect in namesakes.items()}
         effects = cast(dict[Path, Effect], namesakes)
+        for path, source in self._recoded.items():
+            if isinstance(copied := effects[path], Unwritten) and not _is_null(effects.get(path[:-1])):
+                effects[path] = Unwritten(copied_default(copied.default, source, self.outputs[path]))
         for path in reversed(self.changed):
             is_assembled = path in self.parts and not isinstance(self.effects[path], Copy)
             if is_assembled and all(_is_null(effects[part]) for part in self.parts[path]):
@@ -295,7 +310,7 @@ class _Step:
         if effect is None and own.notes.hidden:
             return Computed(frozenset())
         if effect is None or _is_null(effect):
-            return Unwritten(None if _is_null(first.get(path[:-1])) else own.notes.default)
+            return Unwritten(None if _is_null(first.get(path[:-1])) else shown_default(own))
         return effect
 
     def _after(self, first: Effects, effect: Effect) -> Effect:
@@ -377,7 +392,7 @@ class _Analysis:
             self.effects[path] = self._of_structure(path, parts) if parts else self._of_value(path)
         for path, own in self.outputs.items():
             if _is_null(self.effects[path]) and not _is_null(self.effects.get(path[:-1])):
-                self.effects[path] = Unwritten(own.notes.default)
+                self.effects[path] = Unwritten(shown_default(own))
 
     def _around(self, path: Path) -> list[Write]:
         """The writes to a field and to the fields around it."""

@@ -6,6 +6,7 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from ecode.defaults import stored_default
 from ecode.errors import ParameterError, TrapKind
 from ecode.interpreter.memory import PointerValue, RecordValue, StringValue, Trapped, fresh
 from ecode.semantics.arithmetic import limits, plain, round_single
@@ -144,8 +145,8 @@ def _field(value: Any, field: Field, structs: Structs, path: str) -> Any:
 
 
 def _default(field: Field, structs: Structs, *, is_null: bool) -> Any:
-    if field.notes.default is not None and isinstance(field.type, Basic) and not is_null:
-        return to_memory(field.notes.default, field.type, structs, field.name)
+    if isinstance(field.type, Basic) and not is_null and (default := stored_default(field)) is not None:
+        return to_memory(default, field.type, structs, field.name)
     if isinstance(field.type, Ref):
         # Every field of an absent structure is null.
         fields = structs[field.type.name].fields

@@ -33,6 +33,11 @@ def constant(value: int | float, type_: Basic) -> str:
     return f"as_float32({text})" if type_ == FLOAT32 else text
 
 
+def byte_of(address: str, length: int, index: str) -> str:
+    """A character of some bytes, and zero beyond them."""
+    return f"(as_int64(load_int8({address} + ({index}))) if ({index}) < {length} else 0)"
+
+
 def wrapped(text: str, type_: Basic) -> str:
     """The low bits of an int64, as a value of an integer type."""
     if type_.size == 8:

@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
+from ecode.defaults import Stored, find_counted_bytes, stored_default
 from ecode.environment import Mode
 from ecode.errors import NotCompilable, ParameterError
 from ecode.in_a_row import Absences, Inputs
@@ -23,7 +24,7 @@ from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.event import Destinations, ProgramWriter, Shared
 from ecode.typed_to_numba.fitting import fitted
 from ecode.typed_to_numba.presence import ask_presence
-from ecode.types import CHAR, STRING, UINT8, Array, Basic, Default, Field, Kind, Pointer, Ref, Struct, static_count
+from ecode.types import CHAR, STRING, UINT8, Array, Basic, Field, Kind, Pointer, Ref, Struct, static_count
 
 MOST_ENDS = 64
 """How often the text of a program may be repeated, since the programs before it may end in several places."""
@@ -115,6 +116,7 @@ class _MadeSite:
         theirs: the names of the fields that lead to the site there.
         shown: the condition that the value is not null, whatever lies in its place; "" where it cannot be.
         marks: the hidden array there that says which of its elements are null.
+        index: for an element of an array that a default fills, which of its bytes it is.
     """
 
     site: Site | None
@@ -123,10 +125,11 @@ class _MadeSite:
     path: tuple[str, ...] = ()
     there: str = ""
     extent: str = ""
-    default: Default = None
+    default: Stored = None
     theirs: tuple[str, ...] = ()
     shown: str = ""
     marks: tuple[Site, Array] | None = None
+    index: str = ""
 
 
 class _Made:
@@ -157,6 +160,8 @@ class _Made:
         if site.site is None or not isinstance(site.type, Ref):
             # An absent structure is null, and so is everything in it.
             return _MadeSite(None, field.type, field.type, path)
+        if count := self._count_default(emitter, site, field):
+            return count
         struct = self._structs[site.type.name]
         theirs = self._find(struct, field.name, path)
         if theirs is None:
@@ -171,13 +176,13 @@ class _Made:
             absence = None  # the default of a count makes no elements
         around = _all(site.shown, site.there)
         if not isinstance(absence, frozenset):
-            default = field.notes.default if absence is None else absence
+            default = stored_default(field) if absence is None else absence
             return _MadeSite(
                 None, field.type, field.type, path, default=default, shown="" if default is None else around
             )
         shown = self._presence.get(absence, "")
         if theirs is None:
-            return _MadeSite(None, field.type, field.type, path, default=field.notes.default, shown=shown)
+            return _MadeSite(None, field.type, field.type, path, default=stored_default(field), shown=shown)
         shown = _all(site.shown, shown, self._unmasked(emitter, site.site, struct, theirs))
         shown = shown and emitter.temp(shown)  # each part of the value repeats it
         found = self._reader.field(emitter, site.site, theirs)
@@ -200,7 +205,7 @@ class _Made:
 
     def element(self, emitter: Emitter, site: _MadeSite, array: Array, index: str) -> _MadeSite:
         if site.site is None or not isinstance(site.type, Array):
-            return _MadeSite(None, array.element, array.element, site.path)
+            return replace(site, site=None, type=array.element, wanted=array.element, index=index)
         found = self._reader.element(emitter, site.site, site.type, index)
         made = _MadeSite(found, site.type.element, array.element, site.path, theirs=site.theirs, shown=site.shown)
         if site.marks is not None:
@@ -237,6 +242,9 @@ class _Made:
     def number(self, emitter: Emitter, site: _MadeSite, type_: Basic) -> str:
         wanted = plain(type_)
         assert wanted is not None
+        if site.index and isinstance(site.default, bytes):
+            byte = numbers.byte_of(self._literals.address(emitter, site.default), len(site.default), site.index)
+            return _unless_null(site, byte)
         if site.site is None or not isinstance(site.type, Basic):
             default = site.default if isinstance(site.default, int | float) else 0
             return _unless_null(site, numbers.constant(default, wanted), numbers.constant(0, wanted))
@@ -255,11 +263,23 @@ class _Made:
 
     # Inside
 
+    def _count_default(self, emitter: Emitter, site: _MadeSite, count: Field) -> _MadeSite | None:
+        """The site of a count whose array a default fills; None for any other field."""
+        array = find_counted_bytes(self._own[site.wanted.name], count) if isinstance(site.wanted, Ref) else None
+        if array is None:
+            return None
+        if array.notes.default is None and not isinstance(self._absences.get((*site.theirs, array.name)), bytes):
+            return None
+        made = self.field(emitter, site, array)
+        if not isinstance(made.default, bytes):
+            return None
+        return replace(made, type=count.type, wanted=count.type, default=len(made.default))
+
     def _string(self, emitter: Emitter, site: _MadeSite) -> tuple[str, str]:
         if site.site is None:
-            if not isinstance(site.default, str):
+            if not isinstance(site.default, bytes):
                 return "0", "0"
-            text = site.default.encode()
+            text = site.default.partition(b"\0")[0]
             return self._literals.address(emitter, text), str(len(text))
         if not isinstance(site.type, Array):
             return self._reader.string(emitter, site.site)

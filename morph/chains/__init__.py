@@ -9,6 +9,8 @@ A plan says which steps each column needs. For the columns that cannot be decode
 4. Cut each program down to the statements that the columns need (`steps`), and trace which nulls of its input make
    which results null (`nulls`). A program that would lose the nulls of elements is rewritten (`nullable_variants`).
 
+Before that, `unknown_names` puts the defaults of the reader's enumerations into the programs.
+
 Say that version 2 has replaced `area` and `metres`:
 
 >>> from ecode.types import FLOAT64, Field, Pointer, record

@@ -11,17 +11,16 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from fractions import Fraction
 
 import ecode
+from ecode.defaults import Stored, stored_default
 from ecode.in_a_row import Absences
 from ecode.typed import walk
-from ecode.types import UINT8, Default, Field, Notes, Pointer, Record, Struct
+from ecode.types import UINT8, Field, Notes, Pointer, Record, Struct
 from morph.analysis.slots import list_fields
 from morph.chains.nullable_variants import rewrite_for_nulls
 from morph.chains.nulls import InputNulls, NullPropagation
 from morph.chains.record_route import RecordRoute
-from morph.comparison.convertible import DECIMAL
 from morph.effects import (
     Effects,
     Unwritten,
@@ -30,7 +29,6 @@ from morph.effects import (
     parameter_type,
     programs_to_effects,
 )
-from morph.shortform.numbers import notes_to_scale
 from morph.units import Path, record_to_fields
 
 
@@ -131,20 +129,11 @@ def _with_counts(struct: Struct, names: frozenset[str]) -> frozenset[str]:
     return names | Struct("", fields).controls
 
 
-def _list_unwritten(record: Record, effects: Effects, names: Collection[str]) -> Iterator[tuple[Path, Default]]:
+def _list_unwritten(record: Record, effects: Effects, names: Collection[str]) -> Iterator[tuple[Path, Stored]]:
     """What gets no value in some outermost fields, and what programs read instead."""
     for path, field in list_fields(record):
         if path[0] in names and isinstance(effect := effects[path], Unwritten) and not field.notes.hidden:
-            yield path, _default_to_stored(effect.default, field.notes)
-
-
-def _default_to_stored(default: Default, notes: Notes) -> Default:
-    """Programs see the number of a symbol, and the digits of a decimal."""
-    if isinstance(default, str):
-        return dict(notes.symbols).get(default, default)
-    if default is not None and (notes.logical or "").startswith(DECIMAL):
-        return round(Fraction(str(default)) * notes_to_scale(Notes(), notes).factor)
-    return default
+            yield path, None if effect.default is None else stored_default(field, effect.default)
 
 
 def with_presence(steps: Sequence[ChainStep], fields: Collection[str]) -> tuple[list[ChainStep], Mapping[Path, str]]:

@@ -12,6 +12,7 @@ evolve            a format with a transform to an older one
 history           the older formats that writers store with a format
 transform_text    a transform as options and the command line spell it
 record_json       record types as JSON, with Spark's type names (`spark_names`) too
+json_scalars      a default of Python -> one of JSON
 type_names        the type of a field, as that JSON spells it
 python_types      a dataclass, a numpy dtype or a ctypes structure -> format
 arrow             record types <-> the schemas of Arrow and Spark

@@ -35,11 +35,12 @@ from typing import Any, NoReturn
 
 import numpy as np
 
-from ecode.types import references
+from ecode.types import STRING, Field, Record, Struct, references
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.slots import slot_size
 from pbio_spark.formats.body.type_string import BASE_TYPES
 from pbio_spark.formats.format import Format
+from pbio_spark.formats.json_scalars import to_json_scalar
 from pbio_spark.formats.layout import record_to_format, unused_name
 from pbio_spark.formats.machine import MACHINES, ByteOrder, Machine
 from pbio_spark.formats.record_json import BASICS, json_to_record
@@ -91,6 +92,27 @@ def python_to_format(type_: Any, machine: str | Machine = "native", name: str = 
     return described.in_place(form) if machine == "native" else form
 
 
+def with_class_defaults(record: Record, type_: Any) -> Record:
+    """The record type of a Python type for a reader. It has all defaults, where a format has only plain ones."""
+    described = _Description()
+    described.of(type_, record.name, "$")
+    if not described.defaults:
+        return record
+    from pbio_spark.formats.arrow.defaults import with_default  # which imports Arrow
+
+    def complete(struct: Struct, field: Field) -> Field:
+        value = described.defaults.get((struct.name, field.name))
+        if isinstance(value, Enum):
+            is_named = (field.notes.symbols or field.type == STRING) and not isinstance(value.value, str)
+            value = value.name if is_named else value.value
+        return field if value is None else with_default(field, to_json_scalar(value))
+
+    structs = (
+        Struct(struct.name, tuple(complete(struct, field) for field in struct.fields)) for struct in record.structs
+    )
+    return Record(tuple(structs))
+
+
 def ctypes_fields(structure: Any) -> Iterator[tuple[Any, ...]]:
     """The entries of `_fields_`, those of base classes first."""
     for base in reversed(structure.__mro__):
@@ -102,6 +124,8 @@ class _Description:
 
     def __init__(self) -> None:
         self.structs: dict[str, dict[str, _Said]] = {}
+        self.defaults: dict[tuple[str, str], Any] = {}
+        """By structure and field, those that are not among the notes."""
         self._names: dict[Any, str] = {}
         self._lengths: dict[str, int] = {}
         self._places: dict[tuple[str, str], tuple[int, int]] = {}
@@ -197,6 +221,9 @@ class _Description:
             for field in dataclasses.fields(type_):
                 said = self.of(hints[field.name], f"{own}_{field.name}", f"{path}.{field.name}")
                 fields[field.name] = {**said, **_notes(field, said)}
+                is_given = field.default is not None and field.default is not dataclasses.MISSING
+                if is_given and "default" not in fields[field.name]:
+                    self.defaults[own, field.name] = field.default
             return own
         for key, part, place in _placed_fields(type_):
             fields[key], self._places[own, key] = self.of(part, f"{own}_{key}", f"{path}.{key}"), place

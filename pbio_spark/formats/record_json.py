@@ -41,6 +41,8 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
+from decimal import Decimal
 from typing import Any, NoReturn
 
 from ecode.json_text import DuplicateKeyError, parse_json
@@ -62,8 +64,9 @@ from ecode.types import (
     Type,
 )
 from pbio_spark.base.errors import PbioError
-from pbio_spark.formats.body.opt_info import json_to_notes
+from pbio_spark.formats.body.opt_info import default_fits, json_to_notes
 from pbio_spark.formats.body.type_string import SIZES
+from pbio_spark.formats.json_scalars import to_json_scalar
 from pbio_spark.formats.layout import check_writable, record_to_format
 from pbio_spark.formats.spark_names import BINARY, SPARK_NAMES, spark_type
 
@@ -116,7 +119,7 @@ def _with_notes(text: str, field: Field) -> Any:
 def json_to_record(text: str | Mapping[str, Any]) -> Record:
     """The record type in a JSON text, or in a value from `json.loads`. Raises PBIO_BAD_TYPE."""
     try:
-        parsed = parse_json(text) if isinstance(text, str) else text
+        parsed = parse_json(text, exact=True) if isinstance(text, str) else text
     except DuplicateKeyError as error:
         kind = "structure" if error.place == "$" else "field"
         _bad(f"duplicate {kind} {error.key!r}", error.place, "rename one, or leave it out")
@@ -204,8 +207,29 @@ def _struct(name: str, fields: Any, structs: Mapping[str, Any]) -> Struct:
         made_of, logical = binary if is_binary else _type(_with_count(text, field, path), structs, path, 0)
         if logical is not None and said.setdefault("logical", logical) != logical:
             _bad(f"the type {text!r} has the logical type {logical!r}", path, "leave `logical` out")
-        made.append(Field(field, made_of, json_to_notes(field, made_of, said)))
+        made.append(_noted_field(field, made_of, said))
     return Struct(name, tuple(made))
+
+
+def _noted_field(name: str, type_: Type, said: dict[str, Any]) -> Field:
+    """A default that the notes can state keeps its spelling, on which the ID depends. Raises PBIO_BAD_OPT_INFO."""
+    given = said.pop("default", None)
+    if isinstance(said.get("weight"), Decimal):
+        said["weight"] = float(said["weight"])
+    field = Field(name, type_, json_to_notes(name, type_, said))
+    if given is None:
+        return field
+    is_float = isinstance(type_, Basic) and type_.kind is Kind.FLOAT
+    default = float(given) if is_float and isinstance(given, Decimal) else to_json_scalar(given)
+    if not default_fits(type_, field.notes.symbols, default):
+        from pbio_spark.formats.arrow.defaults import default_to_note  # which imports Arrow
+
+        try:
+            default = default_to_note(default, field)
+        except PbioError as error:
+            reason = f"`default` must be a value that the field can hold: {error.reason}"
+            raise PbioError("PBIO_BAD_OPT_INFO", reason, field=f"$.{name}", hint=error.hint) from None
+    return replace(field, notes=replace(field.notes, default=default))
 
 
 def _type_and_notes(struct: str, field: str, what: Any) -> tuple[str, dict[str, Any]]:
@@ -214,7 +238,7 @@ def _type_and_notes(struct: str, field: str, what: Any) -> tuple[str, dict[str, 
     match what:
         case str():
             return what, {}
-        case [str(type_), bool() | int() | float() | str() | None as default]:
+        case [str(type_), default] if not isinstance(default, list | dict):
             return type_, {"default": default}
         case {"type": str(type_), **said}:
             notes: dict[str, Any] = {str(key): value for key, value in said.items()}
@@ -240,7 +264,7 @@ def _hint_beside(name: str, field: str, what: Any) -> str:
         return ""
     own = field if field != name else f"{field}_part"
     made = {name: {field: f"{own}[]" if inner is not what else own}, own: inner}
-    return f"describe the structure beside the one that holds it: {json.dumps(made)}"
+    return f"describe the structure beside the one that holds it: {json.dumps(made, default=str)}"
 
 
 def _with_count(text: str, field: str, path: str) -> str:

@@ -21,7 +21,7 @@ from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.machine import Machine
-from pbio_spark.formats.python_types import is_python_type, python_to_format
+from pbio_spark.formats.python_types import is_python_type, python_to_format, with_class_defaults
 from pbio_spark.formats.record_json import json_to_record
 
 if TYPE_CHECKING:
@@ -56,11 +56,9 @@ def type_to_format(
     if is_python_type(type_):
         return python_to_format(type_, machine, name)
     if _is_schema(type_):
-        from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
         from pbio_spark.formats.arrow.written import columns_to_record  # which imports Arrow
 
-        schema = spark_json_to_arrow(type_.jsonValue()) if hasattr(type_, "jsonValue") else type_
-        type_ = columns_to_record(schema, name, nulls)
+        type_ = columns_to_record(_to_arrow(type_), name, nulls)
     elif isinstance(type_, str | Mapping):
         type_ = json_to_record(type_)
     if not isinstance(type_, Record):
@@ -73,8 +71,11 @@ def type_to_format(
     return record_to_format(type_, machine)
 
 
-def type_to_reader_type(type_: RecordType) -> Record:
+def type_to_reader_type(type_: RecordType, *, may_be_stored: bool = False) -> Record:
     """The record type for a reader. The name of a class is not chosen to match a sender's, so it need not agree.
+
+    Args:
+        may_be_stored: whether a format may be made of it, whose ID a further default would change.
 
     >>> type_to_reader_type(np.dtype([("n", "i4")])).name, type_to_reader_type({"load": {"n": "int32"}}).name
     ('record?', 'load')
@@ -82,7 +83,18 @@ def type_to_reader_type(type_: RecordType) -> Record:
     if isinstance(type_, Record):
         return type_
     record = type_to_format(type_).record
+    if not may_be_stored:
+        record = with_reader_defaults(record, type_)
     return with_name(record, record.name + ANY_NAME) if is_python_type(type_) or _is_schema(type_) else record
+
+
+def with_reader_defaults(record: Record, type_: object) -> Record:
+    """Add to the record type of a dataclass or a schema those of its defaults that enter no format."""
+    if _is_schema(type_):
+        from pbio_spark.formats.arrow.defaults import with_column_defaults  # which imports Arrow
+
+        return with_column_defaults(record, _to_arrow(type_))
+    return with_class_defaults(record, type_) if is_python_type(type_) else record
 
 
 def with_name(record: Record, name: str) -> Record:
@@ -106,6 +118,12 @@ def is_label(value: object) -> TypeGuard[str]:
 def is_nameless(type_: RecordType) -> bool:
     """Whether a spelling does not say what its records are called."""
     return isinstance(type_, np.dtype) or _is_schema(type_)
+
+
+def _to_arrow(schema: Any) -> pa.Schema:
+    from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
+
+    return spark_json_to_arrow(schema.jsonValue()) if hasattr(schema, "jsonValue") else schema
 
 
 def _is_schema(type_: object) -> bool:

@@ -11,9 +11,10 @@ import pyarrow as pa
 
 import ecode
 from ecode.caching import cached_property
+from ecode.defaults import find_counted_bytes, stored_default
 from ecode.in_a_row import EACH, Inputs
 from ecode.interpreter.convert import NULL
-from ecode.types import Array, Basic, Default, Field, Pointer, Record, Ref, Struct, Type, item_type
+from ecode.types import Array, Pointer, Record, Ref, Struct, Type, item_type
 from morph.chains.steps import ChainStep
 from pbio_spark.channels.commits.derivation import block_to_inputs
 from pbio_spark.engine.columns import Encoded, RecordRoute, hops_before
@@ -161,7 +162,10 @@ def _fitted(value: Any, type_: Type | Record, record: Record | None = None) -> A
             return _fitted(value, Ref(type_.name), type_)
         case Ref() if record is not None:
             struct = record.struct(type_.name)
-            given = {f.name: value.get(f.name, _find_default(f)) for f in struct.fields}
+            given = {f.name: value.get(f.name, stored_default(f)) for f in struct.fields}
+            for count in struct.fields:
+                if (array := find_counted_bytes(struct, count)) and isinstance(given[array.name], bytes):
+                    given[count.name] = len(given[array.name])
             given |= _marks(given, struct)
             return {
                 f.name: NULL if given[f.name] is None else _fitted(given[f.name], f.type, record) for f in struct.fields
@@ -171,8 +175,3 @@ def _fitted(value: Any, type_: Type | Record, record: Record | None = None) -> A
         case Pointer():
             return _fitted(value, type_.target, record)
     return value
-
-
-def _find_default(field: Field) -> Default:
-    type_ = field.type.target if isinstance(field.type, Pointer) else field.type
-    return field.notes.default if isinstance(type_, Basic) else None

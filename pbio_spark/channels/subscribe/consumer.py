@@ -8,7 +8,6 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, NamedTuple, TypeAlias
 
-from ecode.types import Record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.channels.log.files import Folder
@@ -24,8 +23,6 @@ from pbio_spark.channels.subscribe.delivered import Event
 from pbio_spark.channels.subscribe.options import OnError, SubscriptionOptions, check_handlers
 from pbio_spark.channels.subscribe.plan import SubscriberPlanner
 from pbio_spark.channels.subscribe.refusals import CodeRefusals
-from pbio_spark.channels.types import event_format
-from pbio_spark.engine.reading.catalogue import resolve_label
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 
@@ -85,12 +82,9 @@ class Consumer:
         check_handlers(by_type)
         by_type = {type_: None if own is None else refuse_async(own, "a handler") for type_, own in by_type.items()}
         types = [type_ for type_ in by_type if type_ is not None]
-        wanted = [
-            type_ if isinstance(type_, Record) else event_format(resolve_label(type_, formats)) for type_ in types
-        ]
         self._is_typed = bool(types)
         self.planner = SubscriberPlanner(
-            info, formats, wanted, options, takes_rest=None in by_type, look_up=history.channel
+            info, formats, types, options, takes_rest=None in by_type, look_up=history.channel
         )
         named = zip([*self.planner.types, None], [*(types or [None]), None], strict=True)
         self.handlers = {name: handler for name, type_ in named if (handler := by_type.get(type_)) is not None}

@@ -6,6 +6,7 @@ import logging
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import chain, repeat
 
 import pyarrow as pa
 
@@ -17,9 +18,9 @@ from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
-from pbio_spark.channels.types import channel_format, stored_format
+from pbio_spark.channels.types import AnyType, channel_format, event_format, stored_format
 from pbio_spark.channels.versions import describe_event, load_versions
-from pbio_spark.engine.reading.catalogue import Catalogue
+from pbio_spark.engine.reading.catalogue import Catalogue, ReaderType, resolve_label
 from pbio_spark.engine.reading.plan import ReadPlan, rejection_to_error
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.planning.reader_programs import check_filter
@@ -27,6 +28,7 @@ from pbio_spark.engine.reading.request import ErrorPolicy, ReadRequest, Selectio
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import carries_transforms
+from pbio_spark.formats.spellings import with_reader_defaults
 from pbio_spark.formats.store import FormatStore
 
 log = logging.getLogger("pbio_spark.channels")
@@ -51,7 +53,7 @@ class SubscriberPlanner:
         self,
         channel: ChannelInfo,
         formats: FormatStore,
-        wanted: Sequence[Record | Format],
+        wanted: Sequence[AnyType],
         options: SubscriptionOptions,
         *,
         takes_rest: bool,
@@ -66,6 +68,7 @@ class SubscriberPlanner:
         """
         self.channel = channel
         self._formats, self._options, self._look_up = formats, options, look_up
+        self._spellings = wanted
         self._name_types(list(map(self._as_version, wanted)))
         self._takes_rest = takes_rest and bool(self.types)
         self._plans: dict[str, tuple[ReadPlan, str | None] | None] = {}
@@ -94,8 +97,9 @@ class SubscriberPlanner:
         named = {form.id.hex() for form in self._own_formats}
         return next((key for key in reversed(self.channel.lineage) if key in named), self.channel.format)
 
-    def _as_version(self, type_: Record | Format) -> Record | Format:
+    def _as_version(self, given: AnyType) -> Record | Format:
         """A bare type is the channel's earliest version that has it, and a format with transforms is its own."""
+        type_ = given if isinstance(given, Record) else event_format(resolve_label(given, self._formats))
         if isinstance(type_, Format) and carries_transforms(type_):
             return type_
         record = type_.record if isinstance(type_, Format) else type_
@@ -103,11 +107,16 @@ class SubscriberPlanner:
         return next((version for version in versions if version.record == record), record)
 
     def _name_types(self, wanted: Sequence[Record | Format]) -> None:
-        self.types: dict[str, Record] = dict(
-            records_to_targets(type_.record if isinstance(type_, Format) else type_ for type_ in wanted)
-        )
+        records = (type_.record if isinstance(type_, Format) else type_ for type_ in wanted)
+        spellings = chain(self._spellings, repeat(None))  # the types that it did not ask for come last
+        self.types: dict[str, Record] = dict(records_to_targets(map(with_reader_defaults, records, spellings)))
         self.wanted = dict(zip(self.types, wanted, strict=True))
         self._own_formats = [type_ for type_ in wanted if isinstance(type_, Format)]
+
+    def _reader_type(self, name: str) -> Record | ReaderType:
+        """A wanted type, with the defaults that its format lacks."""
+        version = self.wanted[name]
+        return ReaderType(self.types[name], version, is_exact=True) if isinstance(version, Format) else self.types[name]
 
     def _describe(self, form: Format) -> tuple[Format, ...]:
         """The channel's history, as far as events of a format need it."""
@@ -130,7 +139,7 @@ class SubscriberPlanner:
 
     def _find_plan(self, form: Format) -> tuple[ReadPlan, str | None] | None:
         own = channel_format(self.channel, self._formats)
-        any_type = ReadRequest(reader_types=tuple(self.wanted.values()), has_threshold=self._takes_rest)
+        any_type = ReadRequest(reader_types=tuple(map(self._reader_type, self.types)), has_threshold=self._takes_rest)
         described = self._describe(form)
         route = ReadPlanner(any_type, Catalogue([*self._own_formats, *described], self._formats)).resolve(form, own)
         if isinstance(route, Rejection):
@@ -142,7 +151,7 @@ class SubscriberPlanner:
         type_ = route.target
         assert type_ is not None
         if type_ not in self._planners:
-            self._planners[type_] = self._new_planner(self.types[type_], self.wanted[type_])
+            self._planners[type_] = self._new_planner(self.types[type_], self._reader_type(type_))
         plan = self._planners[type_].plan(InputSummary([form], described, channel=own))
         converter = plan.converters[form.id]
         lacking = sorted(() if isinstance(converter, Rejection) else converter.unfilled)
@@ -154,7 +163,7 @@ class SubscriberPlanner:
             )
         return plan, type_
 
-    def _new_planner(self, record: Record, wanted: Record | Format | None) -> ReadPlanner:
+    def _new_planner(self, record: Record, wanted: Record | ReaderType | None) -> ReadPlanner:
         """The planner for events as one of the subscriber's types, or, for the rest, as their own."""
         columns = record_to_arrow(record).append(PLACE if self.channel.is_live else PLACES)
         request = ReadRequest(Selection(columns, metadata_column=PLACE.name), errors=ErrorPolicy(self._options.mode))
@@ -165,7 +174,7 @@ class SubscriberPlanner:
     def _unfilled(self, type_: str, own: Format, form: Format) -> frozenset[str] | Rejection:
         """The fields of a type that events of a format leave null; or why they do not reach the type."""
         planner = ReadPlanner(
-            ReadRequest.of_type(self.wanted[type_], on_reject="drop"), Catalogue(self._own_formats, self._formats)
+            ReadRequest.of_type(self._reader_type(type_), on_reject="drop"), Catalogue(self._own_formats, self._formats)
         )
         converter = planner.plan(InputSummary([form], self._describe(form), channel=own)).converters[form.id]
         return converter if isinstance(converter, Rejection) else converter.unfilled

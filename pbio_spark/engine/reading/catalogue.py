@@ -122,7 +122,9 @@ class Catalogue:
         """
         return self._find(name, read, list(wanted), alike=False)[0]
 
-    def find_types(self, types: Iterable[Record | Format | str], read: Sequence[Format]) -> list[ReaderType]:
+    def find_types(
+        self, types: Iterable[Record | Format | ReaderType | str], read: Sequence[Format]
+    ) -> list[ReaderType]:
         """Record types, of which some are given as formats or by name. Raises what `find` raises.
 
         A type called `Load?` is called `Load` if a format is. Otherwise it gets the name of a format with the same
@@ -130,7 +132,9 @@ class Catalogue:
         """
         return [self._find_type(type_, read) for type_ in types]
 
-    def _find_type(self, type_: Record | Format | str, read: Sequence[Format]) -> ReaderType:
+    def _find_type(self, type_: Record | Format | ReaderType | str, read: Sequence[Format]) -> ReaderType:
+        if isinstance(type_, ReaderType):
+            return type_
         if isinstance(type_, Record):
             return ReaderType(self._settle_name(type_, read))
         form = type_ if isinstance(type_, Format) else self.find(type_, read)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, Literal, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeAlias
 
 import pyarrow as pa
 
@@ -20,6 +20,9 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arrow
 from pbio_spark.formats.transform_text import TransformText
+
+if TYPE_CHECKING:
+    from pbio_spark.engine.reading.catalogue import ReaderType
 
 PARAMETERS = "param"
 """The name by which programs know their parameter block."""
@@ -176,7 +179,7 @@ class ReadRequest:
 
     selection: Selection = field(default_factory=lambda: Selection(pa.schema([])))
     is_projection: bool = False
-    reader_types: tuple[Record | Format | str, ...] = ()
+    reader_types: tuple[Record | Format | ReaderType | str, ...] = ()
     policy: Policy = PAPER
     has_threshold: bool = False
     transforms: tuple[TransformText, ...] = ()
@@ -215,9 +218,9 @@ class ReadRequest:
         )
 
     @classmethod
-    def of_type(cls, type_: Record | Format, **attributes: Any) -> ReadRequest:
+    def of_type(cls, type_: Record | Format | ReaderType, **attributes: Any) -> ReadRequest:
         """The request for all fields of one record type."""
-        record = type_.record if isinstance(type_, Format) else type_
+        record = type_ if isinstance(type_, Record) else type_.record
         return cls(Selection(record_to_arrow(record)), reader_types=(type_,), **attributes)
 
 

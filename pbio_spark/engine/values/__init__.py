@@ -1,6 +1,6 @@
 """Python and JSON <-> Arrow: what a value means, whichever way it comes in or goes out.
 
-rules          the table: which values a column takes, and how JSON shows them
+rules          values -> a column, and how JSON shows them
 objects        instances of Python types -> dicts
 frames         data frames, structured arrays and streams -> tables
 object_columns a column of Python objects -> an array, in a type that holds them all

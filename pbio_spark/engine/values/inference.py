@@ -16,7 +16,8 @@ import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError, step_to_text
 from pbio_spark.engine.values.json_lines import JsonLine
-from pbio_spark.engine.values.rules import short, type_to_take
+from pbio_spark.engine.values.rules import type_to_take
+from pbio_spark.formats.arrow.value_rules import short
 
 MOST_FIELDS: Final = 5000
 """The most fields, nested ones included, of a type that is inferred. Beyond that, keys are data rather than names."""

@@ -24,8 +24,9 @@ import numpy as np
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError, step_to_text
-from pbio_spark.engine.values.rules import short, type_to_take
+from pbio_spark.engine.values.rules import type_to_take
 from pbio_spark.formats.arrow.schema import MAX_NESTING
+from pbio_spark.formats.arrow.value_rules import short
 
 FieldTypes: TypeAlias = Callable[[], Sequence[pa.DataType]]
 """Gives the types that a column has in the versions which it may be written as. That may read files."""

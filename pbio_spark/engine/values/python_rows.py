@@ -16,9 +16,7 @@ only, or text replaces it; other rows are returned.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator
-from datetime import UTC, date, datetime, timedelta
 from typing import Any, Final, TypeAlias
 
 import pyarrow as pa
@@ -31,9 +29,6 @@ Show: TypeAlias = Callable[[pa.Scalar], Any]
 
 _UNSHOWABLE: Final = (ArithmeticError, LookupError, ValueError, pa.ArrowException)
 """The errors of Arrow for a value that Python cannot represent, or not in the requested form."""
-
-_FAR: Final = re.compile(r"(-\d{4,5}|\d{5}|0000)(-.*)", re.ASCII | re.DOTALL)
-"""A date or a time of a year that Python lacks: the year, and the rest."""
 
 _DAYS: Final = range(-12687428, 11248738)
 """Days since 1970 whose years have up to five digits and 16 bits; Arrow prints others wrongly, or not at all."""
@@ -83,32 +78,6 @@ def time_to_text(value: pa.Scalar) -> str:
         return f"{value.value} {_unit(value.type)} since 1970-01-01"
     text: str = value.cast(pa.string()).as_py()
     return text.replace(" ", "T").replace("Z", "+00:00").replace(".000000", "")
-
-
-def text_to_time(text: str, type_: pa.DataType) -> date | datetime | int:
-    """The date, or the time in microseconds, that `time_to_text` or `isoformat` wrote; as Arrow's number if
-    Python has no such year. Raises ValueError.
-
-    >>> text_to_time("2026-01-31", pa.date32()), text_to_time("-0221-09-04", pa.date32())
-    (datetime.date(2026, 1, 31), -800000)
-    >>> text_to_time("10000-01-01T02:00:00+02:00", pa.timestamp("us", "UTC"))
-    253402300800000000
-    """
-    kind = date if pa.types.is_date(type_) else datetime
-    match = _FAR.fullmatch(text)
-    if match is None:
-        moment = kind.fromisoformat(text)
-        is_naive = isinstance(moment, datetime) and type_.tz is not None and moment.tzinfo is None
-        return moment.replace(tzinfo=UTC) if is_naive else moment  # type: ignore[call-arg]
-    eras, year = divmod(int(match[1]), 400)
-    near = kind.fromisoformat(f"{year + 2000}{match[2]}")  # the calendar is the same after 400 years
-    days = (eras - 5) * 146097
-    if not isinstance(near, datetime):
-        return (near - date(1970, 1, 1)).days + days
-    if near.tzinfo is not None and type_.tz is None:
-        raise ValueError(f"{text} has a time zone, and the field has none")
-    since = near.replace(tzinfo=near.tzinfo or UTC) - datetime(1970, 1, 1, tzinfo=UTC) + timedelta(days)
-    return since // timedelta(microseconds=1)
 
 
 def check_years(column: pa.Array, name: str) -> None:

@@ -13,6 +13,7 @@ from ecode.suggest import did_you_mean
 from ecode.types import Record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.json_scalars import to_json_scalar
 from pbio_spark.formats.merge import marks_to_pointers
 from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.record_json import record_to_json
@@ -90,8 +91,12 @@ def _option_to_string(name: str, value: Any, formats: list[Format]) -> str:
             return str(os.fspath(value))
         case Mapping() | list() | tuple():
             try:
+                if name.lower() == "defaults" and isinstance(value, Mapping):
+                    value = {path: to_json_scalar(default) for path, default in value.items()}
+                elif name.lower() in _OF_TYPES:
+                    value = _spell_defaults(value)
                 return json.dumps(value, default=lambda part: _option_to_string(name, part, formats))
-            except (TypeError, ValueError) as error:
+            except (TypeError, ValueError, RecursionError) as error:
                 raise PbioError(
                     "PBIO_BAD_OPTION",
                     f"option {name!r} cannot be written as JSON: {error}",
@@ -99,6 +104,18 @@ def _option_to_string(name: str, value: Any, formats: list[Format]) -> str:
                 ) from None
     reason = f"option {name!r} cannot be of type {type(value).__name__}"
     raise PbioError("PBIO_BAD_OPTION", reason, hint="give a string as described in docs/reference/options.md")
+
+
+def _spell_defaults(value: Any, key: object = None) -> Any:
+    """Make the defaults in some record types fit for JSON. Bytes in other places are IDs."""
+    match value:
+        case dict():
+            return {name: _spell_defaults(part, name) for name, part in value.items()}
+        case [str(type_), default] if key is not None:
+            return [type_, to_json_scalar(default)]
+        case list() | tuple():
+            return list(map(_spell_defaults, value))
+    return to_json_scalar(value) if key == "default" else value
 
 
 def _type_to_string(name: str, type_: RecordType, formats: list[Format]) -> str:
@@ -109,5 +126,6 @@ def _type_to_string(name: str, type_: RecordType, formats: list[Format]) -> str:
         formats += (form, *form.history)
         return form.id.hex()
     is_named = is_written and not isinstance(type_, Record)
-    record = type_to_format(type_).record if is_named else type_to_reader_type(type_)
-    return record_to_json(marks_to_pointers(record) if name.lower() == "readerformat" else record)
+    is_read = name.lower() == "readerformat"
+    record = type_to_format(type_).record if is_named else type_to_reader_type(type_, may_be_stored=not is_read)
+    return record_to_json(marks_to_pointers(record) if is_read else record)

@@ -26,6 +26,7 @@ from pbio_spark.base.quantities import parse_duration, parse_size
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.lookup3 import id_length
 from pbio_spark.formats.history import with_histories
+from pbio_spark.formats.json_scalars import to_json_scalar
 from pbio_spark.formats.machine import MACHINES, machine_named
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.formats.transform_text import TransformText, json_to_transform
@@ -304,9 +305,10 @@ def aliases(value: str) -> dict[str, str]:
 
 def scalars(value: str) -> dict[str, Default]:
     """a JSON object `{"column": number, string, true or false}`, nested columns with dots between"""
-    parsed = parse_json(value)
+    parsed = parse_json(value, exact=True)
     if not isinstance(parsed, dict):
         raise NotAValue("expected a JSON object")
+    parsed = {path: to_json_scalar(default) for path, default in parsed.items()}
     if not all(isinstance(default, bool | int | float | str) for default in parsed.values()):
         raise NotAValue("a default is a number, a string, true or false")
     return parsed

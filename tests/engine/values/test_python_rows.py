@@ -14,7 +14,8 @@ from hypothesis import strategies as st
 
 import pbio_spark
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.values.python_rows import batch_to_rows, check_years, sound_rows, text_to_time, time_to_text
+from pbio_spark.engine.values.python_rows import batch_to_rows, check_years, sound_rows, time_to_text
+from pbio_spark.formats.arrow.value_rules import text_to_time
 
 UTC_TIME = pa.timestamp("us", "UTC")
 FIRST, LAST = -62135596800000000, 253402300799999999

@@ -16,6 +16,7 @@ from dataclasses import dataclass, replace
 
 import pyarrow as pa
 
+from ecode.defaults import find_counted_bytes, stored_default
 from ecode.types import CHAR, Array, Basic, Field, Kind, Notes, Pointer, Ref, Struct, Type, references
 from pbio_spark.base.errors import PbioError, step_to_text
 from pbio_spark.engine.columns.decode.plan import Load, number_at, slot_at
@@ -40,6 +41,7 @@ from pbio_spark.engine.columns.encode.plan import (
     in_order,
     names_control,
 )
+from pbio_spark.formats.arrow.defaults import default_to_note
 from pbio_spark.formats.arrow.mapping import FieldRule, Mapped, map_written, refuse_written
 from pbio_spark.formats.arrow.schema import BINARY, check_expansion, shown
 from pbio_spark.formats.body.slots import slot_content
@@ -103,6 +105,13 @@ class _Place:
         return _Place(offset, self.struct, self.columns)
 
 
+def _has_own_count(array: Field, place: _Place) -> bool:
+    """Whether an array has a hidden count that neither a column nor another array decides."""
+    others = Struct("", tuple(field for field in place.struct.fields if field != array))
+    counts = (field.name for field in others.fields if find_counted_bytes(place.struct, field) == array)
+    return any(name not in place.columns and name not in others.controls for name in counts)
+
+
 class _Planner:
     def __init__(self, format_: Format, null_value: NullValue | None, is_complete: bool) -> None:
         self.format = format_
@@ -149,7 +158,10 @@ class _Planner:
                     assert isinstance(node, Items)
                     nodes.append(self._marks(struct, field.notes.null_items, node))
             elif field.name in controls:
-                continue
+                array = find_counted_bytes(struct, field)
+                if array is None or array.name in columns or not isinstance(text := stored_default(array), bytes):
+                    continue
+                part = self.images.number_to_bytes(self._integer(struct, field.name), len(text))
             elif bit is not None and field.notes.default is None and not self.is_complete:
                 at, value = self.nulls.bit_place(struct, bit)
                 blank[at] |= value
@@ -286,9 +298,10 @@ class _Planner:
         """The nodes and the blank of a field without a column."""
         if field.notes.default is not None:
             try:
-                return self._default(field.type, field.notes, place)
-            except ValueError:
-                reason = f"the field's default {field.notes.default!r} cannot be written as {field.type}"
+                return self._default(field, place)
+            except (ValueError, PbioError):
+                type_ = field.notes.logical or field.type
+                reason = f"the field's default {field.notes.default!r} cannot be written as {type_}"
                 raise PbioError("PBIO_BAD_VALUE", reason, field=where.text, hint="add the column") from None
         if isinstance(field.type, Ref):
             inner = self.format.record.struct(field.type.name)
@@ -314,20 +327,18 @@ class _Planner:
             )
         return [], null
 
-    def _default(self, type_: Type, notes: Notes, place: _Place) -> tuple[list[Node], bytes]:
-        """The default of a field; ValueError if the field cannot hold it."""
-        default = notes.default
-        if isinstance(type_, Basic) and type_.kind is not Kind.STRING:
-            number = dict(notes.symbols)[default] if isinstance(default, str) else default
-            return [], self.images.number_to_bytes(type_, number)
-        text = str(default).encode()
-        if 0 not in text:
-            match type_:
-                case Basic():
-                    return [Preset(slot_at(self.format, place.offset), text)], self._zeros(type_)
-                case Array(Basic(Kind.CHAR), (int(extent),)) if len(text) <= extent:
-                    return [], text.ljust(extent, b"\0")
-        raise ValueError(text)
+    def _default(self, field: Field, place: _Place) -> tuple[list[Node], bytes]:
+        """The default of a field; ValueError or PBIO_BAD_VALUE if the field cannot hold it."""
+        type_ = field.type
+        value = stored_default(field, default_to_note(field.notes.default, field))
+        if isinstance(type_, Basic) and not isinstance(value, bytes):
+            return [], self.images.number_to_bytes(type_, value)
+        if isinstance(value, bytes) and (field.notes.logical or "\0" not in str(field.notes.default)):
+            if type_ == Array(CHAR, (len(value),)):
+                return [], value
+            if isinstance(type_, Basic) or _has_own_count(field, place):
+                return [Preset(slot_at(self.format, place.offset), value)], self._zeros(type_)
+        raise ValueError(value)
 
     def _null_of(self, type_: Type, notes: Notes, column: int) -> bytes | None:
         """`null` for the field of a column; notes if `null_value` does not fit it."""

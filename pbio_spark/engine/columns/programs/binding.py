@@ -15,17 +15,17 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from ecode.defaults import Stored, find_counted_bytes, stored_default
 from ecode.semantics.arithmetic import plain
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.fitting import fitted
-from ecode.typed_to_numba.numbers import constant
+from ecode.typed_to_numba.numbers import byte_of, constant
 from ecode.types import (
     CHAR,
     INT64,
     STRING,
     Array,
     Basic,
-    Default,
     Field,
     Kind,
     Pointer,
@@ -79,7 +79,7 @@ class WireBinding(WireRecord):
         path = (*site.path, field.name)
         if not isinstance(site.found, Ref):
             # A missing structure is null, so the defaults of its fields do not apply.
-            return _missing(field.type, path, None if site.found is None else field.notes.default)
+            return _missing(field.type, path, None if site.found is None else stored_default(field))
         struct = self._structs[site.found.name]
         found = self.names.find(struct, field.name, path)
         if found is not None:
@@ -90,7 +90,10 @@ class WireBinding(WireRecord):
             count_field = struct.find(dim)
             assert count_field is not None
             return self._value(emitter, self._member(site, field, count_field))
-        return _missing(field.type, path, field.notes.default if dim is None else dim)
+        array = find_counted_bytes(self._wanted[site.wanted.name], field) if isinstance(site.wanted, Ref) else None
+        if dim is None and array is not None and isinstance(text := stored_default(array), bytes):
+            dim = len(text)
+        return _missing(field.type, path, stored_default(field) if dim is None else dim)
 
     def _member(self, parent: WireSite, wanted: Field, found: Field) -> WireSite:
         """Return the site at the offset of a stored field, before any null bit or slot is looked at."""
@@ -114,7 +117,7 @@ class WireBinding(WireRecord):
         """Step into the element of an array with a flat row-major index."""
         wanted = site.wanted.element if isinstance(site.wanted, Array) else array.element
         if not site.arrays:
-            return _missing(wanted, site.path)
+            return replace(_missing(wanted, site.path, site.default), address=index)  # an offset into the default
         if site.extents or len(site.arrays) > 1:
             address, is_stored = self._element_within(emitter, site, index)
         else:
@@ -182,6 +185,8 @@ class WireBinding(WireRecord):
         found = site.found
         wanted = plain(type_)
         assert wanted is not None
+        if isinstance(site.default, bytes):
+            return byte_of(self._address_of(emitter, site.default), len(site.default), site.address)
         if not isinstance(found, Basic):
             return _default(site.default, wanted)
         load = number_at(self.format, found, 0)
@@ -204,14 +209,9 @@ class WireBinding(WireRecord):
     def string(self, emitter: Emitter, site: WireSite) -> tuple[str, str]:
         """Return the address and the length of a default, of an array of characters or of a C string."""
         if site.found is None:
-            if not isinstance(site.default, str):
+            if not isinstance(site.default, bytes):
                 return "0", "0"
-            text = site.default.encode()
-            entry = next((name for name, known in self._texts.items() if known == text), None)
-            if entry is None:
-                entry = emitter.name("default_text")
-                self._texts[entry] = text
-            return emitter.entry(entry), str(len(text))
+            return self._address_of(emitter, site.default), str(len(site.default))
         if site.arrays:
             (extent,) = site.arrays[0].extents
             max_size = f"{extent} if {site.is_stored} else 0" if site.is_stored else extent
@@ -224,6 +224,13 @@ class WireBinding(WireRecord):
         size = emitter.temp(f"find_zero({self._start} + {slot}, {max_size})")
         self._trap_if(emitter, f"{slot} != 0 and {size} == {max_size}")
         return emitter.temp(f"{self._start} + {slot} if {slot} != 0 else 0"), size
+
+    def _address_of(self, emitter: Emitter, default: bytes) -> str:
+        entry = next((name for name, known in self._texts.items() if known == default), None)
+        if entry is None:
+            entry = emitter.name("default_text")
+            self._texts[entry] = default
+        return emitter.entry(entry)
 
     # Reconciling the stored type with the program's
 
@@ -353,7 +360,7 @@ class WireBinding(WireRecord):
         return GuardedAddress(address, is_stored)
 
 
-def _missing(wanted: Type, path: Path, default: Default = None) -> WireSite:
+def _missing(wanted: Type, path: Path, default: Stored = None) -> WireSite:
     """Return the site of a value that the format lacks."""
     return WireSite(wanted, found=None, address="0", struct="", struct_address="0", path=path, default=default)
 
@@ -380,5 +387,5 @@ def _is_readable(found: Type | None, wanted: Type | None) -> bool:
     return wanted.kind in (Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT)
 
 
-def _default(default: Default, wanted: Basic) -> str:
+def _default(default: Stored, wanted: Basic) -> str:
     return constant(default if isinstance(default, int | float) else 0, wanted)

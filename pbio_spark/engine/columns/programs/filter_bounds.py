@@ -12,6 +12,7 @@ import numpy as np
 
 import ecode
 from ecode.analysis.bounds import Bound, program_to_bounds
+from ecode.defaults import stored_default
 from ecode.semantics.arithmetic import limits
 from ecode.typed import FieldOf, Read, TypedProgram, static_path, walk
 from ecode.types import FLOAT32, Array, Basic, Kind, Record
@@ -82,10 +83,10 @@ def _find_input(record: Record, path: Path, wanted: Basic, format_: Format, name
     if field is None or any(step.found is not None and step.found.notes.null_bit is not None for step in outer):
         return None
     if found is None:
-        value = field.notes.default if len(steps) == len(path) else None
+        value = stored_default(field) if len(steps) == len(path) else None
         if name in struct_to_counts(struct):
             return None  # A missing count reads as the length of its array, which is not a constant.
-        if isinstance(value, str) or (value is not None and not _is_value_of(wanted, value)):
+        if isinstance(value, bytes) or (value is not None and not _is_value_of(wanted, value)):
             return None
         value = 0 if value is None else value
         return FilterInput(wanted, None, value=float(np.float32(value)) if wanted == FLOAT32 else value)

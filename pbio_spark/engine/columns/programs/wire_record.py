@@ -16,13 +16,13 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import NamedTuple, NoReturn
 
+from ecode.defaults import Stored
 from ecode.errors import TrapKind
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.types import (
     CHAR,
     UINT8,
     Basic,
-    Default,
     Record,
     Ref,
     Type,
@@ -88,7 +88,7 @@ class WireSite:
     is_present: str = ""
     arrays: tuple[StoredArray, ...] = ()
     extents: tuple[str, ...] = ()
-    default: Default = None
+    default: Stored = None
     marks: GuardedAddress | None = None
     load_guard: str = ""
 

@@ -24,6 +24,7 @@ from pbio_spark.engine.reading.request import BoundRequest, ReadRequest, records
 from pbio_spark.engine.reading.version_names import is_end
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
+from pbio_spark.formats.arrow.defaults import with_column_defaults
 from pbio_spark.formats.arrow.metadata import has_notes
 from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.formats_to_graph import carries_transforms
@@ -116,7 +117,8 @@ def _find_wanted(
 
 def _columns_to_type(columns: pa.Schema, request: ReadRequest) -> Record:
     """A program can fill a structure in place, but cannot make a pointer to one."""
-    return arrow_to_record(columns if request.transform is None else _in_place(columns), "columns")
+    record = arrow_to_record(columns if request.transform is None else _in_place(columns), "columns")
+    return with_column_defaults(record, columns)
 
 
 def _find_unwritten(request: ReadRequest, formats: Sequence[Format]) -> list[Record]:

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from ecode.types import Array, Basic, Default, Field, Kind, Pointer, Record, Struct, Type, references, referring_to
+from pbio_spark.formats.arrow.defaults import with_default
 
 
 def record_to_seen(record: Record, aliases: Mapping[str, str], defaults: Mapping[str, Default]) -> Record:
@@ -59,8 +60,11 @@ class _Seen:
         if struct is None or default is None:
             return
         for namesake in self._like(struct, path[-1]):
-            value = dict(namesake.notes.symbols).get(default, default) if isinstance(default, str) else default
-            self.structs[struct][namesake.name] = replace(namesake, notes=replace(namesake.notes, default=value))
+            field = replace(namesake, notes=replace(namesake.notes, default=default))
+            if isinstance(default, str):  # it may spell a time or a number
+                value_type = field.type.target if isinstance(field.type, Pointer) else field.type
+                field = replace(with_default(replace(field, type=value_type), default), type=field.type)
+            self.structs[struct][namesake.name] = field
 
     def _like(self, struct: str, name: str) -> tuple[Field, ...]:
         return Struct(struct, tuple(self.structs[struct].values())).like(name)

@@ -9,14 +9,15 @@ from dataclasses import dataclass
 from functools import partial
 
 import ecode
+from ecode.defaults import shown_default
 from ecode.typed import StringPointer, walk
-from ecode.types import Default, Record, Ref
+from ecode.types import Default, Record
 from morph.in_place import in_place
+from morph.units import record_to_fields
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.planning.input_type import record_to_seen
 from pbio_spark.engine.reading.request import PARAMETERS, STATE, BoundRequest
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.schema import check_expansion
 
 _EMPTY = re.compile(r"\s*\{(\s|/\*([^*]|\*(?!/))*\*/|//[^\n]*\n)*\}\s*")
 """A program of nothing but comments. There is at most one way to match a text: else each comment doubles the work."""
@@ -129,14 +130,8 @@ def _characters(program: ecode.Program) -> int:
 
 
 def _defaults(record: Record) -> dict[str, Default]:
-    """The defaults of a type's fields, structures in place included."""
-    defaults: dict[str, Default] = {}
-    waiting = [(record.structs[0], "")]
-    for struct, path in waiting:  # grows while it is walked
-        check_expansion(len(waiting) + len(defaults))
-        for f in struct.fields:
-            if f.notes.default is not None:
-                defaults[f"{path}{f.name}"] = f.notes.default
-            if isinstance(f.type, Ref):
-                waiting.append((record.struct(f.type.name), f"{path}{f.name}."))
-    return defaults
+    """The defaults of a type's fields at any depth."""
+    if all(field.notes.default is None for struct in record.structs for field in struct.fields):
+        return {}
+    fields = record_to_fields(record).items()
+    return {".".join(path): shown_default(field) for path, field in fields if field.notes.default is not None}

@@ -34,6 +34,7 @@ from ecode.caching import cached_property
 from ecode.types import Default, Record, Struct, references
 from morph import Key, Problem, Rejection, Transform
 from morph.chains.record_route import NamedProgram
+from morph.chains.unknown_names import default_unknown_names
 from morph.effects import Unwritten, effect_to_assignment
 from morph.grafts import Donor, graft
 from morph.history import History
@@ -134,7 +135,7 @@ class Router:
         programs.check_state(format_, request)
         shows_wanted_type = route.target is not None and programs.transform is None
         return replace(
-            route,
+            route if wanted is None else default_unknown_names(route, wanted),
             filter=programs.filter,
             transform=programs.transform,
             seen=programs.seen,

@@ -7,9 +7,11 @@ Structures are nested elements, arrays repeated ones; in an array of arrays, the
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
+from ecode.defaults import shown_default
 from ecode.suggest import did_you_mean
 from ecode.types import Array, Basic, Field, Kind, Pointer, Record, Type
 from pbio_spark.base.errors import PbioError
@@ -181,7 +183,14 @@ def _group(columns: tuple[Mapped, ...], *, is_pair: bool = False) -> ElementGrou
 
 def _member(node: Mapped) -> FieldPlan:
     assert node.field is not None
-    default = node.notes.default
+    default = shown_default(node.field)
+    if default is not None and node.notes.logical:
+        import pyarrow as pa
+
+        from pbio_spark.formats.arrow.defaults import default_to_value
+
+        with suppress(PbioError):  # only an event that lacks the field is refused
+            default = pa.scalar(default_to_value(default, node.arrow), node.arrow).as_py()
     can_be_null = node.notes.null_bit is not None or _is_behind(node.field)
     return FieldPlan(_part(node), not can_be_null and default is None, default)
 

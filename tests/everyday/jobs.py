@@ -1,4 +1,4 @@
-"""Everyday jobs that are right, as a user of Spark writes them. `NAMED` name their version, and `UNNAMED` do not."""
+"""Everyday jobs that are right, as a user of Spark writes them. `UNNAMED` leave a version or a unit unstated."""
 
 from collections.abc import Callable
 from typing import NamedTuple
@@ -119,7 +119,6 @@ NAMED = {
     "save a renamed column": Job(lambda run: run.save(run.read(6).withColumnRenamed("cust", "customer"))),
     "save filled nulls": Job(lambda run: run.save(run.read(6).fillna({"coupon": 0}))),
     "save a flattened struct": Job(lambda run: run.save(run.read(6).select("id", "place.*"))),
-    "save averages": Job(lambda run: run.save(average_by_customer(run.read(6)))),
     "save counts by a member": Job(lambda run: run.save(run.read(6).groupBy("status").count())),
     "refresh sums": Job(refresh_twice),
     "append two columns": Job(append_twice, [{"id": o["id"], "price": o["price"]} for o in orders(2, [1, 2, 5, 6])]),
@@ -139,6 +138,7 @@ UNNAMED = {
     "select old and new fields": Job(lambda run: run.read().select("dollars", "weight", "coupon")),
     "count by a member": Job(lambda run: run.read().groupBy("status").count()),
     "aggregate undeclared versions": Job(lambda run: sum_by_customer(run.read(None, "undeclared"), "weight")),
+    "save averages": Job(lambda run: run.save(average_by_customer(run.read(6)))),
     "save sums": Job(lambda run: run.save(sum_by_customer(run.read(), "dollars"))),
     "save sums by an alias": Job(lambda run: run.save(run.read().groupBy(sf.col("cust").alias("who")).sum("dollars"))),
     "save some columns": Job(lambda run: run.save(run.read().select("id", "dollars", "coupon"))),

@@ -23,7 +23,7 @@ import msgspec
 import pyarrow as pa
 
 from ecode.types import Record
-from morph.units import Path
+from morph.units import NO_UNITS, Path
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.metadata import NOTE_KEYS, SPARK_KEY, metadata_to_notes, notes_to_metadata
 from pbio_spark.formats.arrow.schema import record_to_arrow
@@ -50,6 +50,8 @@ FIXED_KEY: Final = b"pbio.fixed"
 """Marks a tag whose version the reader has named by its number, ID or type."""
 VARYING_KEY: Final = b"pbio.varying"
 """A JSON list of the columns of the read that need their history. Each column has it, since a job may keep any one."""
+UNITS_KEY: Final = b"pbio.units"
+"""A JSON object with the units of the read's columns, in each column that lacks the history, which has them too."""
 _TRUST_KEY: Final = b"pbio.trust"
 """Set inside a write, by the entry that knows where its rows come from."""
 MOST_CARRIED = 48 << 10
@@ -95,6 +97,11 @@ def with_tags(
     history = pack_formats(form for newest in dict.fromkeys(tagged.values()) for form in (newest, *newest.history))
     for name in (names[0], names[-1], names[len(names) // 2])[: MOST_CARRIED // len(history)]:
         metadata[name][HISTORY_KEY] = history
+    units = {column.name: unit for column in schema if (unit := metadata_to_notes(column).units)}
+    if units and len(names) * len(text := json.dumps(units)) <= MOST_CARRIED:
+        for keys in metadata.values():
+            if HISTORY_KEY not in keys:
+                keys[UNITS_KEY] = text
     return pa.schema((_with_metadata(column, metadata.get(column.name, {})) for column in schema), schema.metadata)
 
 
@@ -194,6 +201,19 @@ def need_history(schema: pa.Schema) -> bool:
         return any(not names.isdisjoint(msgspec.json.decode(text, type=list[str])) for text in lists)
     except msgspec.DecodeError:
         return True
+
+
+def find_read_units(schema: pa.Schema) -> dict[Path, str]:
+    """The units of all columns of the reads that the tagged columns come from, also of those that a job has dropped."""
+    units: dict[Path, str] = {}
+    for text in dict.fromkeys(_read_metadata(column, UNITS_KEY) for column in schema):
+        with suppress(msgspec.DecodeError):
+            units |= {(name,): unit for name, unit in msgspec.json.decode(text, type=dict[str, str]).items()}
+    tags = set(map(_read_tag, schema))
+    for form in list_carried(schema):
+        if form.id in tags:
+            units.update(NO_UNITS.stated_by(form.record).wanted)
+    return units
 
 
 def list_carried(columns: Iterable[pa.Field]) -> list[Format]:

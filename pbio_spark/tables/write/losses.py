@@ -9,14 +9,20 @@ Say that `order@2` renames `dollars`. These writes to a new folder store a plain
     all fields, with dollars cast to an integer     any version, or none    the history, since they are still orders
 
 An overwrite of the orders themselves loses their history, whatever the rows are.
+
+`find_lost_unit` concerns a single column: `avg(weight) AS weight` keeps the name of a column, but not its unit.
 """
 
 from __future__ import annotations
 
-from ecode.types import Record
+import pyarrow as pa
+
+from ecode.types import FLOAT64, Field, Notes, Record
+from morph.units import NO_UNITS
 from morph.versions import Version
 from pbio_spark.base.doubts import Doubt
-from pbio_spark.formats.arrow.tags import are_fixed, had_steps, need_history
+from pbio_spark.formats.arrow.tags import are_fixed, find_read_units, had_steps, list_tags, need_history
+from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.spellings import DEFAULT_NAME, with_name
 from pbio_spark.tables.write.candidates import Candidates
@@ -54,6 +60,37 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
             "a file of their version as writeFormat"
         )
         return Doubt("PBIO_HISTORY_LOST", reason, hint)
+    return None
+
+
+def find_lost_unit(schema: pa.Schema, stored: Record, target: WriteTarget) -> Doubt | None:
+    """A computed column has the name of one that was read with a unit, and neither it nor the target states a unit.
+
+    Args:
+        stored: the type as which the rows are written.
+    """
+    tagged = dict(list_tags(schema))
+    if len(tagged) in (0, len(schema)):
+        return None
+    records = (stored, *(form.record for form in target.remaining if form.name == stored.name))
+    stated = {path for record in records for path, _ in NO_UNITS.stated_by(record).wanted}
+    numbers = {
+        path: Field(path[-1], FLOAT64, Notes(units=unit))
+        for path, unit in find_read_units(schema).items()
+        if path[:1] not in tagged and path not in stated
+    }
+    if not numbers:
+        return None
+    corrected = with_units(columns_to_record(schema, stored.name), numbers)
+    for path, unit in NO_UNITS.stated_by(corrected).wanted:
+        if path in numbers:
+            column = ".".join(path)
+            reason = f"the column {column!r} was read in {unit}, but is computed anew and written without a unit"
+            hint = (
+                f"if its values are still in {unit}, give writeFormat={record_to_json(corrected)} and nulls=mask; "
+                "or give the column another name"
+            )
+            return Doubt("PBIO_HISTORY_LOST", reason, hint, column, is_new=True)
     return None
 
 

@@ -41,6 +41,7 @@ from pbio_spark.tables.write.copies import (
     tags_to_origin,
 )
 from pbio_spark.tables.write.doubts import check_stored_variants, suggest_version
+from pbio_spark.tables.write.losses import find_lost_unit
 from pbio_spark.tables.write.numbers import find_number_doubt
 from pbio_spark.tables.write.placement import Placement
 from pbio_spark.tables.write.precedence import apply_rules
@@ -181,7 +182,8 @@ class _TaggedWrite:
         format_ = self._to_format(placement)
         conversion = None if is_named else self._doubt_conversion(format_)
         doubt = conversion or find_number_doubt(self._options, self._schema, placement, format_, self._target)
-        return doubt or placement.new_doubt or self._doubt_tags(placement, is_named=is_named)
+        doubt = doubt or placement.new_doubt or self._doubt_tags(placement, is_named=is_named)
+        return doubt if doubt or is_named else find_lost_unit(self._schema, format_.record, self._target)
 
     def _doubt_tags(self, placement: Placement, *, is_named: bool) -> Doubt | None:
         """The rows may have another meaning where they are stored, by a change that the rules have let pass."""

@@ -49,6 +49,7 @@ GO_ON = (
     "everything before this offset is valid; to continue after the corruption, set resync=true and mode=DROPMALFORMED "
     "or PERMISSIVE in a batch, or use `pbio cat --skip-bad`; or have the file sent again"
 )
+NO_DATA_HINT = "or, if the file is no data, remove it or have it sent again, or give ignoreCorruptFiles=true to skip it"
 _TAIL = "everything before this offset is valid; truncatedTail=ignore reads only that"
 LONGEST_HEAD = 20
 """Bytes of the longest head of an item, including the ID at the start of a record."""
@@ -239,7 +240,7 @@ class Scanner:
             reason, hint = _what_it_is(self.window.read(0, LONGEST_HEAD), self.window.name)
             if (kind := archive_of(self.window)) is not None:
                 reason, hint = f"this is an archive ({kind})", UNPACK
-            raise PbioError("PBIO_NOT_FFS", reason, file=self.window.name, offset=0, hint=hint)
+            raise PbioError("PBIO_NOT_FFS", reason, file=self.window.name, offset=0, hint=f"{hint}; {NO_DATA_HINT}")
         if len(head) < len(MAGIC):
             self._end_early(0, len(MAGIC), size)
         self.offset = len(MAGIC)

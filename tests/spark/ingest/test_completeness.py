@@ -138,3 +138,12 @@ def test_old_files_that_were_read_or_have_no_wanted_record_are_no_doubt(job):
     for name, content in (old | {"moved.ffs.gz": gzip.compress(data)}).items():
         upload(job.folder / name, content, days=30)
     assert job.run(formatName="truck", ignoreCorruptFiles=True) == []
+
+
+@pytest.mark.parametrize("page", [b"<html>502</html>", b'{"error": 403}', b"Bad Gateway", bytes(512)], ids=len)
+def test_the_hint_for_an_upload_that_is_no_data_lets_a_stream_go_on(job, page):
+    job.land(TRUCK, *rows(2))
+    upload(path := job.folder / "page.ffs", page)
+    assert job.run(**refuse(job, "PBIO_NOT_FFS")[-1]) == rows(2)
+    write(path, 3)
+    assert job.run() == rows(3)

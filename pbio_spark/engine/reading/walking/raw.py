@@ -28,7 +28,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CStruct
 from pbio_spark.storage.archives import UNPACK
 from pbio_spark.wire import MAGIC, TruncatedError
-from pbio_spark.wire.container import archive_of, truncated_frame
+from pbio_spark.wire.container import NO_DATA_HINT, archive_of, truncated_frame
 from pbio_spark.wire.header import header_to_bytes
 from pbio_spark.wire.holes import skip_padding
 from pbio_spark.wire.window import Window
@@ -83,7 +83,7 @@ class FileHeader:
         faults += [f"{name} is {values[name]}" for name in ("skipBytes", "recordCount") if values.get(name, 0) < 0]
         if faults:
             reason = f"the file does not begin with a valid {self.name}: {faults[0]}"
-            raise PbioError("PBIO_NOT_FFS", reason, file=file, hint=SIZE_HINT)
+            raise PbioError("PBIO_NOT_FFS", reason, file=file, hint=f"{SIZE_HINT}; {NO_DATA_HINT}")
         return values
 
 

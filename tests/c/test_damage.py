@@ -111,6 +111,10 @@ def test_without_a_checksum_text_and_a_wrong_length_cost_no_other_record(read, c
     assert read(data, **FRAMED, mode="DROPMALFORMED") == [0, *range(2, 40)]
     read(data, **FRAMED | {"cStruct": {"FIX": "tail"}})
     assert "offset 32 covers sound ones" in caplog.text
+    strict = FRAMED | {"cStruct": {"FIX": "tail"}, "strict": "all"}
+    with pytest.raises(pb.PbioError, match=r"PBIO_BAD_ITEM(?s:.*)mode=DROPMALFORMED"):
+        read(data, **strict)
+    assert read(data, **strict, mode="DROPMALFORMED") == [0, 1, *range(18, 40)]
 
 
 def test_records_of_one_size_keep_their_places_in_flash(read, caplog):

@@ -91,13 +91,23 @@ def open_chunker(
         return Chunker(source, part.name, plan.formats, store, plan.limits, plan.walk, resumption), part
     if isinstance(chunker, FrameChunker):
         chunker.is_split = plan.errors.tail == "planned"
-        if plan.strict != "silent" and not plan.wording.is_stream:
-            chunker.report = partial(report_doubt, strict=plan.strict, place=part.name)
+        _watch_frames(plan, part, chunker)
     elif isinstance(chunker, RawChunker) and plan.errors.tail == "error" and plan.errors.mode == "FAILFAST":
         chunker.check_length(part.end)
     if isinstance(chunker, RawChunker) and part.start == 0:
         _check_record_size(plan, part, source, chunker)
     return chunker, part if part.raw is chunker.layout else replace(part, raw=chunker.layout)
+
+
+def _watch_frames(plan: ReadPlan, part: FilePart, chunker: FrameChunker) -> None:
+    """Have the walk report the records that it passes over. A stream's planner checks the count itself."""
+    if plan.strict == "silent":
+        return
+    report = partial(report_doubt, strict=plan.strict, place=part.name)
+    if not plan.wording.is_stream:
+        chunker.report_count = report
+    if plan.errors.mode != "DROPMALFORMED" and not plan.errors.ignore_corrupt_files:
+        chunker.report_carrier = report
 
 
 def _check_record_size(plan: ReadPlan, part: FilePart, source: BinaryIO, chunker: RawChunker) -> None:

@@ -86,7 +86,7 @@ def advance(
     chunker = open_chunker(known.values())
     doubts: list[Doubt] = []
     if isinstance(chunker, FrameChunker):
-        chunker.report = doubts.append
+        chunker.report_count = doubts.append
         chunker.is_growing = time.time() - file.modified < ABANDONED
     used, to = set[int](), start
     damage: PbioError | None = None

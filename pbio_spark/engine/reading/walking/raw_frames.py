@@ -5,7 +5,6 @@ Bytes between records are entries of their own, of the format `JUNK`, so that th
 
 from __future__ import annotations
 
-import logging
 import os
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -18,7 +17,7 @@ import numpy as np
 from ecode.caching import cached_property
 from ecode.native import Table
 from ecode.native.table import address_of
-from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import FIRST_WINDOW, JUNK, Chunk, read_into
@@ -43,8 +42,6 @@ NUMBER, POINTS, LEAST, MOST, CARRIER = (FILE_HEADER + 8 * place for place in ran
 TABLES, CLEARED = 2 * SCRATCH, 1024
 """The place there of a checksum's tables; without one, of so many lengths that covered no records."""
 
-log = logging.getLogger("pbio_spark.source")
-
 TABLE = (
     *("position", "is_lost", "count", "data", "length", "left", "stop", "sure", "is_growing", "step", "scratch"),
     *("positions", "ends", "formats", "are_valid"),
@@ -68,14 +65,19 @@ class FrameChunker:
     Attributes:
         is_split: whether another reader begins at the end of the part, which must then be the end of a record.
         is_growing: whether the rest of a last record may still be written, so that no records are looked for in it.
-        report: gets the doubt about records after those that the file's header counts, when a walk reaches them.
+        report_count: gets the doubt about records after those that the file's header counts.
+        report_carrier: gets the doubt about the first record whose length covers others; by default, it warns.
     """
 
     def __init__(self, source: BinaryIO, name: str, layout: RawLayout, limits: BatchLimits) -> None:
         self.formats = list(layout.formats)
         self.is_split = self.is_growing = self._has_warned = False
-        self.report: Callable[[Doubt], None] = lambda doubt: None
+        self.report_count: Callable[[Doubt], None] = lambda doubt: None
+        self.report_carrier: Callable[[Doubt], None] = self._warn
         self._source, self._name, self.layout, self._limits = source, name, layout, limits
+
+    def _warn(self, doubt: Doubt) -> None:
+        report_doubt(replace(doubt, is_advice=True), strict=False, place=self._name)
 
     @cached_property
     def _layout(self) -> RawLayout:
@@ -108,7 +110,7 @@ class FrameChunker:
         if is_complete and end == size and (doubt := layout.doubt_count(source, start)):
             uncounted = self._walk(start, size, size, None)
             if any((chunk.formats >= 0).any() for chunk in uncounted):
-                self.report(doubt)
+                self.report_count(doubt)
         if end and not is_complete and (start != end or (layout.records is not None and end == size)):
             reason = f"the file ends inside a record, after {end - start} of its bytes"
             reason = reason if start < end else f"the file ends before record {ordinal}, which its header announces"
@@ -173,11 +175,16 @@ class FrameChunker:
             most = None if most is None else most - count
             if (carrier := int(scratch[CARRIER // 8])) and not self._has_warned:
                 self._has_warned = True
-                message = "%s: the record at offset %d covers sound ones; unless it carries them, its length is corrupt"
-                log.warning(f"{message}, which cChecksum can tell", self._name, offset + carrier - 1)
+                self.report_carrier(_doubt_carrier(offset + carrier - 1))
             if count:
                 places = positions[:count], positions[:count] + address_of(buffer), ends[:count]
                 yield Chunk(buffer[:length], offset, *places, formats[:count], are_valid[:count], 0)
+
+
+def _doubt_carrier(offset: int) -> Doubt:
+    reason = f"the record at offset {offset} covers sound ones; unless it carries them, its length is corrupt"
+    hint = "cChecksum can tell which; or give mode=DROPMALFORMED to go on without the covered records"
+    return Doubt("PBIO_BAD_ITEM", reason, hint, is_new=True)
 
 
 def sample_lengths(source: BinaryIO, layout: RawLayout, start: int, end: int | None, size: int) -> set[tuple[int, int]]:

@@ -349,7 +349,7 @@ class Channel:
         last, is_known = None, False
         if name is not None:
             subscribers.check_given(name)
-            expired = reinstate(space.folder, space.history, {self.id}, name)
+            expired = reinstate(space.folder, space.history, {self.id}, name, options.loss_policy)
             is_known = subscribers.read(space.folder, self.id, name) is not None
             if modulator is not None or not is_known:
                 last = find_last_position(space.folder, space.history, self.id, name, expired)

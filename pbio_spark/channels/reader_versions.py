@@ -42,6 +42,7 @@ from pbio_spark.channels.derive.doubts import list_lost, name_versions, spell_ha
 from pbio_spark.channels.derive.modulator import Modulator
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.presence import subscribers
+from pbio_spark.channels.presence.missed import LossPolicy
 from pbio_spark.channels.presence.retired import reinstate
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.subscribe.consumer import Handlers
@@ -89,7 +90,9 @@ def pin_version(channel: Channel, subscriber: str | None = None, filter_: str | 
     """Returns a handle whose subscriptions all get the version that one would get now, and that version."""
     store = channel.space.formats
     if subscriber is not None:
-        reinstate(channel.space.folder, channel.space.history, {channel.id}, subscriber)
+        reinstate(
+            channel.space.folder, channel.space.history, {channel.id}, subscriber, LossPolicy(channel.space.strict)
+        )
     version = as_seen(channel, subscriber, filter_).format
     pinned = copy(channel)
     pinned.binding = replace(channel.binding, version=version, is_named=True, is_superseded=True)

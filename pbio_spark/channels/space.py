@@ -109,7 +109,7 @@ class ChannelSpace:
         self._deriver = Deriver(formats, self.source)
         self._control = Control(self.history, formats, self._deriver, self._info, strict)
         self._announce = partial(_announce, folder, space, tcp)
-        self.publisher = Publisher(folder, self.history, formats, self._deriver, on_write=self._announce)
+        self.publisher = Publisher(folder, self.history, formats, self._deriver, on_write=self._announce, strict=strict)
         self._through = ConcentratorPublisher(self.publisher, self.preparer, space, concentrator, concentrator_timeout)
         self._live: LiveSource | None = None
         self._evolutions: set[tuple[int, str]] = set()

@@ -31,7 +31,7 @@ class _Writer:
     def __init__(self, path: str, options: Options, schema: pa.Schema, overwrite: bool) -> None:
         if overwrite:
             raise refusal("OutputMode").at(file=path)
-        self._path, self._schema, self._fail_on_loss = path, schema, options.fail_on_data_loss
+        self._path, self._schema, self._options = path, schema, options
         self._job = plan_batch(path, options, mark_as_untouched(schema, is_from_spark=True))
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> BatchMessage:
@@ -49,7 +49,7 @@ class _Writer:
 
     def commit(self, messages: Sequence[WriterCommitMessage | None], batch_id: int | None = None) -> None:
         if staged := [message for message in messages if isinstance(message, BatchMessage)]:
-            commit_batch(self._path, staged, fail_on_loss=self._fail_on_loss)
+            commit_batch(self._path, staged, self._options)
             self._job.placement.warn(self._path)
 
     def abort(self, messages: Sequence[WriterCommitMessage | None], batch_id: int | None = None) -> None:

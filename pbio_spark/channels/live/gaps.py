@@ -63,4 +63,7 @@ class GapReporter:
         if self._consumer.options.fail_on_loss and may_raise and not self._node.is_expelled(gap.source):
             hint = "reading again continues after the gap; with on_gap= or fail_on_loss=False it is no error"
             raise PbioError("PBIO_EVENTS_GONE", message, file=self._consumer.folder.root, hint=hint)
-        log.warning("%s", message)
+        if may_raise:
+            self._consumer.options.loss_policy.report(message)
+        else:
+            log.warning("%s", message)

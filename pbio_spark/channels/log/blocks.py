@@ -23,10 +23,27 @@ from pbio_spark.channels.log.base import Remnant
 from pbio_spark.channels.log.folds import Fold
 
 
+class _Made(Struct, array_like=True):
+    """The first numbers of `Made`, which decode faster than all."""
+
+    channel: int
+    version: int
+    seen: int
+    made: int
+    trapped: int
+
+
 class _Data(Struct):
     files: list[DataFile]
     groups: StoredGroups | None = None
     lost: Raw = Raw()
+    refused: Raw = Raw()
+    made: tuple[_Made, ...] = ()
+
+    @property
+    def has_losses(self) -> bool:
+        """Whether a derived channel lacks events of the commit."""
+        return bool(self.lost or self.refused or any(made.trapped for made in self.made))
 
 
 class _Commit(Struct):
@@ -127,7 +144,7 @@ def _block(fold: Fold | Remnant, space: str) -> FoldBlock:
         if made.data is None:
             if made.create or made.drop:
                 alone.append(version)
-        elif (groups := made.data.groups) is None or groups.sequences or groups.event_times or made.data.lost:
+        elif (groups := made.data.groups) is None or groups.sequences or groups.event_times or made.data.has_losses:
             alone.append(version)
         else:
             own = groups.rows(sizes_of(made.data.files), version)

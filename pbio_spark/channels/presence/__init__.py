@@ -3,6 +3,7 @@
 subscribers  named subscribers: their positions, and when they were last present
 expiry       which named subscribers are still present
 health       how far they lag, and what they have lost
+missed       the doubt about events that a reader misses
 retired      expired subscribers, which may return
 returning    where a name goes on with other code
 running      whether a process runs a named subscriber

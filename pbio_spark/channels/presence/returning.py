@@ -13,6 +13,7 @@ from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
+from pbio_spark.channels.presence.missed import LossPolicy
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.wire.resync import numbered
 
@@ -50,8 +51,10 @@ def _in_parent(history: CommitHistory, parent: int, subscriber: Subscriber) -> P
     return Position(version + 1 if is_finished else version)
 
 
-def warn_of_missed(history: CommitHistory, parent: ChannelInfo, name: str, start: Position, end: int, why: str) -> None:
-    """Warn if a subscriber misses events of a channel, from a position to before the commit `end`."""
+def report_missed(
+    history: CommitHistory, parent: ChannelInfo, name: str, start: Position, end: int, why: str, policy: LossPolicy
+) -> None:
+    """Report the events of a channel that a subscriber misses, from a position to before the commit `end`."""
     reader = Subscriber(parent.id, name, start, seen=0, expires_after=1)
     count = subscribers.count_unread(history, reader, 0, end).total()
     at_cut = history.channels_at_cut().get(parent.id)
@@ -61,8 +64,8 @@ def warn_of_missed(history: CommitHistory, parent: ChannelInfo, name: str, start
         missed = numbered(count, "event")
     else:
         return
-    message = "the subscriber %r misses %s of %r from %s on, which came before its present code: %s"
-    log.warning(message, name, missed, parent.name, start, why)
+    events = f"{missed} of {parent.name!r} from {start} on"
+    policy.report(f"the subscriber {name!r} misses {events}, which came before its present code: {why}")
 
 
 def warn_of_backlog(history: CommitHistory, channel: int, name: str, position: Position) -> None:

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit import Data, Transaction
@@ -73,6 +74,7 @@ def next_transaction(
     fail_on_loss: bool,
     is_gapless: bool,
     after: int | None,
+    strict: Strict | None,
 ) -> Transaction | None:
     """The transaction that commits a batch; None if the same batch has been published. Raises PBIO_OTHER_BATCH.
 
@@ -97,14 +99,12 @@ def next_transaction(
     )
     # A batch without new events makes no commit, so its repeat also has an unused number.
     if is_unused and not is_gapless and (lost := count_new()):
-        log.warning(
-            "batch %d of %r was never published, but is dropped with %s, since its number is below the last one, %d; "
-            "publish it with a higher number, or under another application's name",
-            number,
-            application[:80],
-            numbered(lost, "event"),
-            last,
+        reason = (
+            f"batch {number} of {application[:80]!r} was never published, but is dropped with "
+            f"{numbered(lost, 'event')}, since its number is below the last one, {last}"
         )
+        hint = "publish it with a higher number, or under another application's name"
+        report_doubt(Doubt("PBIO_OTHER_BATCH", reason, hint, is_new=True, is_advice=not fail_on_loss), strict, log=log)
     is_known = not is_gapless if published is None else published.contents in (None, contents)
     if not is_known and published is not None and data is not None:
         is_known = published.contents == recount(history.all_groups(data))

@@ -21,6 +21,7 @@ from dataclasses import dataclass
 from typing import TypeAlias, TypeVar
 
 from ecode.caching import cached_property
+from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import LONGEST_TURN, Transaction, Turn
 from pbio_spark.channels.commits.contents import Contents
@@ -70,6 +71,7 @@ class Publisher:
         deriver: makes the events of derived channels.
         has_timer: whether it runs `period` for producers that have fallen quiet, as long as it exists.
         on_write: is called after a commit in which code has written to a shared block.
+        strict: that of the space.
     """
 
     folder: Folder
@@ -78,6 +80,7 @@ class Publisher:
     deriver: Deriver
     has_timer: bool = True
     on_write: Callable[[], object] | None = None
+    strict: Strict | None = None
 
     def publish(
         self,
@@ -125,6 +128,7 @@ class Publisher:
                         fail_on_loss=fail_on_loss,
                         is_gapless=is_gapless,
                         after=after,
+                        strict=self.strict,
                     )
                 except PbioError as error:
                     if error.code == "PBIO_OTHER_BATCH":

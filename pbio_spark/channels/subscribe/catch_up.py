@@ -7,7 +7,6 @@ therefore one in the parent, so a subscriber that is killed while it catches up 
 from __future__ import annotations
 
 import io
-import logging
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import pairwise
@@ -26,7 +25,7 @@ from pbio_spark.channels.derive.step import EventSlice, Tally
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
-from pbio_spark.channels.presence.returning import GONE, warn_of_missed
+from pbio_spark.channels.presence.returning import GONE, report_missed
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.reading import EventRange, Extent, FileRange, read_stretch
@@ -36,12 +35,11 @@ from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.resync import numbered
 
-log = logging.getLogger("pbio_spark.channels")
-
 
 def plan_catch_up(consumer: Consumer, name: str, deriver: Deriver) -> CatchUp | None:
-    """What a named subscriber has yet to read of its channel's parent. Warns of the events that it cannot get."""
+    """What a named subscriber has yet to read of its channel's parent. Reports the events that it cannot get."""
     history = consumer.history
+    policy = consumer.options.loss_policy
     stored = subscribers.read(consumer.folder, consumer.channel.id, name)
     child = history.channel(consumer.channel.id)
     if stored is None or not stored.is_catching_up or child is None or (code := child.derivation) is None:
@@ -51,14 +49,16 @@ def plan_catch_up(consumer: Consumer, name: str, deriver: Deriver) -> CatchUp | 
     # The backlog is older than any change of the code or its parameters, so it gets those of the beginning.
     first = getattr(history.entry(child.id), "change", None)
     if not isinstance(first, Create) or (making(first.derivation), first.format) != (making(code), child.format):
-        warn_of_missed(history, parent, name, stored.position, child.id, "its code was replaced before they were read")
+        report_missed(
+            history, parent, name, stored.position, child.id, "its code was replaced before they were read", policy
+        )
         return None
     if code.is_ordered or code.writes or code.services:
         why = "code that has state or calls services runs only at the sources"
-        warn_of_missed(history, parent, name, stored.position, child.id, why)
+        report_missed(history, parent, name, stored.position, child.id, why, policy)
         return None
     if stored.position < parent.gone:
-        warn_of_missed(history, parent, name, stored.position, min(parent.first, child.id), GONE)
+        report_missed(history, parent, name, stored.position, min(parent.first, child.id), GONE, policy)
     child = replace(child, derivation=first.derivation, version=child.id)
     return CatchUp(consumer, parent, child, max(stored.position, parent.gone), deriver)
 
@@ -89,7 +89,7 @@ class CatchUp:
         return replace(piece, group=replace(piece.group, derivation=self._version, sequence=None, sequences=None))
 
     def read(self, files: DataFiles, plan: ReadPlan, piece: EventRange) -> Iterator[pa.RecordBatch]:
-        """What the code makes of a piece, as from `DataFiles.read`. Events on which it fails are a warning."""
+        """What the code makes of a piece, as from `DataFiles.read`. Events on which it fails are a doubt."""
         names = {self.parent.id: self.parent.name}
         if (items := files.read_bytes(FileRange.of([piece], names))) is None:
             return
@@ -100,12 +100,17 @@ class CatchUp:
         ordinals = np.arange(piece.first, piece.stop) - group.ordinal
         events = EventSlice(Encoded(pa.py_buffer(items), np.array(offsets, np.int64)), ordinals)
         for kept, made in self._derive(piece, events, tally):
+            self._report_traps(piece, tally, warns=False)  # A strict subscriber must not get past them.
             data = io.BytesIO(b"".join((MAGIC, made.buffer)))
             stretch = FileRange.of(_split_into_runs(piece, kept + group.ordinal, made.offsets + len(MAGIC)), names)
             yield from read_stretch(plan, stretch, data, self._consumer.folder.path(piece.path))
+        self._report_traps(piece, tally, warns=True)
+
+    def _report_traps(self, piece: EventRange, tally: Tally, *, warns: bool) -> None:
         if tally.trapped:
-            message = "the subscriber %r misses %s of commit %d, on which its code fails; the first: %s"
-            log.warning(message, self._consumer.name, numbered(tally.trapped, "event"), piece.version, tally.reason)
+            missed = f"{numbered(tally.trapped, 'event')} of commit {piece.version}, on which its code fails"
+            reason = f"the subscriber {self._consumer.name!r} misses {missed}; the first: {tally.reason}"
+            self._consumer.options.loss_policy.report(reason, warns=warns)
 
     def _derive(self, piece: EventRange, events: EventSlice, tally: Tally) -> Iterator[tuple[Int64s, Encoded]]:
         """The ordinals of the events that pass, and what has become of them."""

@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Literal
 
+from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Commit, Create, Data, Drop
 from pbio_spark.channels.derive.losses import LOSS
@@ -21,11 +22,13 @@ from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
 from pbio_spark.channels.position import Position
+from pbio_spark.channels.presence.missed import LOSS_HINT, LossPolicy
 from pbio_spark.channels.subscribe.data_files import gone_to_error, loss_to_error
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import EventRange
 from pbio_spark.channels.subscribe.refusals import CodeRefusals
 from pbio_spark.storage.pool import at_once
+from pbio_spark.wire.resync import numbered
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -64,6 +67,7 @@ class LogFollower:
         pattern: str | None = None,
         fail_on_loss: bool = True,
         known: int | None = None,
+        strict: Strict | None = None,
     ) -> None:
         """
         Args:
@@ -73,6 +77,7 @@ class LogFollower:
             fail_on_loss: whether events that are no longer kept are an error, or are skipped with a warning.
             known: the version up to which the creation and dropping of channels is reflected in `infos`; by default the
                 last one.
+            strict: whether it is an error that a derived channel lacks events because its code has failed.
         """
         self._folder = folder
         self._history = history
@@ -83,6 +88,7 @@ class LogFollower:
         self.dropped: tuple[ChannelInfo, int] | None = None
         self._pattern = None if pattern is None else re.compile(pattern)
         self._fail_on_loss = fail_on_loss
+        self._policy = LossPolicy(strict, fail_on_loss)
         self._followed = self._version if known is None else known
         self._pieces: dict[int, Sequence[EventRange]] = {}
         """By version, the events of cached commits."""
@@ -90,9 +96,10 @@ class LogFollower:
         """The commits read so far that dropped channels."""
         self._gone: dict[int, str] = {}
         """The names of dropped channels whose last events may not have been read yet."""
-        self._losses: dict[int, Sequence[tuple[int, int]]] = {}
-        """By version, `Data.lost` of cached commits."""
+        self._losses: dict[int, Data] = {}
+        """By version, the cached commits in which derived channels lack events."""
         self._warned: set[int] = set()
+        self._warned_of_traps: set[int] = set()
         self.refusals: CodeRefusals | None = None
         self._looked: tuple[LogOffset, int] | None = None
         """An offset without wanted events after it, up to a version."""
@@ -280,13 +287,30 @@ class LogFollower:
         """
         if version not in self._pieces:
             self._history.across_cuts(lambda: self._read(version, start))
-        for channel, count in self._losses.get(version, ()):
-            if channel in self.ids and start.start(channel) <= Position(version):
-                self._miss(
-                    channel,
-                    f"{self.infos[channel].name!r} lacks up to {count} of the events of commit {version}: {LOSS}",
-                )
+        if (data := self._losses.get(version)) is not None:
+            due = {channel for channel in self.ids if start.start(channel) <= Position(version)}
+            self._report_losses(version, data, due)
         return self._pieces.get(version)
+
+    def _report_losses(self, version: int, data: Data, channels: set[int]) -> None:
+        """Report the events of a commit from which its source has derived nothing for some channels."""
+        for channel, count in data.lost:
+            if channel in channels:
+                name = self.infos[channel].name
+                self._miss(channel, f"{name!r} lacks up to {count} of the events of commit {version}: {LOSS}")
+        for channel, why in data.refused:
+            if channel in channels:
+                name = self.infos[channel].name
+                reason = f"{name!r} lacks the events of commit {version}, whose source has refused its code: {why}"
+                self._policy.report(reason, warns=False)  # `CodeRefusals` warns.
+        for made in data.made:
+            if made.trapped and made.channel in channels and self._fail_on_loss:
+                name = self.infos[made.channel].name
+                reason = (
+                    f"{name!r} lacks {numbered(made.trapped, 'event')} of commit {version}, on which its code fails"
+                )
+                self._policy.report(reason, warns=made.channel not in self._warned_of_traps)
+                self._warned_of_traps.add(made.channel)
 
     def _read(self, version: int, start: LogOffset) -> None:
         if time.time() - self._read_at > SLEEP:
@@ -392,8 +416,8 @@ class LogFollower:
     def _entry_to_pieces(self, version: int, entry: Commit, start: LogOffset) -> Iterator[EventRange]:
         if not isinstance(entry.change, Data):
             return
-        if entry.change.lost:
-            self._losses[version] = entry.change.lost
+        if entry.change.lost or entry.change.refused or any(made.trapped for made in entry.change.made):
+            self._losses[version] = entry.change
         for status, reasons in (("refused", entry.change.refused), ("suspended", entry.change.suspended)):
             for channel, reason in reasons:
                 if self.refusals is not None and channel in self.ids:
@@ -444,8 +468,7 @@ class LogFollower:
     def _miss(self, channel: int, reason: str) -> None:
         """Raise PBIO_EVENTS_GONE for events that cannot be read, or warn."""
         if self._fail_on_loss:
-            hint = "fail_on_loss=False, in Spark failOnDataLoss=false, continues without the unread events"
-            raise PbioError("PBIO_EVENTS_GONE", reason, file=self._folder.root, hint=hint)
+            raise PbioError("PBIO_EVENTS_GONE", reason, file=self._folder.root, hint=LOSS_HINT)
         self._warn(channel, reason)
 
     def _warn(self, channel: int, reason: str) -> None:

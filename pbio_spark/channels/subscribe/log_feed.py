@@ -16,7 +16,7 @@ from pbio_spark.channels.commits.commit import Create
 from pbio_spark.channels.log.history import has_events
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
-from pbio_spark.channels.presence.returning import GONE, warn_of_backlog, warn_of_missed
+from pbio_spark.channels.presence.returning import GONE, report_missed, warn_of_backlog
 from pbio_spark.channels.subscribe.coalesce import MOST_BYTES, MOST_PIECES, read_together
 from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.channels.subscribe.data_files import DataFiles
@@ -204,7 +204,9 @@ class LogFeed:
         self._is_dropped, info = current is None, current or self._consumer.channel
         fail_on_loss = self._options.fail_on_loss
         read = info if self._catch_up is None else self._catch_up.parent
-        self._follower = LogFollower(self._folder, self._history, [read], fail_on_loss=fail_on_loss, known=info.id)
+        self._follower = LogFollower(
+            self._folder, self._history, [read], fail_on_loss=fail_on_loss, known=info.id, strict=self._options.strict
+        )
         self._follower.refusals = self._consumer.refusals
         with self._history.lock:
             self._consumer.refusals.look(self._history.state, info)
@@ -271,11 +273,13 @@ class LogFeed:
         return self._follower.start(where).start(self._consumer.channel.id)
 
     def _skip_gone(self, position: Position) -> Position:
-        """The first kept position from one on, with a warning if there were events in between."""
+        """The first kept position from one on, with a doubt if there were events in between."""
         consumer = self._consumer
         info = self._history.channel(consumer.channel.id) or consumer.channel
         if position < info.gone:
-            warn_of_missed(self._history, info, consumer.name or "", position, info.first, GONE)
+            report_missed(
+                self._history, info, consumer.name or "", position, info.first, GONE, self._options.loss_policy
+            )
         return max(position, info.gone)
 
     def _read(self, version: int) -> Sequence[EventRange] | None:

@@ -13,6 +13,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.base.quantities import Duration, Size, parse_duration
 from pbio_spark.channels.commits.checked import check_word
 from pbio_spark.channels.position import Position
+from pbio_spark.channels.presence.missed import LossPolicy
 from pbio_spark.channels.times import to_microseconds
 from pbio_spark.channels.types import is_event_type
 from pbio_spark.formats.spellings import is_label
@@ -63,6 +64,10 @@ class SubscriptionOptions:
     on_error: OnError | None = None
     left_at: Position | None = None
     arrays: Literal["list", "numpy"] = "list"
+
+    @property
+    def loss_policy(self) -> LossPolicy:
+        return LossPolicy(self.strict, self.fail_on_loss)
 
     def __post_init__(self) -> None:
         check_word(self.mode, ("FAILFAST", "DROPMALFORMED"), "mode")

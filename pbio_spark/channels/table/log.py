@@ -22,6 +22,7 @@ from pbio_spark.channels import (
     channel_format,
     reinstate,
 )
+from pbio_spark.channels.presence.missed import LossPolicy
 from pbio_spark.channels.subscribe.early_start import check_start
 from pbio_spark.channels.table.backlog import StreamLag
 from pbio_spark.formats import Format
@@ -54,14 +55,17 @@ class ChannelLog(LogFollower):
         state = self.space.history.snapshot()
         infos = [info.as_of(types.get(info.id)) for info in choose_channels(state.channels, options, root)]
         if options.subscriber is not None:
-            reinstate(self.space.folder, self.space.history, {info.id for info in infos}, options.subscriber)
+            policy = LossPolicy(options.strict, options.fail_on_data_loss)
+            reinstate(self.space.folder, self.space.history, {info.id for info in infos}, options.subscriber, policy)
         if options.modulator is not None:
             (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
             self.eager = EagerStream(self.space, parent, options_to_modulator(options), name, fail_on_loss=fail)
             infos = [self.eager.info]
         where = self.space.folder, self.space.history, infos
         pattern, known = options.channel_pattern, state.version if self.eager is None else self.eager.info.id
-        super().__init__(*where, pattern=pattern, fail_on_loss=options.fail_on_data_loss, known=known)
+        super().__init__(
+            *where, pattern=pattern, fail_on_loss=options.fail_on_data_loss, known=known, strict=options.strict
+        )
         self._follow_again = partial(LogFollower, *where, pattern=pattern, fail_on_loss=False, known=known)
 
     @cached_property

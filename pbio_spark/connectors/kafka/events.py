@@ -54,7 +54,7 @@ class EventReader:
         space = channel.space
         self._name = channel.name
         self._formats = space.formats
-        self._follower = LogFollower(space.folder, space.history, [channel.info])
+        self._follower = LogFollower(space.folder, space.history, [channel.info], strict=space.strict)
         self._files = DataFiles(space.folder, space.history, fail_on_loss=True)
         self.position = self._follower.checked(position)
 

@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from morph import MorphError
+from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import RECEIPT
 from pbio_spark.formats.arrow.tags import list_tags
@@ -119,7 +120,7 @@ def stage_batch(
     return StagedBatch(query, number, BatchReceipt(staging, job.format.name, _shape(job), files))
 
 
-def commit_batch(path: str, staged: Sequence[StagedBatch], *, fail_on_loss: bool) -> None:
+def commit_batch(path: str, staged: Sequence[StagedBatch], options: Options) -> None:
     """Make the files of a batch visible, unless an earlier run of it has been committed.
 
     Raises PBIO_OTHER_BATCH, PBIO_BAD_LOG for a corrupt receipt, PBIO_CHANNEL_SPACE, and what `create_file` raises.
@@ -141,7 +142,7 @@ def commit_batch(path: str, staged: Sequence[StagedBatch], *, fail_on_loss: bool
             _finish(fs, root, receipt)
         _tidy(fs, entries, query, number, kept=last)
     if last > number or (last == number and receipt.records != own.records):
-        _refuse_other_batch(path, number, own, last, receipt, fail_on_loss=fail_on_loss)
+        _refuse_other_batch(path, number, own, last, receipt, options)
 
 
 def discard_batch(path: str, staged: StagedBatch) -> None:
@@ -195,12 +196,17 @@ def _finish(fs: AbstractFileSystem, root: str, receipt: BatchReceipt) -> None:
 
 
 def _refuse_other_batch(
-    path: str, number: int, own: BatchReceipt, last: int, receipt: BatchReceipt, *, fail_on_loss: bool
+    path: str, number: int, own: BatchReceipt, last: int, receipt: BatchReceipt, options: Options
 ) -> None:
     reason = f"batch {number} of this query was written with {receipt.records} rows, and now has {own.records}"
     if last > number:
         reason = f"this query is at batch {number}, but the folder has its batches up to {last}"
-    if last == number or not fail_on_loss:
+    if last == number and own.records > receipt.records and options.fail_on_data_loss:
+        hint = "run this batch with the query that wrote it; or give failOnDataLoss=false to go on without the new rows"
+        doubt = Doubt("PBIO_OTHER_BATCH", reason, hint, is_new=True, outcome="The sink is taking the batch as written")
+        report_doubt(doubt, options.strict, place=path, log=log)
+        return
+    if last == number or not options.fail_on_data_loss:
         log.warning("%s: taking the batch as written: %s", path, reason)
         return
     raise PbioError(

@@ -14,7 +14,8 @@ from pbio_spark.channels.log.history import has_events
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
-from pbio_spark.channels.presence.returning import find_last_position, warn_of_missed
+from pbio_spark.channels.presence.missed import LossPolicy
+from pbio_spark.channels.presence.returning import find_last_position, report_missed
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, EXPIRE_AFTER
 from pbio_spark.channels.presence.watch import release
 from pbio_spark.channels.subscribe.offset import LogOffset
@@ -79,7 +80,14 @@ class EagerStream:
         self.info, self.name, self.is_new = space.attach(parent, modulator, name, self._expire_after)
         self.resumes = not self.is_new or last is not None
         if self.is_new and last is not None:
-            warn_of_missed(space.history, parent, self.name, last, self.info.id, "Spark runs code only at the sources")
+            why = "Spark runs code only at the sources"
+            try:
+                report_missed(
+                    space.history, parent, self.name, last, self.info.id, why, LossPolicy(space.strict, fail_on_loss)
+                )
+            except PbioError:
+                self._detach()  # Otherwise the next attempt would resume after these events.
+                raise
 
     @property
     def is_anonymous(self) -> bool:
@@ -130,5 +138,8 @@ class EagerStream:
     def leave(self) -> None:
         """Leave: with the last reader, the code is removed. For a reader with a name, nothing changes."""
         if self.is_anonymous:
-            subscribers.forget(self._space.folder, self.info.id, self.name)
-            release(self._space.history, self._space.folder, self.info.id)
+            self._detach()
+
+    def _detach(self) -> None:
+        subscribers.forget(self._space.folder, self.info.id, self.name)
+        release(self._space.history, self._space.folder, self.info.id)

@@ -1,0 +1,34 @@
+"""The doubt about events that a reader misses, although it can go on."""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import dataclass
+
+from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+
+LOSS_HINT = "fail_on_loss=False, in Spark failOnDataLoss=false, continues without the unread events"
+
+log = logging.getLogger("pbio_spark.channels")
+
+
+@dataclass(frozen=True, slots=True)
+class LossPolicy:
+    """The options of a reader that decide whether missed events stop it."""
+
+    strict: Strict | None
+    fail_on_loss: bool = True
+
+    def report(self, reason: str, *, warns: bool = True) -> None:
+        """Warn of missed events, or raise PBIO_EVENTS_GONE.
+
+        Call this before the reader's position moves past them, so that a restart fails again.
+
+        Args:
+            warns: False if another warning tells of them.
+        """
+        if self.fail_on_loss:
+            doubt = Doubt("PBIO_EVENTS_GONE", reason, LOSS_HINT, is_new=True)
+            report_doubt(doubt, self.strict, reported=None if warns else {doubt}, log=log)
+        elif warns:
+            log.warning("%s", reason)

@@ -68,6 +68,7 @@ nav:
           - reference/python.md
           - reference/spark.md
           - reference/streams.md
+          - reference/completeness.md
           - reference/lakehouse.md
           - reference/c-logs.md
           - reference/bp5.md

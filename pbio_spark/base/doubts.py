@@ -1,4 +1,5 @@
-"""A doubt is a place where the product cannot tell what the values of a column mean. `report_doubt` reports each one.
+"""A doubt is a place where the product cannot tell what the values of a column mean, or whether it may leave records
+out. `report_doubt` reports each one.
 
 By default a doubt is one warning for each query. `strict=all` makes every doubt an error. `strict=true` makes errors
 only of those that release 1.4.0 knew, so that a later release stops no job that ran before.

@@ -436,7 +436,7 @@ class Options:
         None,
         *DECODES,
         *ENCODES,
-        doc="Whether a doubt about the meaning of a column is an error, before any row is stored or delivered. "
+        doc="Whether a doubt about the meaning of a column, or about records that are left out, is an error. "
         "Otherwise it is a warning. `all` covers every doubt, including those that later releases add; `true` covers "
         "a fixed set that no upgrade extends. By default `spark.pbio.strict` or `PBIO_STRICT` decides.",
     )
@@ -495,7 +495,7 @@ class Options:
         Scope.STREAM,
         doc="A file that the stream has not read from is ignored while it is older than the newest one by more than "
         "this time, and a file of that age that has disappeared is forgotten. With `pbio.schemaLocation`, no file is "
-        "ignored unless this option is given.",
+        "ignored unless this option is given; otherwise, a file that the default ignores is a doubt.",
     )
     on_new_format: Literal["ignore", "log", "fail"] = option(
         values.one_of("ignore", "log", "fail"),

@@ -56,6 +56,19 @@ def test_a_read_of_many_files_lists_the_cache_once_and_removes_entries_for_each(
     assert len(list(cache.glob("outline-*"))) == 5
 
 
+def test_threads_that_add_their_first_indexes_at_once_list_the_cache_once(tmp_path, cache, monkeypatch):
+    def list_slowly(path, list_now=os.listdir):
+        time.sleep(0.2 if path == cache else 0)
+        return list_now(path)
+
+    folder = f"memory://{tmp_path.name}"
+    for day in range(4):
+        scan_new(f"{folder}/{day}.ffs", cache).unlink()
+    monkeypatch.setattr(os, "listdir", listdir := Mock(wraps=list_slowly))
+    pbio.scan(folder)
+    assert listdir.call_args_list.count(call(cache)) == 1
+
+
 def test_an_index_goes_after_a_month_without_use(tmp_path, cache):
     folder = f"memory://{tmp_path.name}"
     used, unused, recent = (scan_new(f"{folder}/{name}.ffs", cache) for name in ("used", "unused", "recent"))

@@ -15,6 +15,7 @@ from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 from random import Random
+from threading import Lock
 
 from ecode.native.cache import folder, write_whole
 from pbio_spark.base.stored_formats import LaterVersionError
@@ -46,14 +47,17 @@ class IndexCacheWriter:
 
     def __init__(self) -> None:
         self._unchecked: Iterator[Path] | None = None
+        self._lock = Lock()
 
     def remember(self, file: ListedFile, file_index: FileIndex) -> None:
         """Cache the index of a file, if there is a cache with room for it."""
         with suppress(OSError):
             entry = _find_entry(file)
-            if self._unchecked is None:
-                self._unchecked = _list_shuffled(entry.parent)
-            for other in islice(self._unchecked, _CHECKED):
+            with self._lock:
+                if self._unchecked is None:
+                    self._unchecked = _list_shuffled(entry.parent)
+                others = list(islice(self._unchecked, _CHECKED))
+            for other in others:
                 with suppress(OSError):  # Another process may have removed it.
                     if _is_stale(other):
                         other.unlink()
@@ -69,7 +73,7 @@ def _find_entry(file: ListedFile) -> Path:
 
 
 def _list_shuffled(cache: Path) -> Iterator[Path]:
-    """The entries in random order. Unlike a generator, the result may be shared by threads."""
+    """The entries in random order."""
     names = [name for name in os.listdir(cache) if name.startswith(_PREFIX)]
     Random().shuffle(names)
     return map(cache.joinpath, names)

@@ -304,23 +304,24 @@ def plan_parts(scan: DatasetScan, wanted: Bp5ReadPlan, seen: SeenUnits) -> list[
 
     Small ones share a part. Their units are added to those `seen`. Raises what `SeenUnits.report` raises.
     """
-    scan = replace(scan, datasets=tuple(_prune(scanned, wanted) for scanned in scan.datasets))
-    _check_units(scan, wanted, seen)
+    partitions = [partition_values(scanned.file, wanted.partition_columns, wanted.schema) for scanned in scan.datasets]
+    pruned = (
+        replace(scanned, steps=wanted_steps(scanned, wanted, partition))
+        for scanned, partition in zip(scan.datasets, partitions, strict=True)
+    )
+    scan = replace(scan, datasets=tuple(pruned))
+    variables = _used_variables(wanted)
+    _check_units(scan, wanted, variables, seen)
     most = scan.options.max_partition_bytes or PARTITION_BYTES
-    tasks = pack_in_order(_parts(scan, wanted, most), lambda sized: sized.size + OPEN_COST, most + OPEN_COST)
+    parts = _parts(scan, wanted, partitions, set(variables), most)
+    tasks = pack_in_order(parts, lambda sized: sized.size + OPEN_COST, most + OPEN_COST)
     return [tuple(sized.part for sized in task) for task in tasks]
 
 
-def _prune(scanned: Scanned, wanted: Bp5ReadPlan) -> Scanned:
-    partition = partition_values(scanned.file, wanted.partition_columns, wanted.schema)
-    return replace(scanned, steps=wanted_steps(scanned, wanted, partition))
-
-
-def _check_units(scan: DatasetScan, wanted: Bp5ReadPlan, seen: SeenUnits) -> None:
+def _check_units(scan: DatasetScan, wanted: Bp5ReadPlan, variables: Sequence[str], seen: SeenUnits) -> None:
     """Add the units of a scan's steps to those seen, and report the used variables that have several."""
     if wanted.rows not in ("steps", "elements", "series"):
         return
-    variables = _used_variables(wanted)
     for i, scanned in enumerate(scan.datasets):
         if scanned.steps and wanted.rows == "series":
             iterations = [iteration for iteration in scan.iterations[i] if may_be_wanted(iteration, wanted.bounds)]
@@ -330,16 +331,16 @@ def _check_units(scan: DatasetScan, wanted: Bp5ReadPlan, seen: SeenUnits) -> Non
     seen.report(variables)
 
 
-def _parts(scan: DatasetScan, wanted: Bp5ReadPlan, most: int) -> Iterator[_Sized]:
-    scaled = set(_used_variables(wanted))
-    for i, scanned in enumerate(scan.datasets):
-        partition = partition_values(scanned.file, wanted.partition_columns, wanted.schema)
+def _parts(
+    scan: DatasetScan, wanted: Bp5ReadPlan, partitions: Sequence[tuple[pa.Scalar, ...]], variables: set[str], most: int
+) -> Iterator[_Sized]:
+    for i, (scanned, partition) in enumerate(zip(scan.datasets, partitions, strict=True)):
         if wanted.rows == "series":
             yield from _iterations(scanned, scan.iterations[i], wanted, partition, most) if scanned.steps else ()
             continue
         scales = {}
         if scan.options.apply_unit_si:
-            scales = scales_of(scan.surveys[i], filter(scaled.__contains__, scan.surveys[i].units))
+            scales = scales_of(scan.surveys[i], filter(variables.__contains__, scan.surveys[i].units))
         for steps, size in _ranges(scanned, wanted, most):
             # A step that is too large for one task is divided, if it has more than one row.
             is_one = len(steps) == 1 or scanned.dataset.index.header.flatten

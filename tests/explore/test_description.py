@@ -100,10 +100,9 @@ def test_the_remedy_of_a_rejection_lets_the_read_succeed(tmp_path: Path) -> None
     write(tmp_path / "2.ffs", form({"id": "int32", "temp_k": "int32", "rain_mm": "int32"}))
     remedies = {(row["writer"], row["reader"]): row["remedy"] for row in pbio.describe(tmp_path).readers}
     assert remedies["T@1", "T@1"] is None
-    changes = json.loads(re.search(r"{.*}", remedies["T@2", "T@1"])[0])
+    transforms = json.loads(re.search(r"\[.*?\]", remedies["T@2", "T@1"])[0])
     with pytest.raises(PbioError, match="PBIO_REJECTED"):
         pbio.read_arrow(tmp_path, readerFormat="T@1")
-    transforms = [{"from": "T@2", "to": "T@1", "changes": changes}]
     assert list(pbio.read(tmp_path, readerFormat="T@1", transforms=transforms)) == [{"id": 1, "temp": 1, "rain": 1}] * 2
 
 

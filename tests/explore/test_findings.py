@@ -130,7 +130,8 @@ def test_check_suggests_the_same_and_the_report_shows_values_as_text(tmp_path, p
 def test_the_warning_about_many_changes_is_short(tmp_path, caplog):
     write_history(tmp_path / "h", 0, versions=10)
     pb.read_arrow(tmp_path / "h", readerFormat="r@10", mismatchThreshold=1)
-    assert max(map(len, caplog.messages)) <= 700
+    assert max(len(message.removeprefix("[PBIO_SPLIT_COLUMN] ")) for message in caplog.messages) <= 700
+    assert caplog.text.count("PBIO_SPLIT_COLUMN") == 1
     assert "pbio.describe" in caplog.text
 
 

@@ -264,13 +264,13 @@ VERSIONS = [
         Hint(partial(read, readerFormat=KM), pattern, {"x": values}, given=with_two_steps)
         for pattern, values in ((r"(transforms=\[.*?\]);", [5.0, 5.0]), (r".*(transforms=\[.*\])", [50.0, 50.0]))
     ),
-    Hint(read, r"the option (transforms)", BOTH, remedy=rf"\1={STEP} and readerFormat=r@1", given=unlinked),
+    Hint(read, r"to r@1, give (transforms=\[.*\])", BOTH, given=unlinked),
     OfPlain(read, r"a version, (\w+) or", BOTH, "readerFormat=zzz", r"readerFormat=\1"),
     Hint(read, r"earlier meaning, give ([\w=@]+)", BOTH, given=linked),
     Hint(read, r"later one, give ([\w=@]+)", {"x": [1000.0, 5000.0]}, given=linked),
     Hint(read_with_metadata, r"put (\{.*?\})", BOTH, "{}", given=linked),
     Hint(read, SUGGESTED, BOTH, "readerFormat=oldst", r"readerFormat=\1", linked),
-    Hint(partial(read, readerFormat="r@1"), r"transforms=\[.*\]", {"x": [1.0, 5.0, 7.0]}, given=with_plain_copy),
+    Hint(partial(read, readerFormat="r@1"), r"for r@1, give (.*\])", {"x": [1.0, 5.0, 7.0]}, given=with_plain_copy),
     Hint(read, r"one version with (\w+)", {"x": [1.0]}, remedy=rf"\1={pbio.Format.of(KM).id.hex()}", given=unlinked),
     Hint(partial(read, readerFormat=KM), r'"changes": \{.*?\}', LARGE, remedy=r"transforms=[{\g<0>}]", given=renamed),
     OfPlain(partial(read, readerFormat=WIDER), r"mismatchThreshold=[\d.]+", BOTH | {"a": [None] * 2, "b": [None] * 2}),

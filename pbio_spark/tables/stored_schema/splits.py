@@ -5,13 +5,15 @@ Only the run that adds the column reports a split.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 from itertools import takewhile
 
-from morph.effects import Effects, Unwritten
+from morph.effects import Effects
 from morph.evolution.missing_steps import MissingStep, MissingSteps
+from morph.history import History
+from morph.planning.format_plan import FormatPlan
 from morph.planning.new_fields import find_new_fields
 from morph.transforms import Key
 from morph.units import Path
@@ -41,13 +43,14 @@ def find_splits(
     finder = _make_finder(grown, earlier, formats, options)
     # A stored format with fields that no stored column has was only described, or a new entry has cut it off from them.
     find_stored_sources = make_planner(replace(grown, columns=stored.columns), options).find_sources
-    met = {form.id.hex() for form in earlier if not find_new_fields(find_stored_sources(form))}
+    plans = {form.id.hex(): find_stored_sources(form) for form in earlier}
+    met = {key: _plan_to_effects(plan) for key, plan in plans.items() if not find_new_fields(plan)}
     reported: set[MissingStep] = set()
     for key in dict.fromkeys(pin.key for pin in added):
         own = [pin.column for pin in added if pin.key == key]
         older_columns = takewhile(own[0].__ne__, finder.owners)
         for split in finder.find(key, older_columns):
-            lost = _list_newly_lost(split, finder, met)
+            lost = _list_newly_lost(split, finder.missing.history, met)
             gained = [column for column in own if not _is_only_place(column, finder.effects(split.step.target))]
             if lost and gained and split.step not in reported:
                 reported.add(split.step)
@@ -63,16 +66,15 @@ def _make_finder(
     own = bind_transforms(request, catalogue, [*earlier, *formats], ())
     history, by_key = catalogue.find_history(own.formats, own.transforms)
     declared, _ = catalogue.find_history(own.formats, select_named(own.transforms))
-
-    @cache
-    def find_effects(key: Key) -> Effects:
-        sources = planner.find_sources(by_key[key]).sources
-        return {column: source.effect for column, source in sources.items() if not isinstance(source.effect, Unwritten)}
-
+    find_effects = cache(lambda key: _plan_to_effects(planner.find_sources(by_key[key])))
     owners = {pin.column: pin.key for pin in schema.pins}
     keys = [*(form.id.hex() for form in planner.sort_by_age(formats)), *owners.values()]
     missing = MissingSteps(declared, keys, [form.id.hex() for form in earlier])
     return SplitFinder(missing, history, find_effects, owners, options.transforms)
+
+
+def _plan_to_effects(plan: FormatPlan) -> Effects:
+    return {column: source.effect for column, source in plan.sources.items() if column not in plan.unwritten}
 
 
 def _sort_by_arrival(formats: Sequence[Format]) -> list[Format]:
@@ -80,14 +82,13 @@ def _sort_by_arrival(formats: Sequence[Format]) -> list[Format]:
     return list(dict.fromkeys(older for form in with_histories(formats) for older in oldest_first(form)))
 
 
-def _list_newly_lost(split: Split, finder: SplitFinder, met: set[Key]) -> list[Path]:
+def _list_newly_lost(split: Split, history: History, met: Mapping[Key, Effects]) -> list[Path]:
     """The lost columns, without those that the sender's versions have left null in earlier runs."""
-    history = finder.missing.history
     source, target = map(history.version_of, split.step)
-    if source.name != target.name and met.isdisjoint(target.keys):  # Two kinds of record begin side by side.
+    if source.name != target.name and met.keys().isdisjoint(target.keys):  # Two kinds of record begin side by side.
         return []
     relatives = [key for version in history.find_family([source]) for key in version.keys if key in met]
-    return [column for column in split.lost if not relatives or any(column in finder.effects(key) for key in relatives)]
+    return [column for column in split.lost if not relatives or any(column in met[key] for key in relatives)]
 
 
 def _is_only_place(column: Path, effects: Effects) -> bool:

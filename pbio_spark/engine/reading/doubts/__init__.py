@@ -7,6 +7,7 @@ assumed      a column that passes by name, although the steps keep only some of 
 arrays       a fixed array that a step pads with zeros, or cuts in passing
 steps        two programs for one step, and an entry of `transforms` that loses to a stored step
 links        an entry without `from` and `to` that copies a column past a change of its meaning
+unlinked     a column that passes by name between two histories, past such a change
 splits       a field that a sender has renamed without a step; `reader_splits` finds these for `readerFormat`
 expressions  likely mistakes in `transforms`, as far as the query's columns take those expressions
 code         the reader's own programs, and entries of `transforms` that a slip leaves idle

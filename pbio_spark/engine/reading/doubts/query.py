@@ -9,6 +9,7 @@ from dataclasses import dataclass
 import pyarrow as pa
 
 from ecode.caching import cached_property
+from morph.evolution.missing_steps import MissingSteps
 from morph.history import History
 from morph.planning.columns import fold
 from morph.planning.planner import FormatPlanner
@@ -20,6 +21,7 @@ from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.doubts.names import FileHistories, find_name_doubts
 from pbio_spark.engine.reading.names import is_mentioned
 from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.planning.entry_hints import find_exact, find_missing_steps
 from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
 
@@ -66,6 +68,14 @@ class ReadQuery:
             if (self.request.reader.pins or path in record_to_leaves(version.shape)) and self.needs(path):
                 bound.setdefault(version, []).append(path)
         return bound
+
+    @cached_property
+    def missing_steps(self) -> MissingSteps:
+        """Those among all known versions. They lead to the reader's, or else to that of the first file."""
+        history, reader = self.planner.history, self.request.reader
+        wanted = filter(None, (find_exact(history, reader, name) for name, _ in reader.types))
+        first = history.version_of(self.formats[0].id.hex())
+        return find_missing_steps(history, reader, [*wanted, first, *history.versions])
 
     def label(self, key: Key) -> str:
         """The version of a format as `name@N`."""

@@ -24,8 +24,6 @@ from pbio_spark.engine.reading.doubts.splits import SplitFinder, list_names, lis
 from pbio_spark.engine.reading.planning.entry_hints import find_missing_steps, rank_versions
 from pbio_spark.engine.reading.planning.own_transforms import select_named
 
-_OUTCOME = "The reader gets none of these values"
-
 
 def find_reader_splits(query: ReadQuery) -> Iterator[Doubt]:
     """One doubt for each missing step that costs the query a needed column."""
@@ -45,7 +43,9 @@ def find_reader_splits(query: ReadQuery) -> Iterator[Doubt]:
             unseen = [field for field in split.brought if field not in seen]
             if unseen and split.step not in reported:
                 reported.add(split.step)
-                yield finder.to_doubt(split, list_names("field", unseen), _OUTCOME)
+                yield finder.to_doubt(split, list_names("field", unseen))
+            if unseen:  # The entries for a later split depend on the answer to this one.
+                break
 
 
 def _list_empty(query: ReadQuery, wanted: Record, key: Key) -> list[Path]:

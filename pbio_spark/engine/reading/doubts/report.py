@@ -22,7 +22,9 @@ from pbio_spark.engine.reading.doubts.names import NO_FILES, FileHistories
 from pbio_spark.engine.reading.doubts.query import ReadQuery, is_among, list_columns
 from pbio_spark.engine.reading.doubts.reader_splits import find_reader_splits
 from pbio_spark.engine.reading.doubts.steps import find_step_doubts
+from pbio_spark.engine.reading.doubts.unlinked import find_unlinked_columns
 from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.planning.entry_hints import suggest_for_conflict
 from pbio_spark.engine.reading.planning.implied_units import find_implied_conversions
 from pbio_spark.formats import Format
 
@@ -55,6 +57,7 @@ def check_meanings(
         report_doubts(plan, find_expression_doubts(query))
         report_doubts(plan, _skip_repeated(plan, find_step_doubts(query)))
         report_doubts(plan, _find_gaps(query))
+        report_doubts(plan, find_unlinked_columns(query))
         doubts, in_doubt = find_two_meanings(query)
         report_doubts(plan, _skip_repeated(plan, doubts), _of_source)
         report_doubts(plan, _skip_repeated(plan, find_link_doubts(query)))
@@ -109,8 +112,7 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
                 f"the format {form.name} ({key}) fits both {' and '.join(labels)}, in which {'.'.join(column)!r} has "
                 f"different meanings, so {outcome}"
             )
-            entry = {"from": key, "to": conflict.first.key, "changes": {}}
-            hint = f"link it to one of them; for {labels[0]}, give transforms={json.dumps([entry])}"
+            hint = suggest_for_conflict(key, conflict, query.missing_steps, query.label)
             if not query.plan.wording.has_options:
                 hint = "let its sender make it with pbio.evolve from one of them"
             yield Doubt("PBIO_TWO_MEANINGS", reason, hint, ".".join(column), labels, is_new=is_new)

@@ -68,7 +68,7 @@ class SplitFinder:
             if lost and brought:
                 yield Split(step, lost, brought)
 
-    def to_doubt(self, split: Split, brought: str, outcome: str) -> Doubt:
+    def to_doubt(self, split: Split, brought: str, outcome: str = "") -> Doubt:
         source = split.step.source
         reason = (
             f"records of the format {self._record(source).name} ({source}) leave {list_names('column', split.lost)} "

@@ -1,19 +1,21 @@
-"""Puts suggested entries of `transforms` into the hints of PBIO_REJECTED, PBIO_CANNOT_MERGE and `describe`."""
+"""Puts suggested entries of `transforms` into hints, such as those of PBIO_REJECTED and PBIO_CANNOT_MERGE."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 
 from ecode.types import Record
 from morph import MorphError, Rejection
 from morph.evolution.missing_steps import MissingStep, MissingSteps, measure_nearness
-from morph.evolution.suggest import entries_to_hint, suggest_entry
+from morph.evolution.suggest import entries_to_hint, spell_entries, suggest_entry
 from morph.history import History
+from morph.planning.joining import Conflict
 from morph.planning.planner import FormatPlanner
 from morph.planning.reader import ReaderSpec
 from morph.transforms import Key
+from morph.units import record_to_fields
 from morph.versions import Version
 from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.request import BoundRequest
@@ -32,7 +34,7 @@ def suggest_for_rejection(rejection: Rejection, planner: FormatPlanner, request:
     versions = rank_versions(history, request.reader, wanted, rejection.name)
     nearest = versions[0].key
     steps = find_missing_steps(history, request.reader, versions).between(rejection.incoming, nearest)
-    is_own_type = versions[0] is not _find_exact(history, request.reader, wanted)
+    is_own_type = versions[0] is not find_exact(history, request.reader, wanted)
     if is_own_type and isinstance(planner.plan(nearest).answer, Rejection):
         steps.append(MissingStep(nearest, wanted))
     types = dict(request.reader.types)
@@ -45,7 +47,29 @@ def suggest_for_merge(hint: str, formats: Sequence[Format], catalogue: Catalogue
     keys = [form.id.hex() for form in formats]
     missing = MissingSteps(history, keys)
     steps = dict.fromkeys(step for key in keys for step in missing.between(key, keys[0]))
-    return with_entries(hint, list(steps), history, {}, has_entries=bool(request.transforms))
+    hint = with_entries(hint, list(steps), history, {}, has_entries=bool(request.transforms))
+    with suppress(MorphError):  # `with_entries` has suggested none.
+        if name := next((name for step in steps for name in _list_unconverted(step, history)), None):
+            return f"no copy converts {name!r}, so write an expression in place of its null: {hint}"
+    return hint
+
+
+def _list_unconverted(step: MissingStep, history: History) -> list[str]:
+    """The fields that both ends of a step have, and that its entry leaves null. They still conflict in a table."""
+    new, old = map(history.graph.known, step)
+    changes = _suggest_entry(step, old, new).linked
+    return [name for name in map(".".join, record_to_fields(new)) if changes.get(name, name) is None]
+
+
+def suggest_for_conflict(key: Key, conflict: Conflict, missing: MissingSteps, label: Callable[[Key], str]) -> str:
+    """The hint for a format that fits versions with different meanings. It offers the nearest first."""
+    history = missing.history
+    nearest = missing.between(key, conflict.first.key)[-1]
+    remedies = []
+    for target in dict.fromkeys((nearest.target, conflict.second.key, conflict.first.key)):
+        entry = _suggest_entry(MissingStep(key, target), history.graph.known(target), history.graph.known(key))
+        remedies.append(f"for {label(target)}, give {spell_entries({entry.step: entry.unrelated})}")
+    return f"link it to the version whose meanings it has: {'; or '.join(remedies)}"
 
 
 def with_entries(
@@ -69,7 +93,7 @@ def with_entries(
 def rank_versions(history: History, reader: ReaderSpec, wanted: Key, name: str) -> list[Version]:
     """The versions with a record name and their relatives, from the nearest to a wanted type to the furthest."""
     record = dict(reader.types)[wanted]
-    exact = _find_exact(history, reader, wanted)
+    exact = find_exact(history, reader, wanted)
     versions = history.find_family(version for version in history.versions if version.name == name)
     return sorted(
         versions, key=lambda version: (version is exact, measure_nearness(version.shape, record)), reverse=True
@@ -77,12 +101,13 @@ def rank_versions(history: History, reader: ReaderSpec, wanted: Key, name: str) 
 
 
 def find_missing_steps(history: History, reader: ReaderSpec, ranked: Sequence[Version]) -> MissingSteps:
-    """The steps that are missing among the result of `rank_versions`."""
+    """The steps that are missing among some versions, of which the reader is nearest to the first."""
     known = {key for version in ranked for key in version.keys}
     keys = [key for key in history.graph.keys if key in known]
     return MissingSteps(history, keys, [key for key in reader.earlier if key in known], ranked[0].key)
 
 
-def _find_exact(history: History, reader: ReaderSpec, wanted: Key) -> Version | None:
+def find_exact(history: History, reader: ReaderSpec, wanted: Key) -> Version | None:
+    """The version that a wanted type is, if a known format has it."""
     named = dict(reader.named).get(wanted)
     return history.find_version(dict(reader.types)[wanted]) if named is None else history.version_of(named)

@@ -53,6 +53,12 @@ def deferring_doubts(name: str, call: Callable[[], Any], owner: Any, *args: Any)
                 raise error
         if strict == "all" and name == "read":
             return _raising_doubts(call())
+        if strict == "all" and name == "write":  # a task that fails commits nothing
+            with collect_doubts() as errors:
+                message = call()
+            if "all" in errors:
+                raise errors["all"]
+            return message
     return call()
 
 

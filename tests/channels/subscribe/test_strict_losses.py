@@ -63,8 +63,8 @@ def test_a_trap_in_a_folded_commit_stops_a_batch_read(loads):
 
 
 @pytest.mark.parametrize(("before", "after"), [(None, None), (HIGH, HIGH), (HIGH, None)])
-def test_an_expired_subscriber_stops_if_its_events_are_gone(loads, clock, before, after):
-    loads.space.evolve_channel("loads", keep="subscribed")
+def test_an_expired_subscriber_stops_if_its_events_are_gone(clock, loads, before, after):
+    loads.space.evolve_channel("loads", keep="1h")
     page(loads, before, expire_after="1h")
     loads.submit(rows(11))
     for _ in range(3):

@@ -49,7 +49,8 @@ GO_ON = (
     "everything before this offset is valid; to continue after the corruption, set resync=true and mode=DROPMALFORMED "
     "or PERMISSIVE in a batch, or use `pbio cat --skip-bad`; or have the file sent again"
 )
-NO_DATA_HINT = "or, if the file is no data, remove it or have it sent again, or give ignoreCorruptFiles=true to skip it"
+_REPLACE = "remove it or have it sent again, or give ignoreCorruptFiles=true to skip it"
+NO_DATA_HINT = f"or, if the file is no data, {_REPLACE}"
 _TAIL = "everything before this offset is valid; truncatedTail=ignore reads only that"
 LONGEST_HEAD = 20
 """Bytes of the longest head of an item, including the ID at the start of a record."""
@@ -310,6 +311,8 @@ class Scanner:
         try:
             return Format.from_body(body, item.format_id)
         except PbioError as error:
+            if not isinstance(error, LimitError):
+                error.hint = "; or, ".join(filter(None, (error.hint, f"if the file is corrupt, {_REPLACE}")))
             raise error.at(file=self.window.name, offset=item.offset) from None
 
     def _fail(self, offset: int, reason: str) -> NoReturn:

@@ -147,3 +147,9 @@ def test_the_hint_for_an_upload_that_is_no_data_lets_a_stream_go_on(job, page):
     assert job.run(**refuse(job, "PBIO_NOT_FFS")[-1]) == rows(2)
     write(path, 3)
     assert job.run() == rows(3)
+
+
+def test_the_hint_for_a_zeroed_format_lets_a_stream_go_on(job):
+    job.land(TRUCK, *rows(2))
+    upload(path := job.folder / "zeroed.ffs", zero(write(path, 100), 24))
+    assert job.run(**refuse(job, "PBIO_BAD_BODY")[-1]) == rows(2)

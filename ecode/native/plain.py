@@ -17,7 +17,7 @@ import math
 import operator
 import struct
 from collections.abc import Callable, Mapping
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from types import CodeType
 from typing import Any
 
@@ -223,6 +223,8 @@ def _define_arithmetic() -> dict[str, Any]:
     names: dict[str, Any] = dict.fromkeys(("inline", "early", "within", "shared"), lambda function: function)
     names |= {_WRAP: _wrap, _DIVIDE: _divide, "as_float32": _as_float32, "as_float64": float}
     names["c_fabs"] = math.fabs  # The checks of exact steps call it.
+    roundings = {"trunc": math.trunc, "floor": math.floor, "ceil": math.ceil, "round": _round_half_away}
+    names |= {f"c_{name}": partial(_round_float, rounding) for name, rounding in roundings.items()}
     for bits in (8, 16, 32, 64):
         names |= _define_integer(f"int{bits}", -(1 << bits - 1), bits) | _define_integer(f"uint{bits}", 0, bits)
     narrow = names["as_int32"]
@@ -230,6 +232,16 @@ def _define_arithmetic() -> dict[str, Any]:
     names["subtract_int32"] = lambda a, b: narrow(a - b)
     names["multiply_int32"] = lambda a, b: narrow(a * b)
     return names
+
+
+def _round_float(to_integer: Callable[[float], int], value: float) -> float:
+    """C's roundings keep NaN, the infinities and the sign of zero."""
+    return math.copysign(to_integer(value), value) if math.isfinite(value) else float(value)
+
+
+def _round_half_away(value: float) -> int:
+    fraction, whole = math.modf(value)
+    return int(whole) + int(2 * fraction)
 
 
 def _define_integer(name: str, low: int, bits: int) -> dict[str, Any]:

@@ -143,6 +143,19 @@ def programs_to_effects(programs: Sequence[ecode.Program]) -> Effects:
     return _effects_in_a_row(tuple(programs))
 
 
+@lru_cache(maxsize=1 << 10)
+def program_to_value_effects(program: ecode.Program) -> Effects:
+    """The effects of a program on values that are not null, which do not depend on how its types store nulls.
+
+    `if (present(new.x)) old.x = 2 * new.x; else old.x = 1 / 0;` is linear here, and computed for `programs_to_effects`.
+    """
+    effects = programs_to_effects([program])
+    if not any(isinstance(effect, Computed) for effect in effects.values()):
+        return effects
+    writes = program_to_writes(program.checked, by_bits=True)
+    return _Analysis(program, (write for write in writes if not write.refuses_null)).effects
+
+
 def compose_effects(first: Effects, program: ecode.Program) -> Effects:
     """The effects of transforms in a row that one more follows, which may be written for a twin of their output.
 
@@ -242,7 +255,7 @@ def list_changed(program: ecode.Program) -> Sequence[Path]:
 
 def _program_to_step(program: ecode.Program) -> _Step:
     if (step := _STEPS.get(program)) is None:
-        analysis = _Analysis(program)
+        analysis = _Analysis(program, program_to_writes(program.checked))
         step = _STEPS[program] = _Step(analysis.effects, analysis.inputs, analysis.outputs, analysis.parts)
     return step
 
@@ -373,11 +386,11 @@ def parameter_type(program: ecode.Program, mode: ecode.Mode) -> Record:
 class _Analysis:
     """The effects of one program."""
 
-    def __init__(self, program: ecode.Program) -> None:
+    def __init__(self, program: ecode.Program, writes: Iterable[Write]) -> None:
         self._program = program
         self.inputs = dict(list_fields(parameter_type(program, ecode.Mode.IN)))
         self.outputs = dict(list_fields(parameter_type(program, ecode.Mode.OUT)))
-        self._writes = _group(program_to_writes(program.checked))
+        self._writes = _group(writes)
         self._entered = {path[:depth] for path in self._writes for depth in range(len(path))}
         self.parts: dict[Path, list[Path]] = {}
         for path, own in self.outputs.items():
@@ -456,7 +469,8 @@ class _Analysis:
 
     def _of_structure(self, path: Path, parts: Sequence[Path]) -> Effect:
         effects = [self.effects[part] for part in parts]
-        if all(isinstance(effect, Unwritten) for effect in effects) and not self._around(path):
+        # What sizes or nulls the structures around it gives it no value.
+        if all(isinstance(effect, Unwritten) for effect in effects) and path not in self._writes:
             return Unwritten()
         source = effects[0].source[:-1] if isinstance(effects[0], Copy) else ()
         are_copies = all(

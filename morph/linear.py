@@ -15,11 +15,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import lru_cache
-from itertools import takewhile
+from itertools import pairwise, takewhile
 from typing import Literal, TypeAlias
 
 from ecode.semantics.arithmetic import Number, is_floating, limits, plain
-from ecode.types import Basic, Kind
+from ecode.types import FLOAT32, FLOAT64, Basic, Kind
 
 _DIGITS = {4: 24, 8: 53}
 _BITS = {Kind.CHAR, Kind.ENUMERATION, Kind.UNSIGNED}
@@ -29,11 +29,12 @@ _BITS = {Kind.CHAR, Kind.ENUMERATION, Kind.UNSIGNED}
 @dataclass(frozen=True, slots=True)
 class Operation:
     """`value op constant` in a type; `as` converts to the type, and `from` subtracts the value from the constant.
-    `nearest` divides whole numbers, and rounds halves away from zero."""
+    `nearest` divides whole numbers, and rounds halves away from zero. `is_cast` marks a written `(float)`."""
 
     op: Literal["as", "+", "-", "from", "*", "/", "nearest"]
     type: Basic
     constant: Number = 0
+    is_cast: bool = False
 
 
 Operations: TypeAlias = tuple[Operation, ...]
@@ -80,6 +81,21 @@ def may_lose(operations: Operations) -> bool:
         step.op in ("/", "nearest") and not is_floating(step.type) and abs(step.constant) != 1 for step in operations
     )
     return divides or bool(_too_narrow(operations))
+
+
+def holds(wide: Basic, narrow: Basic) -> bool:
+    """Whether a type has all numbers of another."""
+    return not may_lose((Operation("as", narrow), Operation("as", wide)))
+
+
+def may_overflow_float32(operations: Operations) -> bool:
+    """Whether a finite number may become infinite in 32 bits, although no cast asks for that."""
+    if any(operation.is_cast for operation in operations) or not is_floating(operations[-1].type):
+        return False
+    return any(
+        operation.type == FLOAT32 and (operation.op != "as" or before.type == FLOAT64)
+        for before, operation in pairwise(operations)
+    )
 
 
 @lru_cache(maxsize=1 << 10)

@@ -36,7 +36,10 @@ from morph.effects import Effects, Unwritten, can_trap, parameter_type, programs
 from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
+from morph.shortform.expressions import NotExpressibleError
+from morph.shortform.inner_units import convert_inner_units
 from morph.shortform.inverse import invert_transform
+from morph.shortform.read_upgrades import mend_upgrade
 from morph.shortform.shared_counts import mend_written
 from morph.shortform.writer import STEP_LIMITS, ProgramDraft
 from morph.twins import count_nullable, to_nullable_twin, with_masks, without_nulls
@@ -211,16 +214,25 @@ def _mend_program(program: ecode.Program, upgrade: Upgrade, *, is_own: bool) -> 
     new, old = parameter_type(program, ecode.Mode.IN), parameter_type(program, ecode.Mode.OUT)
     with suppress(MorphError):  # the analysis of its effects reports it
         if (text := mend_written(program, given_up)) != program.source:
-            return compile_transform(text, new, old, is_own=is_own)
+            program = compile_transform(text, new, old, is_own=is_own)
+    with suppress(MorphError, NotExpressibleError):  # `evolve` has doubted it
+        if (text := convert_inner_units(program)) != program.source:
+            program = compile_transform(text, new, old, is_own=is_own)
     return program
 
 
 @lru_cache(maxsize=1 << 9)
 def _invert(
-    written: ecode.Program, source: Record, target: Record, upgrade: Upgrade, lacking: tuple[Path, ...]
+    written: ecode.Program,
+    stored: ecode.Program,
+    source: Record,
+    target: Record,
+    upgrade: Upgrade,
+    lacking: tuple[Path, ...],
 ) -> ecode.Program:
     """A stream has a new graph whenever a format appears, and needs the same inverses again."""
-    return invert_transform(written, source, target, dict(complete_upgrade(written, upgrade)), lacking)
+    entries, target = mend_upgrade(written, stored, dict(complete_upgrade(written, upgrade)), target)
+    return invert_transform(written, source, target, entries, lacking)
 
 
 def _write_by_name(new: Record, old: Record) -> str:
@@ -572,7 +584,9 @@ class TransformGraph:
         if transform.ecode == BY_NAME:
             return compile_transform(_write_by_name(new, old), new, old)
         if transform.is_derived:
-            return _invert(self.program(transform.invert()), new, old, transform.upgrade, transform.lacking)
+            written = transform.invert()
+            stored = find_stored_program(self, written)
+            return _invert(self.program(written), stored, new, old, transform.upgrade, transform.lacking)
         stored = compile_transform(transform.ecode, new, old, is_own=transform.is_own)
         return _mend_program(stored, transform.upgrade, is_own=transform.is_own)
 
@@ -624,7 +638,7 @@ def _list_carried(graph: TransformGraph, keys: Collection[Key]) -> list[Transfor
 
 
 def find_stored_program(graph: TransformGraph, step: Transform) -> ecode.Program:
-    """The program of a written step as its text has it, without what `shared_counts` adds for readers."""
+    """The program of a written step as its text has it, without what readers mend in it."""
     program = graph.program(step)
     if step.ecode == BY_NAME or program.source == _add_braces(step.ecode):
         return program

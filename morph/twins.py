@@ -10,7 +10,7 @@ True
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 from functools import lru_cache
 
@@ -33,7 +33,7 @@ from ecode.types import (
 from morph.analysis.slots import list_fields
 from morph.comparison.convertible import DECIMAL
 from morph.in_place import in_place
-from morph.units import Path, field_at
+from morph.units import Path, field_at, record_to_fields
 
 
 @lru_cache(maxsize=1 << 10)
@@ -113,6 +113,11 @@ def is_nullable(field: Field) -> bool:
     return field.notes.null_bit is not None or _is_pointer_to_value(field.type)
 
 
+def can_be_null(field: Field) -> bool:
+    """Whether a field of any sort may be null as a whole."""
+    return field.notes.null_bit is not None or field.type == STRING or isinstance(field.type, Pointer)
+
+
 def _is_pointer_to_value(type_: Type) -> bool:
     return isinstance(type_, Pointer) and not isinstance(type_.target, Ref)
 
@@ -139,6 +144,24 @@ def with_null_elements(record: Record) -> Record:
         return Struct(struct.name, tuple(fields))
 
     return Record(tuple(map(mark, record.structs)))
+
+
+@lru_cache(maxsize=1 << 10)
+def list_values_in_containers(record: Record) -> Mapping[Path, Field]:
+    """The values of maps and the inner lists of lists. Like elements, they make columns that forbid nulls by default."""
+    fields = record_to_fields(record)
+    logicals = {path: field.notes.logical for path, field in fields.items()}
+    last_parts = {path[:-1]: path for path in fields if logicals.get(path[:-1]) in ("map", "item")}
+    return {path: fields[path] for path in last_parts.values()}
+
+
+def with_null_values(record: Record, paths: Collection[Path]) -> Record:
+    """The twin of a record type in which some fields may be null."""
+    for path in paths:
+        field = field_at(record, path)
+        if field and not can_be_null(field):
+            record = with_null_bit(record, path)
+    return record
 
 
 def _may_mark(array: Array, notes: Notes) -> bool:

@@ -8,6 +8,7 @@ the unit of p is Pa, and kPa is wanted
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
@@ -106,6 +107,27 @@ def has_units(record: Record) -> bool:
     return any(field.notes.units for struct in record.structs for field in struct.fields)
 
 
+@lru_cache(maxsize=1 << 10)
+def with_inner_units(record: Record) -> Record:
+    """The record type in which the values of a map or of a list of lists state the unit that their container states."""
+    fields = [field for struct in record.structs for field in struct.fields]
+    containers = [field for field in fields if field.notes.units and field.notes.logical in ("map", "item")]
+    if not containers:
+        return record
+    uses = Counter(name for field in fields for name in references(field.type))
+    units = {name: field.notes.units for field in containers for name in references(field.type) if uses[name] == 1}
+
+    def inherit(struct: Struct) -> Struct:
+        value = next((field for field in reversed(struct.fields) if not field.notes.hidden), None)
+        if value is None or value.notes.units or struct.name not in units:
+            return struct
+        noted = replace(value, notes=replace(value.notes, units=units[struct.name]))
+        return Struct(struct.name, tuple(noted if field is value else field for field in struct.fields))
+
+    inner = Record(tuple(map(inherit, record.structs)))
+    return record if inner == record else with_inner_units(inner)
+
+
 def record_to_paths(record: Record) -> Iterator[Path]:
     """The paths of all fields; a structure that contains itself is entered once. Raises MORPH_TOO_COMPLEX."""
     waiting: list[tuple[Struct, Path, tuple[str, ...]]] = [(record.structs[0], (), (record.name,))]
@@ -171,14 +193,26 @@ def struct_at(record: Record, path: Path) -> Struct:
     return record.structs[0] if holder is None else record.struct(next(references(holder.type)))
 
 
-def _inside(record: Record, field: Field) -> tuple[str | None, Struct | None]:
-    """The unit and the structure of a field's values; a structure that only wraps a ragged array is passed through."""
-    unit = None
-    for _ in record.structs:
-        unit = unit or field.notes.units
-        inner = next(map(record.struct, references(field.type)), None)
-        visible = [one for one in inner.fields if not one.notes.hidden] if inner else []
+def unwrap_items(record: Record, field: Field) -> Field:
+    """Return the innermost field of a list of lists, and any other field itself. It has the unit of the outermost."""
+    for _ in record.structs if field.notes.logical == "item" else ():
+        visible = [
+            part for name in references(field.type) for part in record.struct(name).fields if not part.notes.hidden
+        ]
         if field.notes.logical != "item" or len(visible) != 1:
-            return unit, inner
-        field = visible[0]
-    return unit, None
+            break
+        (item,) = visible
+        field = replace(item, notes=replace(item.notes, units=field.notes.units or item.notes.units))
+    return field
+
+
+def path_to_column(record: Record, path: Path) -> Path:
+    """Return the path of a field's column, to which the `item` of a list of lists adds no name."""
+    fields = record_to_fields(record)
+    return tuple(name for depth, name in enumerate(path) if not depth or fields[path[:depth]].notes.logical != "item")
+
+
+def _inside(record: Record, field: Field) -> tuple[str | None, Struct | None]:
+    """The unit and the structure of a field's values."""
+    field = unwrap_items(record, field)
+    return field.notes.units, next(map(record.struct, references(field.type)), None)

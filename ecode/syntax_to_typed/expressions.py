@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from ecode.environment import Function, Mode, Param
 from ecode.semantics.arithmetic import limits, promote, usual
 from ecode.semantics.layout import C_LAYOUT
@@ -20,6 +22,7 @@ from ecode.typed import (
     Character,
     CompoundAssign,
     Constant,
+    Convert,
     Element,
     Expression,
     FieldOf,
@@ -342,7 +345,8 @@ def _cast(context: Context, node: syntax.Cast) -> Expression:
         raise context.wrong_type(node.at, "cannot cast to void")
     number = number_type(type_)
     if number is not None and number_type(operand.type) is not None:
-        return to_number(operand, number)
+        converted = to_number(operand, number)
+        return replace(converted, is_cast=True) if isinstance(converted, Convert) else converted
     if isinstance(type_, Pointer):
         if is_null(operand):
             return Constant(node.at, type_, None)

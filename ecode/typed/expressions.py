@@ -28,10 +28,11 @@ class Read(Typed):
 
 @dataclass(frozen=True, slots=True)
 class Convert(Typed):
-    """From one plain number type to another."""
+    """From one plain number type to another. `is_cast` says that the program spells it out."""
 
     type: Basic
     value: Expression
+    is_cast: bool = False
 
 
 @dataclass(frozen=True, slots=True)

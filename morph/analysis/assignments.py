@@ -55,7 +55,7 @@ from ecode.typed import (
     static_path,
     walk,
 )
-from ecode.types import STRING, Array, Basic, Kind, Pointer
+from ecode.types import FLOAT32, STRING, Array, Basic, Kind, Pointer
 from morph.analysis.marks import find_nulled, find_tested
 from morph.analysis.pointees import Pointing, without_pointees
 from morph.linear import Operation, Operations
@@ -390,11 +390,10 @@ def _assigned(node: Typed) -> tuple[Place, Operations] | None:
             return place, ()
         case Assign(value=Read(type=type_, place=place)) if type_ == STRING or isinstance(type_, Pointer):
             return place, ()
-        case Assign(place=to) if isinstance(to.type, Basic) and (linear := _linear(node.value)) is not None:
+        case Assign(place=to) if isinstance(to.type, Basic) and (linear := find_linear(node.value)) is not None:
             place, (first, *rest) = linear
-            if rest and rest[-1].op == "as":
-                rest.pop()
-            return place, (first, *rest, Operation("as", to.type))
+            last = rest.pop() if rest and rest[-1].op == "as" else first
+            return place, (first, *rest, replace(last, type=to.type))
     return None
 
 
@@ -403,20 +402,20 @@ def _rounds(term: Expression, dividend: Expression, divisor: int) -> bool:
     match term:
         case Arithmetic(op="/", left=Arithmetic(op="*", left=Arithmetic(op="%") as rest, right=Constant(value=2))):
             divisors = [side.value if isinstance(side, Constant) else None for side in (term.right, rest.right)]
-            first, second = _linear(dividend), _linear(rest.left)
+            first, second = find_linear(dividend), find_linear(rest.left)
             if first and second and divisors == [divisor] * 2 and 1 < divisor < 1 << 62 and term.type.size == 8:
                 key, is_one_type = _key(first[0], Mode.IN), term.type == rest.type == dividend.type
                 return is_one_type and key is not None and (key, first[1]) == (_key(second[0], Mode.IN), second[1])
     return False
 
 
-def _linear(value: Expression) -> tuple[Place, Operations] | None:
+def find_linear(value: Expression) -> tuple[Place, Operations] | None:
     """The one place that an expression reads, if the expression is a linear function of it."""
     match value:
         case Read(place=place) if isinstance(place.type, Basic) and plain(place.type) is not None:
             return place, (Operation("as", place.type),)
         case Convert(value=inner):
-            operation = Operation("as", value.type)
+            operation = Operation("as", value.type, is_cast=value.is_cast and value.type == FLOAT32)
         case Arithmetic(op="+", left=Arithmetic(op="/", left=inner, right=Constant(value=int(by)))) if _rounds(
             value.right, inner, by
         ):
@@ -431,5 +430,5 @@ def _linear(value: Expression) -> tuple[Place, Operations] | None:
             return None
     if not math.isfinite(operation.constant) or (operation.op in "*/" and not operation.constant):
         return None
-    linear = _linear(inner)
+    linear = find_linear(inner)
     return linear and (linear[0], (*linear[1], operation))

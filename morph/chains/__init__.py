@@ -8,6 +8,7 @@ A plan says which steps each column needs. For the columns that cannot be decode
 3. If a program of the reader follows, give enumerations and decimals the numbers that it expects (`renumbering`).
 4. Cut each program down to the statements that the columns need (`steps`), and trace which nulls of its input make
    which results null (`nulls`). A program that would lose the nulls of elements is rewritten (`nullable_variants`).
+   Floats of 32 bits get a check of their range (`float_range`).
 
 Before that, `unknown_names` puts the defaults of the reader's enumerations into the programs.
 

@@ -20,12 +20,13 @@ from dataclasses import replace
 from functools import lru_cache
 
 import ecode
-from ecode.types import Kind, Record, Struct
+from ecode.types import FLOAT32, Kind, Record, Struct
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.chains.record_route import ColumnGapError, NamedProgram, RecordRoute
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, effect_to_assignment, parameter_type
 from morph.grafts import Donor, graft
+from morph.linear import Operation
 from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.shortform.expressions import Formula, Mention
 from morph.shortform.factors import SAME
@@ -138,7 +139,10 @@ def _to_fill(source: ColumnSource, prefix: str) -> Fill:
         return Take(origin, SAME)
     # The same operations in the same types, so that the result is that of the transforms to the last bit.
     parts: tuple[str | Mention, ...] = (Mention(origin),)
-    for operation in effect.operations[1:]:
+    operations = effect.operations[1:]
+    if operations[-1:] == (Operation("as", FLOAT32),):  # the assignment checks the range, and a cast would not
+        operations = operations[:-1]
+    for operation in operations:
         cast = f"({type_to_c(operation.type)})"
         number = f"({float(operation.constant)!r})" if operation.type.kind is Kind.FLOAT else f"({operation.constant})"
         if operation.op == "as":

@@ -23,8 +23,10 @@ from ecode.in_a_row import EACH, InputField, Inputs
 from ecode.passes.guard_statements import guard_statements
 from ecode.passes.narrow_output import narrow_output
 from ecode.program import replace_tree
-from ecode.types import STRING, Record
+from ecode.types import STRING, Pointer, Record
 from morph.analysis.slots import Slot, list_fields, list_prefixes, locate_values, record_to_slots, slot_to_path
+from morph.chains.float_range import check_float_range
+from morph.comparison.convertible import shape
 from morph.effects import (
     Computed,
     Copy,
@@ -38,7 +40,7 @@ from morph.effects import (
     programs_to_effects,
 )
 from morph.refusals import NOT_NULLABLE, TRAP, remark
-from morph.units import Path
+from morph.units import Path, field_at, record_to_fields
 
 _NONE: Inputs = frozenset()
 
@@ -65,6 +67,7 @@ class NullPropagation:
         number: the position of the program in its chain.
         names: the outermost fields of its output that are needed.
         before, after: the effects of the chain without the program, and with it.
+        idle: the nested values of these fields that are not needed.
 
     Attributes:
         null_with: for each field that may get a value, the inputs that make it null.
@@ -78,10 +81,12 @@ class NullPropagation:
         incoming: InputNulls,
         before: Effects,
         after: Effects,
+        idle: Collection[Path],
     ) -> None:
         self._program = program
         self._number = number
         self._names = names
+        self._idle = idle
         self._incoming = incoming
         self._before = before
         self._input = parameter_type(program, ecode.Mode.IN)
@@ -104,7 +109,22 @@ class NullPropagation:
         refuses = NOT_NULLABLE in self._program.source and any(
             map(self._is_null_per_element, record_to_slots(self._input))
         )
-        return bool(self._lost or self._refused) or refuses
+        return bool(self._lost or self._refused) or refuses or any(map(self._mistakes_null, self.null_with))
+
+    def _mistakes_null(self, path: Path) -> bool:
+        """Whether a generated statement may refuse a null string, or make an empty array of one that is null.
+
+        Programs see an array in place of a pointer to it, and so can neither write its null nor always read it.
+        """
+        field = record_to_fields(self._output).get(path)
+        if field is None or path in self._idle:
+            return False
+        sources = list(filter(None, map(record_to_fields(self._input).get, self._effects[path].sources)))
+        ends = (field, *sources)
+        if len(path) > 1 and any(isinstance(end.type, Pointer) and shape(end.type).dims for end in ends):
+            return True
+        is_from_string = len(sources) == 1 and shape(sources[0].type).core == STRING
+        return is_from_string and path not in self._structures and shape(field.type).core != STRING
 
     @property
     def output_nulls(self) -> InputNulls:
@@ -119,7 +139,11 @@ class NullPropagation:
         required = {f"{TRAP};{remark(path, reason)}": causes for path, causes in refused.items()}
         sliced = self._program.slices.sliced(self._names)
         sliced = sliced if fills_columns else narrow_output(sliced)
-        return replace_tree(self._program, guard_statements(sliced, self._find_preconditions, required))
+        guarded = guard_statements(sliced, self._find_preconditions, required)
+        return replace_tree(
+            self._program,
+            check_float_range(guarded, lambda at: at in self._dependants and self._find_preconditions(at) is None),
+        )
 
     def _trace_outputs(self, chain_effects: Effects) -> None:
         """Find the causes of each needed field, and those of parts before those of their structure."""
@@ -159,6 +183,8 @@ class NullPropagation:
         elements = lost | {InputField(self._number, slot) for slot in per_element}
         if EACH not in locate_values(self._output)[path]:  # outside arrays, any null element makes the field null
             return causes | elements
+        if path in self._idle:
+            return causes
         if elements and source:
             self._lost[path] = elements
         elif elements:
@@ -183,7 +209,8 @@ class NullPropagation:
         outputs = record_to_slots(self._output)
         places = list_prefixes(locate_values(self._output)[path])
         can_be_null = any(outputs[place] for place in places if EACH in place or EACH not in places[-1])
-        if not can_be_null:
+        field = field_at(self._output, path)
+        if not can_be_null and not (field and shape(field.type).core == STRING):
             return False
         return slot in dependence.tested or (dependence.is_moved and record_to_slots(self._input)[slot])
 
@@ -196,9 +223,16 @@ class NullPropagation:
                 dependants.setdefault(at, []).append(path)
         return dependants
 
+    @cached_property
+    def _structures(self) -> set[Path]:
+        return {path[:-1] for path in self._effects}
+
     def _find_preconditions(self, at: int) -> Inputs | None:
         """The inputs without which a statement is of no use; None if it never is of any."""
         if at in self._dependants:
+            values = [path for path in self._dependants[at] if path not in self._structures]
+            if values and all(path in self._idle for path in values):
+                return None
             causes = [self.null_with[path] for path in self._dependants[at] if path in self.null_with]
             return frozenset.intersection(*causes) if causes else None
         strict = program_to_dependences(self._program).statements[at].strict

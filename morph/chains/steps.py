@@ -17,7 +17,7 @@ from ecode.defaults import Stored, stored_default
 from ecode.in_a_row import Absences
 from ecode.typed import walk
 from ecode.types import UINT8, Field, Notes, Pointer, Record, Struct
-from morph.analysis.slots import list_fields
+from morph.analysis.slots import list_fields, list_prefixes
 from morph.chains.nullable_variants import rewrite_for_nulls
 from morph.chains.nulls import InputNulls, NullPropagation
 from morph.chains.record_route import RecordRoute
@@ -29,7 +29,7 @@ from morph.effects import (
     parameter_type,
     programs_to_effects,
 )
-from morph.units import Path, record_to_fields
+from morph.units import Path, record_to_fields, record_to_leaves
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,26 +51,28 @@ Hop = ChainStep
 
 
 def route_to_steps(
-    record: Record, route: RecordRoute, fields: Collection[str], *, fills_columns: bool
+    record: Record, route: RecordRoute, fields: Collection[str], *, fills_columns: bool, parts: Collection[Path] = ()
 ) -> list[ChainStep]:
     """Return the programs that must run on a stored record type for some outermost fields at the end of a route.
 
     Args:
         fills_columns: whether the output becomes columns, rather than the input of a program of the reader.
+        parts: the nested fields that are wanted of `fields`; by default all. The others cannot make a record bad.
     """
     steps: list[ChainStep] = []
     before: Effects = {}
     nulls = InputNulls(record)
     running = _find_running(route.programs, fields)
+    idle = _find_idle(route.programs, running, parts or [(name,) for name in fields])
     for number, (name, program) in enumerate(route.transforms):
         is_last = number == len(route.transforms) - 1
         after = compose_effects(before, program) if number else programs_to_effects([program])
         if number in running:
             needed = running[number]
-            propagation = NullPropagation(program, len(steps), needed, nulls, before, after)
+            propagation = NullPropagation(program, len(steps), needed, nulls, before, after, idle[number])
             if propagation.loses_elements:
                 rewritten = rewrite_for_nulls(program, needed)
-                propagation = NullPropagation(rewritten, len(steps), needed, nulls, before, after)
+                propagation = NullPropagation(rewritten, len(steps), needed, nulls, before, after, idle[number])
             guarded = propagation.guard(fills_columns=fills_columns and is_last)
             steps.append(ChainStep(name, guarded, propagation.nullable))
             nulls = propagation.output_nulls
@@ -100,6 +102,23 @@ def _find_running(programs: Sequence[ecode.Program], fields: Collection[str]) ->
             running[number] = needed
             needed = _find_read(program, needed)
     return running
+
+
+def _find_idle(
+    programs: Sequence[ecode.Program], running: Collection[int], wanted: Collection[Path]
+) -> dict[int, set[Path]]:
+    """For each running program, the nested values of its output from which no wanted field is made."""
+    idle = {}
+    needed = set(wanted)
+    for number in sorted(running, reverse=True):
+        leaves = record_to_leaves(parameter_type(programs[number], ecode.Mode.OUT))
+        around = {outer for path in needed for outer in list_prefixes(path)}
+        used = {path for path in leaves if path in around or not needed.isdisjoint([(), *list_prefixes(path)])}
+        idle[number] = {path for path in leaves if len(path) > 1} - used
+        effects = programs_to_effects([programs[number]])
+        hidden = needed - record_to_fields(parameter_type(programs[number], ecode.Mode.OUT)).keys()
+        needed = {source for path in used | (hidden & effects.keys()) for source in effects[path].sources}
+    return idle
 
 
 def _find_read(program: ecode.Program, outputs: Collection[str]) -> frozenset[str]:

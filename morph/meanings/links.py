@@ -24,7 +24,15 @@ import ecode
 from ecode.semantics.arithmetic import is_floating
 from ecode.types import Field, Notes, Record
 from morph.comparison.convertible import shape
-from morph.effects import Computed, Effect, Linear, Unwritten, effect_to_assignment, parameter_type, programs_to_effects
+from morph.effects import (
+    Computed,
+    Effect,
+    Linear,
+    Unwritten,
+    effect_to_assignment,
+    parameter_type,
+    program_to_value_effects,
+)
 from morph.linear import Operations, constant_to_fraction, narrowest, to_coefficients
 from morph.meanings.frozen import find_origin, is_given_up
 from morph.shortform.expressions import NotExpressibleError
@@ -99,12 +107,17 @@ def link_step(graph: TransformGraph, step: Transform) -> Mapping[Path, FieldLink
     return _link_program(graph.program(step), step.upgrade)
 
 
+def link_inverse(graph: TransformGraph, step: Transform) -> Mapping[Path, FieldLink]:
+    """Return the links that the program of a derived step has by itself. An `upgrade` may contradict the written step."""
+    return _link_program(graph.program(step), ())
+
+
 @lru_cache(maxsize=1 << 10)
 def _link_program(program: ecode.Program, upgrade: Upgrade) -> Mapping[Path, FieldLink]:
     source = parameter_type(program, ecode.Mode.IN)
     new = record_to_leaves(source)
     old = record_to_leaves(parameter_type(program, ecode.Mode.OUT))
-    effects = programs_to_effects([program])
+    effects = program_to_value_effects(program)
     read = {origin for path in old for origin in effects[path].sources}
     upgrade = complete_upgrade(program, upgrade)
     inverses = dict(upgrade)

@@ -30,6 +30,7 @@ from enum import IntEnum, auto
 from itertools import count
 from typing import NamedTuple
 
+from morph.effects import Copy, program_to_value_effects
 from morph.errors import MorphError
 from morph.meanings.frozen import Equivalence, guess_equivalence, guess_links, seems_to_arrive
 from morph.meanings.links import MAX_ROUNDING, FieldLink, link_step
@@ -207,6 +208,14 @@ def _confirm_links(graph: TransformGraph, step: Transform) -> dict[Path, FieldLi
     return links
 
 
+def _only_casts(graph: TransformGraph, step: Transform, path: Path) -> bool:
+    """Whether a step gives a field its own value, at most through a narrower type, and keeps all that it notes."""
+    written = step.invert() if step.is_derived else step
+    ends = (record_to_leaves(graph.known(key)).get(path) for key in (step.source, step.target))
+    sorts = {end and (end.notes.units, end.notes.logical, end.notes.symbols) for end in ends}
+    return len(sorts) == 1 and program_to_value_effects(graph.program(written)).get(path) == Copy(path)
+
+
 @dataclass(frozen=True, slots=True)
 class RouteMeanings:
     """The entries at both ends of a route. Its methods raise what `TransformGraph.effects` raises."""
@@ -222,7 +231,7 @@ class RouteMeanings:
             return _SAME if self._share_scale(path, path) else _REDEFINED
         guess = guess_equivalence(self.table.graph, self.route, path)
         if guess is Equivalence.REDEFINED:
-            return _REDEFINED
+            return self._compare_casts(path)
         result = self._try(path, path) if self._claims_sameness(guess) else None
         if result is None:
             result = self._check_steps(path)
@@ -231,6 +240,13 @@ class RouteMeanings:
         return (
             _REDEFINED if result is TrialResult.FAILS else FieldVerdict(guess, is_partial=result > TrialResult.REPLACES)
         )
+
+    def _compare_casts(self, path: Path) -> FieldVerdict:
+        """A test for null hides a cast from the guess, which takes it for a copy that may keep only a range."""
+        only_casts = all(_only_casts(self.table.graph, step, path) for step in self.route)
+        if only_casts and self._try(path, path) is TrialResult.PARTIAL:
+            return FieldVerdict(Equivalence.SAME, is_partial=True)
+        return _REDEFINED
 
     def find_original(self, path: Path, candidates: Iterable[Path]) -> Path | None:
         """Find the candidate that the route only renames or retypes to the field `path`."""

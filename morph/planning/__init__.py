@@ -31,10 +31,12 @@ slope of v2: a copy of slope; steps: 0
 `planner` runs the stages. Its input is in `reader`, and its result in `format_plan`. The other modules serve them:
 
 joining        finds the nearest version for a type that no step links
+bypass         compares passing a field by name with running its steps
 flaws          finds the steps that must not run
 rollbacks      shortens the routes that return to an earlier type
 conflicts      reports formats that disagree about a step
 columns        matches columns with fields by name and kind
+null_room      lets a reader's lists and maps have the nulls that records may bring
 partial_types  takes the fields that a route leaves empty out of a type
 scoring        turns MaxMatch's verdict into an answer, and explains a rejection
 pins           replaces stages 2 and 3 for a stored schema, whose columns have fixed types (`capacity`)

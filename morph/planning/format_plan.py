@@ -15,7 +15,7 @@ from morph.effects import Copy, Effect, Effects, Linear, Unwritten, effect_at
 from morph.grafts import Donor, graft
 from morph.planning.columns import fold, record_to_folded
 from morph.transforms import Route
-from morph.twins import has_null_elements, is_nullable, with_null_bit, with_null_elements
+from morph.twins import has_null_elements, is_nullable, list_values_in_containers, with_null_bit, with_null_elements
 from morph.units import Path, field_at, record_to_fields
 
 
@@ -30,6 +30,7 @@ class ColumnSource(NamedTuple):
         is_optional: whether a value that cannot be computed is null, rather than an error.
         field: the path of the reference's field, if it is not that of the column.
         is_assumed: whether its values pass by name, although the steps are not shown to keep all of them.
+        skips_checks: whether they pass by name, although declared steps might refuse some of them.
     """
 
     effect: Effect
@@ -39,6 +40,7 @@ class ColumnSource(NamedTuple):
     is_optional: bool = False
     field: Path = ()
     is_assumed: bool = False
+    skips_checks: bool = False
 
 
 class RouteEnd(NamedTuple):
@@ -100,8 +102,11 @@ class FormatPlan:
             origins = [origin for read in source.effect.sources if (origin := field_at(self.record, read))]
             donor = with_null_elements(source.reference) if any(map(has_null_elements, origins)) else source.reference
             donors[path] = Donor(donor, source.field or path, source.number)
-            if len(path) > 1 and any(map(is_nullable, origins)):
+            is_lost = isinstance(source.effect, Unwritten) and path in list_values_in_containers(source.reference)
+            if len(path) > 1 and (is_lost or any(map(is_nullable, origins))):
                 nullable.append(path)
+            if any(map(is_nullable, origins)):
+                nullable += (part for part in list_values_in_containers(donor) if part[: len(path)] == path != part)
         reached = graft(self.record, donors) if donors else self.record
         for path in nullable:  # inside arrays, a program passes on only the nulls that it can write
             if (column := field_at(reached, path)) and not is_nullable(column):

@@ -110,7 +110,7 @@ class FormatPlanner:
             stored = record_to_folded(record)
             references = {path: version for path, version in references.items() if fold(path) in stored}
         asked = {} if reader.columns is None else record_to_folded(reader.columns)
-        finder = SourceFinder(self._graph, route_finder, self._fits, self._table, prefers_stored=True, asked=asked)
+        finder = SourceFinder(self._graph, route_finder, self._fits, self._table, asked=asked)
         plan = FormatPlan(record, finder.find(references))
 
         # A broken step matters only if it may be why a named column, or a version with records, is out of reach.
@@ -137,7 +137,7 @@ class FormatPlanner:
         problems += tuple(route_finder.find_conflicts())
 
         if matches:
-            _, plan, binding, route, unwritten, _ = matches[0]
+            _, plan, binding, route, unwritten = matches[0]
         else:  # no version has the name of a wanted type
             plan = FormatPlan(route_finder.direct.record)
             binding = BoundColumns({}, next(iter(route_finder.routes)))

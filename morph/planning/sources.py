@@ -1,10 +1,11 @@
 """Finds the source of each bound column for the records of one format.
 
 The *bound* field is the one that the column shows; the *stored* field is the format's field of the same name, if it has
-one. `SourceFinder.find_one` takes the first of these that applies:
+one. `SourceFinder.find_one` takes the first of these that applies, whatever happens to other fields:
 
 1. The stored field, if the route to the bound version copies it unchanged.
 2. The stored field, if the table of meanings says that it is the same at both ends of the route (`_pass_by_name`).
+   A reader's type still gets what a cast or an `upgrade` declares (`bypass`).
 3. The effect of the route, such as `1.8 * temp + 32`. A mere copy bypasses narrower types on the way, so an int64
    that was an int16 in the bound version reaches an int64 column whole.
 4. If that route leaves the field empty, the effect of one that goes around a rollback or a link.
@@ -16,18 +17,21 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
 from ecode.types import Basic, Field, Kind, Record, references
-from morph.comparison.convertible import shape
+from morph.comparison.convertible import field_to_look, shape
 from morph.effects import Computed, Copy, Effect, Linear, Unwritten, effect_at, effect_to_assignment, find_exact_source
 from morph.grafts import Donor, graft
-from morph.linear import Operation, may_lose
-from morph.meanings.frozen import Equivalence, guess_equivalence
+from morph.linear import Operation, holds
+from morph.meanings.frozen import Equivalence
 from morph.meanings.links import is_dropped
+from morph.meanings.table import RouteMeanings
 from morph.meanings.trials import TrialResult
+from morph.planning.bypass import has_cast, has_own_upgrade, is_narrower, steps_deliver_all
 from morph.planning.columns import field_to_kind, fold, record_to_folded
 from morph.planning.format_plan import ColumnSource
 from morph.planning.routes import ComposedRoute, RouteFinder
 from morph.shortform.numbers import count_decimals
 from morph.transforms import Route, TransformGraph, is_in_link
+from morph.twins import can_be_null, list_values_in_containers
 from morph.units import Path, record_to_fields, record_to_leaves, units_differ, units_match
 from morph.versions import Version, record_to_shape
 
@@ -41,22 +45,18 @@ class SourceFinder:
 
     Attributes:
         columns: the types of the columns, as far as they are known.
-        prefers_stored: whether a field that keeps its meaning passes by name on any route, and not only on a detour.
         asked: for a table, the columns that the user named, in lower case; the others are optional.
-        refuted: the columns of a reader's type so far that only seemed to keep their meaning.
     """
 
     graph: TransformGraph
     route_finder: RouteFinder
     fits: Fits
     columns: Record | None
-    prefers_stored: bool
     asked: Collection[Path] | None = None
 
     def __post_init__(self) -> None:
         self._record = self.route_finder.direct.record
         self._stored = record_to_fields(self._record)
-        self.refuted: set[Path] = set()
 
     def find(self, versions: Mapping[Path, Version]) -> dict[Path, ColumnSource]:
         """Find the sources of columns, given the version of each. Raises what `RouteFinder.to` raises."""
@@ -65,16 +65,28 @@ class SourceFinder:
         for path, version in versions.items():
             if path[:-1] not in split_structures:
                 continue
-            reference = self.route_finder.to(version).record
-            bound = record_to_fields(reference).get(path)
+            composed = self.route_finder.to(version)
+            bound = record_to_fields(composed.record).get(path)
             if bound is None:
                 continue
             stored = self._stored.get(path)
-            is_structure = path not in record_to_leaves(reference)
-            if is_structure and (stored is None or field_to_kind(stored) == field_to_kind(bound)):
+            is_split = path not in record_to_leaves(composed.record)
+            if is_split and stored is not None:
+                is_alike = field_to_kind(stored) == field_to_kind(bound)
+                is_split = is_alike and not _converts_unit(composed, path, stored, bound)
+            if is_split:
                 split_structures.add(path)
             else:
                 sources[path] = self.find_one(path, version, path)
+        return sources if self.asked is not None else self._without_empty_maps(sources)
+
+    def _without_empty_maps(self, sources: dict[Path, ColumnSource]) -> dict[Path, ColumnSource]:
+        """A map whose values nothing fills is null as a whole, as a list is, if the reader's type forbids null values."""
+        for path, value in list_values_in_containers(self.columns).items() if self.columns else ():
+            source = sources.get(path)
+            if source and isinstance(source.effect, Unwritten) and source.reference and _forbids_null(value):
+                sources = {other: own for other, own in sources.items() if other[:-1] != path[:-1]}
+                sources[path[:-1]] = ColumnSource(Unwritten(), None, source.reference)
         return sources
 
     def find_one(self, path: Path, version: Version, column: Path) -> ColumnSource:
@@ -131,8 +143,6 @@ class SourceFinder:
         self, path: Path, composed: ComposedRoute, effect: Effect, stored: Field, bound: Field
     ) -> ColumnSource | None:
         """Return the stored field as the source, if it fills the column in place of the effect of the route."""
-        if not (self.prefers_stored or composed.is_detour):
-            return None
         by_name = ColumnSource(Copy(path), ())
         is_table = self.asked is not None
         if not self.fits(self._record, composed.record, path):
@@ -157,14 +167,34 @@ class SourceFinder:
 
         meanings = self.route_finder.meanings.along(composed.route)
         equivalence, is_partial = meanings.compare(path)
-        if allows(equivalence):
-            # A table shows all values of a field. A reader's type gets only those that its steps let through.
-            is_limited = not is_table and not is_empty and equivalence is Equivalence.SAME and meanings.limits(path)
-            if is_empty or not (is_partial or is_limited):
-                return by_name._replace(is_assumed=is_partial)
-        if not is_table and allows(guess_equivalence(self.graph, composed.route, path)):
-            self.refuted.add(path)
-        return None
+        if not allows(equivalence) or (is_partial and not is_empty):
+            return None
+        # A table shows all values of a field. A reader's type gets only those that its steps let through.
+        if not is_table and equivalence is Equivalence.SAME:
+            if not composed.is_detour and has_own_upgrade(meanings, path):
+                return None
+            if not is_empty:
+                return self._bypass_steps(path, composed, meanings, stored, bound)
+        return by_name._replace(is_assumed=is_partial)
+
+    def _bypass_steps(
+        self, path: Path, composed: ComposedRoute, meanings: RouteMeanings, stored: Field, bound: Field
+    ) -> ColumnSource | None:
+        """Return the stored field for a reader's type, unless its steps are meant to change some of its values."""
+        column = (self.columns and record_to_folded(self.columns).get(fold(path))) or bound
+        number = _to_number(column)
+        is_float = number is not None and number.kind is Kind.FLOAT
+        if meanings.limits(path) or (not is_float and has_cast(meanings, path, stored, bound)):
+            return None
+        if self.route_finder.entry:
+            return ColumnSource(Copy(path), ())
+        is_as_bound = (shape(column.type), column.notes.logical) == (shape(bound.type), bound.notes.logical)
+        can_take_steps = is_as_bound and composed.can_run and not composed.is_detour
+        is_either = can_take_steps and steps_deliver_all(meanings, path, stored, bound)
+        if is_float and is_as_bound and is_narrower(column, stored):  # a step rounds, where a column would refuse
+            return None if is_either else _convert_number(path, _to_number(stored), number, composed.record)
+        # With its route, the field does not keep the others from running as one program.
+        return ColumnSource(Copy(path), composed.route if is_either else (), skips_checks=not is_either)
 
     def _is_forgotten(self, path: Path, route: Route) -> bool:
         """Whether a written step leaves a field empty, although every version on the route has it."""
@@ -198,15 +228,37 @@ class SourceFinder:
         wanted = _to_number(column)
         if stored is None or wanted is None or _to_number(bound) is None:
             return None
-        if all(_holds(type_, stored) or _holds(type_, wanted) for type_ in types):
+        if all(holds(type_, stored) or holds(type_, wanted) for type_ in types):
             return None
         if source.route and self._find_original(path, source.route, source.effect) is None:
             return None  # a cast in a step narrows it on purpose
         number = wanted if wanted.kind is Kind.FLOAT else stored  # the column checks whole numbers
-        if source.is_optional and not _holds(wanted, number):
+        if source.is_optional and not holds(wanted, number):
             return None
-        copy = Copy(assigned.source, (Operation("as", stored), Operation("as", number)))
-        return ColumnSource(copy, None, source.reference, number)
+        return _convert_number(assigned.source, stored, number, source.reference)
+
+
+def _convert_number(
+    path: Path, stored: Basic | None, number: Basic | None, reference: Record | None
+) -> ColumnSource | None:
+    """Return the source that converts a plain number straight to another type."""
+    if stored is None or number is None:
+        return None
+    return ColumnSource(Copy(path, (Operation("as", stored), Operation("as", number))), None, reference, number)
+
+
+def _forbids_null(value: Field) -> bool:
+    """The column of a list or a text allows nulls even if its field does not."""
+    is_single = not any(references(value.type)) and not field_to_look(value).shape.dims
+    return is_single and not can_be_null(value)
+
+
+def _converts_unit(composed: ComposedRoute, path: Path, stored: Field, bound: Field) -> bool:
+    """Whether a route converts a map or a list of lists, which states the unit of its values and so stays whole."""
+    if not units_differ(stored.notes.units, bound.notes.units):
+        return False
+    values = (part for part in record_to_leaves(composed.record) if part[: len(path)] == path)
+    return any(find_exact_source(effect_at(composed.effects, part)) is None for part in values)
 
 
 def _may_replace_values(effect: Effect, stored: Field) -> bool:
@@ -232,7 +284,3 @@ def _is_kept(copy: Copy, stored: Field, bound: Field) -> bool:
 def _to_number(field: Field | None) -> Basic | None:
     core = None if field is None or field.notes.logical or field.notes.symbols else shape(field.type).core
     return core if isinstance(core, Basic) and core.kind in (Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT) else None
-
-
-def _holds(wide: Basic, narrow: Basic) -> bool:
-    return not may_lose((Operation("as", narrow), Operation("as", wide)))

@@ -3,9 +3,9 @@
 MaxMatch compares the wanted type with what the steps fill, and not with the stored fields. So a format `{cm}` with a
 step to `{m}` is a perfect match for a reader of `{m}`. The match is found in three stages:
 
-1. Follow the steps to the versions to which the type's columns are bound (`_follow_steps`).
-2. If the stored fields might do better, try again: now each field that keeps its meaning passes by name, without a
-   step. Take this match if it needs no steps, or rescues the format (`_names_may_do_better`, `_names_do_better`).
+1. Find the source of each column by itself (`sources`), and judge what these sources fill (`_judge`).
+2. If all columns pass by name, the stored type may be judged in place of the steps' result (`_names_may_do_better`).
+   That changes no value.
 3. Accept a version of the wanted type even if most fields stay empty (`_relative_needs_no_threshold`).
 
 A step is *written* if its author gave it, and *derived* if it is the inverse of such a step. A match is *sparse* if
@@ -14,7 +14,6 @@ MaxMatch refuses it because too many wanted fields stay empty.
 
 from __future__ import annotations
 
-from collections.abc import Set
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
@@ -43,7 +42,6 @@ class TypeMatch(NamedTuple):
         candidate: MaxMatch's comparison and verdict.
         route: the steps to the version that is nearest to the type; empty if they would only copy fields by name.
         unwritten: the fields that these steps leave empty.
-        refuted: the fields that take steps although they seem to keep their meaning.
     """
 
     candidate: Candidate
@@ -51,7 +49,6 @@ class TypeMatch(NamedTuple):
     binding: BoundColumns
     route: Route
     unwritten: tuple[Path, ...]
-    refuted: Set[Path]
 
     @property
     def is_derived(self) -> bool:
@@ -77,13 +74,14 @@ class TypeMatcher:
 
     def find_match(self) -> TypeMatch | None:
         """The result is None if the type has another name. Raises what `RouteFinder.to` raises."""
-        match = self._follow_steps(prefers_stored=False)
+        columns = self.scorer.matcher.wanted[self.wanted]
+        finder = SourceFinder(self.scorer.graph, self.route_finder, _fills_exactly, columns)
+        plan = FormatPlan(self.route_finder.direct.record, finder.find(self.binding.references))
+        match = self._judge(plan, may_skip_steps=self._to_nearest.is_detour)
         if match is None:
             return None
-        if self._names_may_do_better(match):
-            by_name = self._follow_steps(prefers_stored=True)
-            if by_name is not None and _names_do_better(by_name, match):
-                match = by_name
+        if plan.is_direct and self._names_may_do_better(match):
+            match = self._judge(plan, may_skip_steps=True) or match
         if match.is_sparse and self._relative_needs_no_threshold(match):
             return match._replace(candidate=replace(match.candidate, verdict=Verdict.ACCEPTED))
         return match
@@ -100,16 +98,11 @@ class TypeMatcher:
 
     # Stage 1
 
-    def _follow_steps(self, *, prefers_stored: bool) -> TypeMatch | None:
-        """Find the source of each column, and have MaxMatch judge what these sources fill."""
+    def _judge(self, plan: FormatPlan, *, may_skip_steps: bool) -> TypeMatch | None:
+        """Have MaxMatch judge what the sources of the columns fill."""
         composed = self._to_nearest
-        columns = self.scorer.matcher.wanted[self.wanted]
-        finder = SourceFinder(self.scorer.graph, self.route_finder, _fills_exactly, columns, prefers_stored)
-        plan = FormatPlan(self.route_finder.direct.record, finder.find(self.binding.references))
-
         route = composed.route
         unwritten: tuple[Path, ...]
-        may_skip_steps = prefers_stored or composed.is_detour
         if may_skip_steps and self._steps_only_copy(plan):
             route = ()
             unwritten = ()
@@ -123,7 +116,7 @@ class TypeMatcher:
         candidate = self.scorer.matcher.compare(reached, self._find_filled_type(plan, route, unwritten), self.wanted)
         if candidate is None:
             return None
-        return TypeMatch(replace(candidate, hops=len(route)), plan, self.binding, route, unwritten, finder.refuted)
+        return TypeMatch(replace(candidate, hops=len(route)), plan, self.binding, route, unwritten)
 
     def _steps_only_copy(self, plan: FormatPlan) -> bool:
         """The step from `{id, host}` to `{id}` need not run, since the stored `id` fills the column.
@@ -154,7 +147,7 @@ class TypeMatcher:
     # Stage 2
 
     def _names_may_do_better(self, match: TypeMatch) -> bool:
-        """Records `{id, host}` have `host`, even if their step to a wanted `{id, host, zone}` forgets to copy it.
+        """Records `{id, host}` match a wanted `{id, host}` as they are, so no step need count against them.
 
         A sparse match is worth a second try if any stored field has a wanted name. An accepted one is, if its steps
         are derived, or if the stored fields are just the wanted ones.
@@ -182,17 +175,6 @@ class TypeMatcher:
 def _one_route_fills_all(route: Route, plan: FormatPlan) -> bool:
     """If each column comes by the same steps, as `m` from `{cm}` does, these steps run as one program."""
     return bool(route) and all(source.route is route for source in plan.sources.values())
-
-
-def _names_do_better(by_name: TypeMatch, by_steps: TypeMatch) -> bool:
-    """Names win if they make the steps needless, or if they fill more fields of a sparse match.
-
-    Say that a step copies `id`, and seems to copy `load` but changes some values. Then `id` passes by name, and only
-    `load` takes the step: a refuted field does not take the others along.
-    """
-    needs_no_other_step = not by_name.plan.route and by_name.plan.foreign.keys() <= by_name.refuted
-    fills_more = by_steps.is_sparse and len(by_name.plan.unwritten) < len(by_steps.plan.unwritten)
-    return needs_no_other_step or fills_more
 
 
 def _fills_exactly(record: Record, reference: Record, path: Path) -> bool:

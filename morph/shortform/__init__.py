@@ -11,6 +11,9 @@ fills          `changes` and `upgrade` -> what fills each field
 inverse        a transform -> the program towards the newer version
 shared_counts  mends the programs that resize an array and never fill it
 recovery       a stored program -> the expression of each field
+recovered_fills  a stored program -> what fills each field
+inner_units    mends the programs that ignore the unit of a map or a list of lists
 scales         whether an expression has the scale of its field
 upgrades       the inverses that are stored with a transform
+read_upgrades  the inverses that readers add or correct
 """

@@ -35,6 +35,7 @@ from morph.effects import (
     effect_at,
     effect_to_assignment,
     parameter_type,
+    program_to_value_effects,
     programs_to_effects,
 )
 from morph.errors import MorphError
@@ -46,7 +47,7 @@ from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.shared_counts import list_unfilled
 from morph.shortform.writer import NO_SOURCE, STEP_LIMITS, ElementList, Fill, ProgramDraft, Take, fill_to_mentions
 from morph.twins import to_nullable_twin
-from morph.units import Path, field_at, units_differ
+from morph.units import Path, field_at, units_differ, with_inner_units
 
 _NAMES = ("from", "to")
 """The two records; `new` and `old` would mislead."""
@@ -63,22 +64,23 @@ def invert_transform(
     a reader would get by its name.
     """
     given = parse_fills(upgrade, "upgrade", old, new)
-    effects = programs_to_effects([program])
+    effects = program_to_value_effects(program)
     takes = invert_effects({path: _without_guard(path, effect) for path, effect in effects.items()}, old, new)
     takes = {path: take for path, take in takes.items() if not _reorders(program, take.path, effects[take.path])}
     fills: dict[Path, Fill] = {**dict(_gather_elements(program, old, new)), **takes}
     fills = {path: fill for path, fill in fills.items() if not any(path[:n] in given for n in range(len(path)))}
-    fills = add_structures(_leave_out(lacking, fills | given, old, new), old, new)
+    noted = with_inner_units(old), with_inner_units(new)
+    fills = add_structures(_leave_out(lacking, fills | given, old, new), *noted)
     fills |= {path: fill for path, fill in _merge_copies(effects, lacking, old, new) if path in fills.keys() - given}
-    draft, source = draft_upgrade(old, new, fills)
+    draft, source = draft_upgrade(*noted, fills)
     for path, gap in draft.gaps.items():
-        if gap is not NO_SOURCE and fills_by_name(old, new, path):
+        if gap is not NO_SOURCE and fills_by_name(*noted, path):
             reason = f"its inverse cannot copy {'.'.join(path)}: {gap.reason}"
             raise MorphError("MORPH_BAD_TRANSFORM", reason, new.name, "write a transform to the newer type")
     inverse = compile_upgrade(draft, source, new)
     strict = draft.find_lost_nulls(inverse)
     if strict:
-        draft, source = draft_upgrade(old, new, fills, strict)
+        draft, source = draft_upgrade(*noted, fills, strict)
         inverse = compile_upgrade(draft, source, new)
     lost = list_unfilled(inverse)  # they share a count with other arrays, and would get that many zeros
     return compile_upgrade(draft, source, new, lost) if lost else inverse

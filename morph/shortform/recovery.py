@@ -21,7 +21,7 @@ step for nulls all get their expressions here.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache
@@ -30,13 +30,14 @@ from itertools import pairwise, takewhile
 from ecode import Mode, Program
 from ecode.analysis.slices import written_paths
 from ecode.caching import cached_property
+from ecode.passes.written_fields import field_path
 from ecode.syntax import tree as syntax
 from ecode.syntax.lexer import Lexeme, Lexer
 from ecode.syntax.text_to_syntax import text_to_syntax
 from ecode.typed import Assign, Block, Evaluate, If, Logical, Loop, Structs, Typed, walk
 from morph.analysis.assignments import is_refusal, program_to_writes
 from morph.analysis.marks import find_nulled, find_tested
-from morph.analysis.pointees import without_pointees
+from morph.analysis.pointees import Pointing, without_pointees
 from morph.effects import parameter_type
 from morph.refusals import MISFIT, OVERFLOW, TRAP
 from morph.shortform.expressions import NotExpressibleError, parse_formula
@@ -130,6 +131,22 @@ def find_outermost(program: Program, *, enters_blocks: bool = False) -> dict[Pat
 def ends_in_block(program: Program) -> bool:
     """Whether its last statement is a block, as that which holds a user's code in a generated program."""
     return any(isinstance(last, syntax.Block) for last in _parse(program).items[-1:])
+
+
+def remove_fields(program: Program, names: Collection[str]) -> str:
+    """Return the text of a generated program without the statements that write some outermost fields."""
+    text = program.source
+    body = without_pointees(program.checked.body)
+    statements = body.statements if isinstance(body, Block) else (body,)
+    end = text.rindex("\n}")
+    for statement in reversed(statements):  # each begins a line
+        start = text.rindex("\n", 0, statement.at)
+        paths = [path for node in walk(statement) for path in written_paths(node, program.checked.structs)]
+        paths += [field_path(statement.place)] if isinstance(statement, Pointing) else []
+        if any(path[0] in names for path in paths if path):
+            text = text[:start] + text[end:]
+        end = start
+    return text
 
 
 def count_writes(program: Program) -> Counter[Path]:

@@ -51,12 +51,12 @@ def _is_respelled_copy(take: Take, old: Record, want: Field) -> bool:
 
 def _invert_copies(draft: ProgramDraft, old: Record, new: Record) -> Iterator[tuple[Path, str]]:
     for target, source in draft.copies.items():
-        is_faithful = target in draft.reshaped or _is_exact(find_field(old, target), find_field(new, source))
+        is_faithful = target in draft.reshaped or is_exact_copy(find_field(old, target), find_field(new, source))
         if is_faithful and text_to_path(name := ".".join(target), old) == target:
             yield source, name
 
 
-def _is_exact(have: Field, want: Field) -> bool:
+def is_exact_copy(have: Field, want: Field) -> bool:
     """Whether the new field holds the old one's values without rounding them to whole numbers."""
     if _find_kind(have) is None or _find_kind(want) in (None, Kind.FLOAT):
         return True
@@ -89,7 +89,7 @@ def _invert_elements(elements: ElementList, path: Path, have: Field, new: Record
     array = flat(have.type)
     assert isinstance(array, Array)
     for index, part in enumerate(elements.parts):
-        if isinstance(part, Take) and _find_kind(have) and _is_exact(have, want := find_field(new, part.path)):
+        if isinstance(part, Take) and _find_kind(have) and is_exact_copy(have, want := find_field(new, part.path)):
             text = scale_number(f"{path_to_text(path, 'old')}[{index}]", notes_to_scale(have.notes, want.notes))
             if isinstance(count := array.dims[0], str) and (want.type == STRING or is_nullable(want)):
                 text = f"{path_to_text((*path[:-1], count), 'old')} > {index} ? {text} : NULL"

@@ -96,6 +96,7 @@ class ProgramDraft:
         uses_twins: whether it is written for the nullable twins, since the types' own storage of nulls will not do.
         gaps: the fields that could not be filled, and why.
         copies: for the fields that take one field, converted at most, that field.
+        conversions: for those of them that hold a value, the statements that convert it, without tests for null.
         reshaped: the fields that become another sort of value, as text of a number, or null of a marker. Only a
             declared step may do that, and releases up to 1.1.0 cannot write it.
 
@@ -135,6 +136,7 @@ class ProgramDraft:
             self._shared: list[Spot] = []
             self.gaps: dict[Path, NotExpressibleError] = {}
             self.copies: dict[Path, Path] = {}
+            self.conversions: dict[Path, list[str]] = {}
             self.reshaped: set[Path] = set()
             self._without_null: set[Path] = set()
             whole = Spot(target, names[1], Ref(target.name))
@@ -224,6 +226,7 @@ class ProgramDraft:
             and (lines := self._convert_bytes(target, source, fill, inner))
         ):
             self.copies[target.path] = source.path
+            self.conversions[target.path] = lines
             if isinstance(target.core, Basic):
                 return self._guard_value(conditions, lines, target, scope)
         elif isinstance(target.core, Array):
@@ -250,7 +253,8 @@ class ProgramDraft:
         is_moment = is_moment_and_number(source.notes, target.notes) or is_date_and_moment(source.notes, target.notes)
         if is_text_and_number(source, target) or (take.scale is None and is_moment):
             self.reshaped.add(target.path)
-        return self._guard_value(conditions, self._assign(target, value, source, scope), target, scope)
+        lines = self.conversions[target.path] = self._assign(target, value, source, scope)
+        return self._guard_value(conditions, lines, target, scope)
 
     def _convert_bytes(self, target: Spot, source: Spot, take: Take, scope: _Scope) -> list[str]:
         """The statements for a value that either side keeps in an array of characters; none if a loop copies it."""

@@ -10,6 +10,7 @@ changes['free']: the value has the unit MB, but the field 'free' has GB
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
@@ -20,12 +21,15 @@ from ecode.types import FLOAT32, FLOAT64, Field, Record
 from morph.comparison.convertible import shape
 from morph.refusals import OVERFLOW, TRAP
 from morph.shortform.exact import TermReader
-from morph.shortform.expressions import split_list, text_to_path
-from morph.shortform.fills import Changes
+from morph.shortform.expressions import NotExpressibleError, split_list, text_to_path
+from morph.shortform.fills import Changes, parse_fills
+from morph.shortform.inner_units import convert_inner_units, find_unconverted
+from morph.shortform.inverse import draft_upgrade, find_field
+from morph.shortform.writer import NO_SOURCE
 from morph.suspects.quantities import find_mismatch
 from morph.suspects.unit_flow import UnitFlow, Value, field_to_quantity, node_to_place
 from morph.transforms import compile_transform
-from morph.units import Path, field_at, has_units, record_to_fields
+from morph.units import Path, field_at, has_units, record_to_fields, with_inner_units
 
 _CASTS = [f"{word}) " for word in ("char", "short", "int", "long", "double")]
 
@@ -97,10 +101,28 @@ def check_units(place: str, program: Program) -> Iterator[Suspect]:
             yield from _check_value(place, ".".join(path), field, value, None)
 
 
+def check_places(program: Program, old: Record, new: Record, upgrade: Changes) -> Iterator[Suspect]:
+    """The parts of a complete step that would work for a single value, but do not inside its list or map."""
+    fills = parse_fills(upgrade, "upgrade", old, new)
+    for path, gap in draft_upgrade(old, new, fills)[0].gaps.items() if fills else ():
+        if gap is not NO_SOURCE and len(shape(find_field(new, path).type).dims) > 1:
+            reason = f"old records cannot fill {'.'.join(path)!r}: {gap.reason}"
+            yield Suspect(reason, f"keep its type; or give upgrade={ {'.'.join(path): None}!r} to leave it null")
+    try:
+        convert_inner_units(program)
+    except NotExpressibleError as error:
+        for path, origin in find_unconverted(program).items():
+            reason = f"{'.'.join(path)!r} gets its values in another unit: {error.reason}"
+            entry = json.dumps({".".join(path): f"{'.'.join(origin)} * FACTOR"}, ensure_ascii=False)
+            yield Suspect(reason, f"convert them yourself, as in changes={entry}", is_about_units=True)
+
+
 def check_step(
     old: Record, new: Record, changes: Changes | None, ecode: str | None, upgrade: Changes | None
 ) -> Iterator[Suspect]:
     """The suspects in the arguments of `complete_transform`, which has accepted them."""
+    old = with_inner_units(old)
+    new = with_inner_units(new)
     yield from _check_changes("changes", changes or {}, new, "new", old)
     yield from _check_changes("upgrade", upgrade or {}, old, "old", new)
     if ecode is not None:

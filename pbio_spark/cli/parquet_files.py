@@ -14,7 +14,7 @@ from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.cli.spark_parquet import find_spark_footer
 from pbio_spark.engine.values.leaves import has_decimals, list_leaves
 from pbio_spark.engine.values.losses import warn_of_folders, warn_of_partition
-from pbio_spark.formats.arrow.metadata import nested_fields
+from pbio_spark.formats.arrow.nesting import nested_fields
 from pbio_spark.tables.files.partitions import loses_spelling
 
 _IN_MICROSECONDS: Final = ds.ParquetFileFormat(coerce_int96_timestamp_unit="us")

@@ -33,7 +33,7 @@ from morph.shortform.inverse import draft_upgrade, find_field
 from morph.shortform.numbers import is_date_and_moment
 from morph.shortform.writer import hidden_structs
 from morph.spellings import PREFIXED_TEMPERATURE
-from morph.suspects.find import check_step
+from morph.suspects.find import check_places, check_step
 from morph.units import Path
 from morph.versions import IMPLIED, record_to_shape
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
@@ -115,8 +115,12 @@ def evolve(
     transform = FormatTransform(
         old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade, partial(log.warning, "%s"), doubt)
     )
-    compile_transform(transform.ecode, new.record, old.record)
-    for suspect in suspects_to_doubts(check_step(old.record, new.record, changes, ecode, upgrade)):
+    program = compile_transform(transform.ecode, new.record, old.record)
+    suspects = (
+        *check_step(old.record, new.record, changes, ecode, upgrade),
+        *check_places(program, old.record, new.record, dict(transform.upgrade)),
+    )
+    for suspect in suspects_to_doubts(suspects):
         report_doubt(suspect, strict, log=log)
     return with_transforms(new, [transform], history)
 

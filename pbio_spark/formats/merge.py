@@ -295,7 +295,9 @@ def _union_of_symbols(old: Symbols, new: Symbols) -> Symbols:
 def _wider_decimal(old: Field, new: Field, path: str) -> Field | None:
     """The field that holds the decimals, or decimals and integers, of both without loss; None for other types."""
     one, other = _to_digits(replace(old, type=_bare(old.type))), _to_digits(replace(new, type=_bare(new.type)))
-    if one is None or other is None or old.notes.logical == new.notes.logical:
+    # The same wide decimal has two shapes in a list, with nulls and without.
+    is_alike = old.notes.logical == new.notes.logical and (old.type == new.type or shape(old.type).core != CHAR)
+    if one is None or other is None or is_alike:
         return None
     (dims, whole, scale), (others, more, deeper) = one, other
     if len(dims) != len(others):

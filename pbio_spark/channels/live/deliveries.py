@@ -93,7 +93,7 @@ class _FormatReader:
         converter = plan.converters[format_id]
         assert not isinstance(converter, Rejection)  # planning raises for it
         self._walker.learn([converter.format])
-        self._has_doubts = bool(plan.unsigned.get(format_id))
+        self._has_doubts = bool(plan.checked.get(format_id))
         self._converter = converter
         self._decoder: AnyDecoder | None = None
         self._event_bytes = 0

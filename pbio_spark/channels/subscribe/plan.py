@@ -78,7 +78,14 @@ class SubscriberPlanner:
         if options.on_unfilled in (None, "fail"):
             is_strict = options.on_unfilled == "fail"
             unreached = [
-                refuse_unfilled(*type_, own, formats, partial(self._unfilled, type_[0], own), is_strict=is_strict)
+                refuse_unfilled(
+                    *type_,
+                    own,
+                    formats,
+                    partial(self._unfilled, type_[0], own),
+                    is_strict=is_strict,
+                    strict=options.strict,
+                )
                 for type_ in self.types.items()
             ]
             if unreached and all(unreached) and unreached[0] and options.on_reject == "fail" and not self._takes_rest:

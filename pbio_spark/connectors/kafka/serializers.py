@@ -39,7 +39,7 @@ from pbio_spark.engine.reading.doubts.names import check_number
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
-from pbio_spark.engine.reading.unsigned_check import with_row_check
+from pbio_spark.engine.reading.value_check import with_row_check
 from pbio_spark.engine.values.python_rows import sound_rows
 from pbio_spark.engine.values.record_to_row import Shown
 from pbio_spark.engine.values.units import record_to_mapper

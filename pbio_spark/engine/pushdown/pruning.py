@@ -16,6 +16,7 @@ import pyarrow.compute as pc
 from pbio_spark.engine.pushdown.binding import find_column
 from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, AllOf, Condition, Path, Predicate, conditions, rewritten
 from pbio_spark.engine.values.rows import columns_to_batch
+from pbio_spark.formats.arrow.nesting import list_parts, nested_fields, with_parts
 
 _COMPARISONS = {"<": "less", "<=": "less_equal", ">": "greater", ">=": "greater_equal"}
 
@@ -80,26 +81,12 @@ def pruned(fields: Iterable[pa.Field], paths: Collection[Path]) -> pa.Schema:
 
 
 def _pruned(field: pa.Field, paths: Collection[Path]) -> pa.Field:
-    type_ = field.type
-    if () in paths:
-        return field
-    if pa.types.is_map(type_):
-        key, item = pruned((type_.key_field, type_.item_field), paths)
-        return field.with_type(pa.map_(key, item))
-    if pa.types.is_list(type_):
-        return field.with_type(pa.list_(_pruned(type_.value_field, paths)))
-    return field.with_type(pa.struct(list(pruned(type_, paths))))
+    return field if () in paths else field.with_type(with_parts(field.type, pruned(list_parts(field.type), paths)))
 
 
 def leaves(fields: Iterable[pa.Field]) -> Iterator[Path]:
     """The paths of the columns that have no parts."""
-    for field in fields:
-        type_ = field.type
-        while pa.types.is_list(type_):
-            type_ = type_.value_type
-        parts = (type_.key_field, type_.item_field) if pa.types.is_map(type_) else ()
-        for path in list(leaves(type_ if pa.types.is_struct(type_) else parts)) or [()]:
-            yield field.name, *path
+    return (path for path, field in nested_fields(fields) if not list_parts(field.type))
 
 
 def _narrowed(array: pa.Array, type_: pa.DataType) -> pa.Array:

@@ -21,7 +21,7 @@ In a task:
     pooled      the same for many files and tables at once
     counters    the bytes that were read and the records that were left out
     null_check  nulls where a schema allows none
-    unsigned_check  values beyond a reader's unsigned fields
+    value_check     values that fit their column, but not the reader's field
     binary      records as binary values, both ways
     ranges      the least and greatest values of blocks, which file indexes record
 """

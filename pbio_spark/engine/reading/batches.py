@@ -21,7 +21,7 @@ from pbio_spark.engine.reading.counters import COUNTERS
 from pbio_spark.engine.reading.decoders import Decoders, KeptDecoders
 from pbio_spark.engine.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.engine.reading.plan import FilePart, Misfit, ReadPlan, rejection_to_error
-from pbio_spark.engine.reading.unsigned_check import check_batch
+from pbio_spark.engine.reading.value_check import check_batch
 from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK, OTHER_TAG, UNASKED, Chunk
 from pbio_spark.engine.reading.walking.raw_unpacking import unpack_structs
 from pbio_spark.engine.reading.walking.sweep import MOST_LANES, Lane, Sweeper, Swept
@@ -83,8 +83,8 @@ class BatchMaker:
     def _to_result(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         """The rows and columns that the query wants. Only their values can raise a doubt."""
         result = self.plan.result(batch)
-        if self._decoders.unsigned:
-            check_batch(self.plan, sorted(self._decoders.unsigned), result, self.part.name)
+        if self._decoders.checked:
+            check_batch(self.plan, sorted(self._decoders.checked), result, self.part.name)
         return result
 
     def find_sweeper(self, numbers: npt.NDArray[np.int32]) -> Sweeper | None:

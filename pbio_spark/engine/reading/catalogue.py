@@ -16,8 +16,9 @@ from typing import NamedTuple, TypeVar
 from ecode.types import NO_NOTES, Record, Struct
 from morph import Transform
 from morph.history import History
+from morph.planning.null_room import with_null_decimals, with_stored_nulls
 from morph.transforms import record_to_meaning, record_to_version
-from morph.twins import count_nullable, has_null_elements, with_null_elements, without_nulls
+from morph.twins import count_nullable, without_nulls
 from morph.units import record_to_fields
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
@@ -130,7 +131,9 @@ class Catalogue:
         A type called `Load?` is called `Load` if a format is. Otherwise it gets the name of a format with the same
         fields, or else the one name of the formats that are read.
         """
-        return [self._find_type(type_, read) for type_ in types]
+        stored = [form.record for form in read]
+        found = (self._find_type(type_, read) for type_ in types)
+        return [type_._replace(record=with_null_decimals(type_.record, stored)) for type_ in found]
 
     def _find_type(self, type_: Record | Format | ReaderType | str, read: Sequence[Format]) -> ReaderType:
         if isinstance(type_, ReaderType):
@@ -140,9 +143,7 @@ class Catalogue:
         form = type_ if isinstance(type_, Format) else self.find(type_, read)
         if isinstance(type_, Format) or type_.lower() == form.id.hex():
             return ReaderType(form.record, form, is_exact=True)
-        # A version has room for the null elements that only the twin of another version may have.
-        fields = (field for other in read for struct in other.record.structs for field in struct.fields)
-        return ReaderType(with_null_elements(form.record) if any(map(has_null_elements, fields)) else form.record, form)
+        return ReaderType(with_stored_nulls(form.record, [other.record for other in read]), form)
 
     def find_stored(self, types: Iterable[Record]) -> list[Format]:
         """The formats with transforms that the store has of some types, if the input describes none of that type.

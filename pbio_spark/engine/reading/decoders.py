@@ -16,7 +16,7 @@ from pbio_spark.formats import Format
 
 if TYPE_CHECKING:
     from pbio_spark.engine.columns import AnyConverter
-    from pbio_spark.engine.reading.unsigned_check import UnsignedColumn
+    from pbio_spark.engine.reading.value_check import CheckedColumn
 
 KeptDecoders: TypeAlias = dict[tuple[int, ...], AnyDecoder]
 """Decoders by the identities of their converters' parts. They must not outlive those converters."""
@@ -35,7 +35,7 @@ class Decoders:
         self._converters: dict[int, AnyConverter | Rejection] = {}
         self._own: KeptDecoders = {}
         self._shared: SharedPlans | None = None
-        self.unsigned: set[UnsignedColumn] = set()
+        self.checked: set[CheckedColumn] = set()
         """The columns that the formats met so far may overfill."""
         self.is_ordered = plan.selection.request is not None and plan.selection.request.context.ordered
         self._kept = self._own if kept is None or self.is_ordered else kept  # State begins anew in each file.
@@ -48,7 +48,7 @@ class Decoders:
         converter = self._converters.get(number)
         if converter is None:
             converter = self._converters[number] = self._converter(form)
-            self.unsigned.update(self._plan.unsigned.get(form.id, ()))
+            self.checked.update(self._plan.checked.get(form.id, ()))
         if isinstance(converter, Rejection):
             return converter
         is_planned = converter is self._plan.converters.get(form.id)

@@ -13,6 +13,7 @@ from ecode.escaping import valid_text
 from morph.units import Path
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.nesting import list_parts, with_parts
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
 
 log = logging.getLogger("pbio_spark.columns")
@@ -32,12 +33,7 @@ def renamed(schema: pa.Schema, aliases: Mapping[str, str]) -> pa.Schema:
                 yield field
 
     def inside(arrow: pa.DataType, path: tuple[str, ...]) -> pa.DataType:
-        if pa.types.is_list(arrow):
-            element = arrow.value_field
-            return pa.list_(element.with_type(inside(element.type, path)))
-        if pa.types.is_struct(arrow):
-            return pa.struct(list(rename(list(arrow), path)))
-        return arrow
+        return with_parts(arrow, rename(list_parts(arrow), path))
 
     return pa.schema(list(rename(list(schema), ()))) if new else schema
 
@@ -97,8 +93,5 @@ def _beyond(fields: Iterable[pa.Field], known: Iterable[pa.Field], path: str) ->
         if field.name not in types:
             yield path + field.name
             continue
-        inner, other = field.type, types[field.name]
-        while pa.types.is_list(inner) and pa.types.is_list(other):
-            inner, other = inner.value_type, other.value_type
-        if pa.types.is_struct(inner) and pa.types.is_struct(other):
-            yield from _beyond(inner, other, f"{path}{field.name}.")
+        if parts := list_parts(types[field.name]):
+            yield from _beyond(list_parts(field.type), parts, f"{path}{field.name}.")

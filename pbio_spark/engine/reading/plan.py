@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns import AnyConverter
     from pbio_spark.engine.reading.planning.router import Router
     from pbio_spark.engine.reading.prefilter import Prefilter
-    from pbio_spark.engine.reading.unsigned_check import UnsignedColumn
+    from pbio_spark.engine.reading.value_check import CheckedColumn
     from pbio_spark.engine.reading.walking.raw import RawLayout
 
 CORRUPT_TYPE = pa.struct(
@@ -77,7 +77,7 @@ class ReadPlan:
         pushdown: what becomes of the selection's batches; see `planning.prune`.
         prefilters: by format ID, the stages that find the records which are worth decoding.
         stored: by format ID, what the predicate requires of stored fields.
-        unsigned: by format ID, the columns whose values may not fit the reader's unsigned fields.
+        checked: by format ID, the columns whose values are looked at after decoding (`value_check`).
         told: the warnings that its query has given.
         strict: what becomes of a doubt; see `ReadRequest`.
         wording: how the reader has asked.
@@ -104,7 +104,7 @@ class ReadPlan:
     wording: Wording = field(default_factory=Wording)
     reported: set[Doubt] = field(default_factory=set, compare=False)
     subjects: set[tuple[str, tuple[str, ...]]] = field(default_factory=set, compare=False)
-    unsigned: Mapping[bytes, tuple[UnsignedColumn, ...]] = field(default_factory=dict)
+    checked: Mapping[bytes, tuple[CheckedColumn, ...]] = field(default_factory=dict)
 
     @property
     def schema(self) -> pa.Schema:

@@ -54,7 +54,7 @@ from pbio_spark.engine.reading.planning.compile import (
     compile_matches,
     share_plans,
     warn_of_route,
-    with_unsigned_columns,
+    with_checked_columns,
 )
 from pbio_spark.engine.reading.planning.match import (
     Matches,
@@ -314,7 +314,7 @@ def plan_in_task(
         converter = compile_converter(matches.plan, form, matches.routes[form], shared, fused=False)
         check_splits(matches.plan, [form], selection.schema)
         check_meanings(replace(matches.plan, converters={form.id: converter}), [form], selection.schema)
-        return with_unsigned_columns(matches.plan, [form]), converter, shared
+        return with_checked_columns(matches.plan, [form]), converter, shared
 
 
 def _has_same_routes(earlier: ReadPlan, plan: ReadPlan) -> bool:

@@ -37,7 +37,7 @@ class TaskReader:
         request = plan.selection.request
         is_ordered = request is not None and request.context.ordered
         # State begins anew in each file, and the metadata column and the doubts about unsigned values name the file.
-        self._may_join = not (is_ordered or plan.selection.metadata_column or any(plan.unsigned.values()))
+        self._may_join = not (is_ordered or plan.selection.metadata_column or any(plan.checked.values()))
 
     def read(
         self, plan: ReadPlan, part: FilePart, source: BinaryIO, finder: FormatFinder | None

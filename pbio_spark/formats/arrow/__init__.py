@@ -2,6 +2,7 @@
 
     schema               record type -> columns and Arrow schema: the table of types
     names                the field that a name means, and the array that a count means
+    nesting              the one traversal of nested columns
     mapping              record type x Arrow schema -> which field fills which column, by which rule
     arrow_to_record      Arrow schema -> record type, by the same table
     written              the same for writing, with names that FFS programs can read

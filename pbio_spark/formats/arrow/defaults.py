@@ -20,7 +20,8 @@ import pyarrow as pa
 from ecode.types import Default, Field, Pointer, Record, Struct, record, references
 from morph.units import field_at, struct_at
 from pbio_spark.base.errors import PbioError
-from pbio_spark.formats.arrow.metadata import metadata_to_notes, nested_fields
+from pbio_spark.formats.arrow.metadata import metadata_to_notes
+from pbio_spark.formats.arrow.nesting import nested_fields
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.value_rules import find_rule, refuse_value
 from pbio_spark.formats.body.opt_info import default_fits

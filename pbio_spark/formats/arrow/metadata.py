@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any, Final
 
@@ -22,6 +21,7 @@ from ecode.escaping import valid_text
 from ecode.types import NO_NOTES, Notes, Record
 from morph.units import Path, UnitConflict, Units, same_unit
 from pbio_spark.base.errors import PbioError, path_to_text
+from pbio_spark.formats.arrow.nesting import map_nested, nested_fields
 
 NOTE_KEYS: Final = {
     **{note: note for note in ("units", "accuracy", "comment")},
@@ -80,36 +80,16 @@ def with_units_in_comments(schema: pa.Schema) -> pa.Schema:
     >>> with_units_in_comments(pa.schema([pressure])).field("p").metadata[b"comment"]
     b'of the boiler [pbio.units: kPa]'
     """
-    return pa.schema(map(_with_unit_in_comment, schema), schema.metadata)
+    return pa.schema((map_nested(field, _with_unit_in_comment) for field in schema), schema.metadata)
 
 
 def _with_unit_in_comment(field: pa.Field) -> pa.Field:
-    type_ = field.type
-    if pa.types.is_struct(type_):
-        field = field.with_type(pa.struct(map(_with_unit_in_comment, type_)))
-    elif pa.types.is_map(type_):
-        field = field.with_type(pa.map_(*map(_with_unit_in_comment, (type_.key_field, type_.item_field))))
-    elif pa.types.is_list(type_):
-        field = field.with_type(pa.list_(_with_unit_in_comment(type_.value_field)))
     notes = metadata_to_notes(field)
     if not notes.units:
         return field
     ending = f"[pbio.units: {notes.units}]"
     comment = ending if notes.comment is None else f"{notes.comment} {ending}"
     return field.with_metadata({**field.metadata, b"comment": comment, _DOC_KEY: comment})
-
-
-def nested_fields(fields: Iterable[pa.Field], above: Path = ()) -> Iterator[tuple[Path, pa.Field]]:
-    """All columns and their parts, with their paths."""
-    for field in fields:
-        path, type_ = (*above, field.name), field.type
-        yield path, field
-        while pa.types.is_list(type_) or pa.types.is_large_list(type_):
-            type_ = type_.value_type
-        if pa.types.is_map(type_):
-            yield from nested_fields((type_.key_field, type_.item_field), path)
-        elif pa.types.is_struct(type_):
-            yield from nested_fields(type_, path)
 
 
 def has_notes(schema: pa.Schema) -> bool:

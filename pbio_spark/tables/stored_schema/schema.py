@@ -30,6 +30,7 @@ from morph.units import Path, record_to_fields, record_to_leaves
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import STORED_SCHEMA
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.nesting import map_nested
 from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arrow, shown
 from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
 from pbio_spark.formats.arrow.tags import mark_as_stored
@@ -95,14 +96,7 @@ class StoredSchema:
 
 def _allow_nulls(field: pa.Field) -> pa.Field:
     """Any later version may have nulls, at any depth."""
-    type_ = field.type
-    if pa.types.is_map(type_):
-        type_ = pa.map_(type_.key_field, _allow_nulls(type_.item_field))
-    elif pa.types.is_list(type_):
-        type_ = pa.list_(_allow_nulls(type_.value_field))
-    elif pa.types.is_struct(type_):
-        type_ = pa.struct(map(_allow_nulls, type_))
-    return field.with_type(type_).with_nullable(True)
+    return map_nested(field, lambda part: part.with_nullable(True))
 
 
 class _Stored(msgspec.Struct, rename="camel", omit_defaults=True):

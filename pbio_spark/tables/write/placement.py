@@ -19,13 +19,13 @@ from dataclasses import dataclass, replace
 
 import pyarrow as pa
 
-from ecode.types import STRING, Field, Pointer, Record, Struct
+from ecode.types import Field, Record, Struct
 from morph import MorphError
 from morph.evolution.complete import write_program
 from morph.planning.columns import field_to_kind
 from morph.shortform.numbers import is_moment_and_number
-from morph.twins import is_nullable, with_null_bit, with_null_elements
-from morph.units import Path, field_at, record_to_fields, struct_at
+from morph.twins import with_null_elements, with_null_values
+from morph.units import Path, record_to_fields, struct_at
 from morph.versions import record_to_shape
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.formats import Format
@@ -153,8 +153,4 @@ def _is_same_sort(column: Field, field: Field) -> bool:
 
 def with_masks(record: Record) -> Record:
     """The variant of a record type in which all visible fields may be null."""
-    for path in record_to_fields(record):
-        field = field_at(record, path)
-        if field is not None and not (is_nullable(field) or field.type == STRING or isinstance(field.type, Pointer)):
-            record = with_null_bit(record, path)
-    return with_null_elements(record)
+    return with_null_elements(with_null_values(record, record_to_fields(record)))

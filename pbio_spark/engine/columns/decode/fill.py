@@ -32,7 +32,7 @@ from contextlib import ExitStack
 
 from ecode.native import Lines
 from ecode.types import Kind
-from morph.linear import Operations
+from morph.linear import Operations, may_overflow_float32
 from pbio_spark.engine.columns.decode.decoded import EXPANDS
 from pbio_spark.engine.columns.decode.plan import (
     Chars,
@@ -128,7 +128,7 @@ class NodeWriter(ABC):
         store = node.store
         value_type = node.load.type
         if node.operations:
-            value = _scaled(value, node.operations)
+            value = self._scale(node, value)
             value_type = str(node.operations[-1].type)
         if store == "bytes":
             self.body.line(f"copy({out}, {at} + {self.constant(node.load.offset)}, {node.load.size})")
@@ -144,6 +144,15 @@ class NodeWriter(ABC):
             self.body.line(f"store_{store}({out}, {value})")
         else:
             self.body.line(f"store_{store}({out}, as_{store}({value}))")
+
+    def _scale(self, node: Scalar, value: str) -> str:
+        """Apply a transform's arithmetic. A finite number that it makes infinite in 32 bits makes the record bad."""
+        if not may_overflow_float32(node.operations):
+            return _scaled(value, node.operations)
+        self.body.line(f"scaled = as_float64({_scaled(value, node.operations)})")
+        with self.body.block(f"if scaled - scaled != 0.0 and as_float64({value}) * 0.0 == 0.0:"):
+            self._mark_bad(node)
+        return "scaled"
 
     def _fill_string(self, node: Text, suffix: str) -> None:
         body = self.body

@@ -10,10 +10,13 @@ from collections.abc import Iterable, Iterator, Mapping
 
 import pyarrow as pa
 
-from ecode.types import Array, Basic, Field, Kind, Pointer, Record, Ref, Struct
+from ecode.types import Field, Kind, Record, Struct
+from morph.comparison.convertible import shape
+from morph.units import unwrap_items
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.formats.arrow.mapping import Symbols
 from pbio_spark.formats.arrow.names import Names
+from pbio_spark.formats.arrow.nesting import find_element, list_parts
 
 
 def schema_to_symbols(schema: pa.Schema, records: Iterable[Record], aliases: Mapping[str, str]) -> dict[str, Symbols]:
@@ -58,13 +61,8 @@ def _enumerations(
         field = Names(aliases).find(struct, column.name, column_path)
         if field is None:
             continue
-        field_type = field.type
-        column_type = column.type
-        while isinstance(field_type, Array | Pointer):
-            field_type = field_type.element if isinstance(field_type, Array) else field_type.target
-        while pa.types.is_list(column_type):
-            column_type = column_type.value_type
-        if isinstance(field_type, Basic) and field_type.kind is Kind.ENUMERATION:
-            yield ".".join(column_path), field, column_type
-        elif isinstance(field_type, Ref) and pa.types.is_struct(column_type):
-            yield from _enumerations(record, record.struct(field_type.name), list(column_type), aliases, column_path)
+        core = shape(unwrap_items(record, field).type).core
+        if isinstance(core, str):
+            yield from _enumerations(record, record.struct(core), list_parts(column.type), aliases, column_path)
+        elif core.kind is Kind.ENUMERATION:
+            yield ".".join(column_path), unwrap_items(record, field), find_element(column.type)

@@ -108,7 +108,17 @@ def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitCo
             if len(part.path) > 1 and tracer.can_trace([part.path]):
                 direct.append(part.path)
                 continue
-            division = _divide(part, field, tracer)
+            leaves = list(_find_leaves(part, field, {}))
+            if len(leaves) > 1 and find_fallible(plan.select([field]), route):
+                # This is a map of structures, in which a value that cannot be computed must make no other null.
+                for leaf in leaves:
+                    if tracer.can_trace(leaf.parts):
+                        direct += leaf.parts
+                    else:
+                        key = _choose_group(plan, route, leaf.field, may_have_null_items)
+                        groups.setdefault(key, {}).update(leaf.parts)
+                continue
+            division = _divide(part, field, leaves, tracer)
             direct += division.direct
             key = _choose_group(plan, route, field, may_have_null_items)
             groups.setdefault(key, {}).update(division.computed)
@@ -143,10 +153,9 @@ def _unwrap(node: Mapped) -> Mapped:
     return node
 
 
-def _divide(node: Mapped, field: Path, tracer: ColumnTracer) -> _Division:
+def _divide(node: Mapped, field: Path, leaves: list[_Leaf], tracer: ColumnTracer) -> _Division:
     """Take the copied values out of a computed part, if there are enough of them to pay for joining them again."""
     undivided = _Division([], {node.path: field})
-    leaves = list(_find_leaves(node, field, {}))
     if len(leaves) <= MIN_PASSED_FIELDS:
         return undivided
     copied = [leaf for leaf in leaves if tracer.is_copied(leaf.field, leaf.parts)]
@@ -168,10 +177,10 @@ def _find_leaves(node: Mapped, field: Path, keys: dict[Path, Path]) -> Iterator[
     """Yield the innermost values of a part. `keys` are those of the maps around it."""
     inner = _unwrap(node)
     parts = inner.parts if inner.rule in (FieldRule.STRUCT, FieldRule.MAP) else ()
-    fields = [field if part.field is None else (*field, part.field.name) for part in parts]
+    fields = [(*field, (part.field or part).name) for part in parts]
     if inner.rule is FieldRule.MAP:
         yield from _find_leaves(parts[1], fields[1], {**keys, parts[0].path: fields[0]})
-    elif parts and all(part.field for part in parts):
+    elif parts:
         for part, part_field in zip(parts, fields, strict=True):
             yield from _find_leaves(part, part_field, keys)
     else:

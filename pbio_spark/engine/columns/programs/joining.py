@@ -59,14 +59,11 @@ def _merge(arrays: Sequence[pa.Array], type_: pa.DataType) -> pa.Array:
     """Merge arrays that each have some fields of the same structures, which may be inside lists or maps.
 
     A value is null if it is null in all arrays. The first list that is not null decides the length, and a list of
-    another length contributes nulls. A map takes its keys and its nulls from the first array, which programs have
-    computed.
+    another length contributes nulls. A map takes its keys from the first array in which it is not null.
     """
     if len(arrays) == 1:
         return arrays[0]
     are_valid = [array.is_valid().to_numpy(zero_copy_only=False) for array in arrays]
-    if pa.types.is_map(type_):
-        are_valid = [are_valid[0] & is_valid for is_valid in are_valid]
     validity = bitmap(np.logical_or.reduce(are_valid))
     count = len(arrays[0])
     if pa.types.is_struct(type_):
@@ -82,7 +79,12 @@ def _merge(arrays: Sequence[pa.Array], type_: pa.DataType) -> pa.Array:
     items = [_take_items(*parts, lengths) for parts in zip(arrays, offsets, are_valid, strict=True)]
     if pa.types.is_map(type_):
         values = _merge([entries.flatten()[1] for entries in items], type_.item_type)
-        child = pa.Array.from_buffers(type_.field(0).type, len(values), [None], children=[items[0].field(0), values])
+        first = np.repeat(np.argmax(are_valid, axis=0), lengths)
+        keys = items[0].field(0)
+        if first.any():
+            keys = pa.concat_arrays([entries.field(0) for entries in items])
+            keys = keys.take(first * len(values) + np.arange(len(values)))
+        child = pa.Array.from_buffers(type_.field(0).type, len(values), [None], children=[keys, values])
     else:
         child = _merge(items, type_.value_type)
     return pa.Array.from_buffers(type_, count, [validity, pa.py_buffer(ends)], children=[child])

@@ -26,6 +26,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.defaults import with_column_defaults
 from pbio_spark.formats.arrow.metadata import has_notes
+from pbio_spark.formats.arrow.nesting import map_nested
 from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.spellings import with_name
@@ -193,14 +194,7 @@ def _check_weights(request: ReadRequest, types: Sequence[Record]) -> None:
 def _in_place(schema: pa.Schema) -> pa.Schema:
     """The columns, with all structures not null."""
 
-    def field(of: pa.Field) -> pa.Field:
-        return of.with_type(type_(of.type)).with_nullable(of.nullable and not pa.types.is_struct(of.type))
+    def require_structure(field: pa.Field) -> pa.Field:
+        return field.with_nullable(field.nullable and not pa.types.is_struct(field.type))
 
-    def type_(of: pa.DataType) -> pa.DataType:
-        if pa.types.is_struct(of):
-            return pa.struct([field(part) for part in of])
-        if pa.types.is_map(of):
-            return pa.map_(field(of.key_field), field(of.item_field))
-        return pa.list_(field(of.value_field)) if pa.types.is_list(of) else of
-
-    return pa.schema([field(column) for column in schema])
+    return pa.schema(map_nested(column, require_structure) for column in schema)

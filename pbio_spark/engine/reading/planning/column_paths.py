@@ -9,20 +9,22 @@ import pyarrow as pa
 from ecode.suggest import did_you_mean, misspelled
 from ecode.types import Record, Struct, references
 from morph.evolution.names import compare_names
+from morph.units import unwrap_items
+from pbio_spark.formats.arrow.nesting import find_element, list_parts, nested_fields
 
 NAMES_SHOWN = 8
 """Names that a message lists."""
 
 
-def schema_to_paths(columns: Iterable[pa.Field], path: str = "") -> Iterator[str]:
-    """The paths of all columns, the parts of structures and of arrays of structures after these."""
-    for column in columns:
-        yield path + column.name
-        type_ = column.type
-        while pa.types.is_list(type_):
-            type_ = type_.value_type
-        if pa.types.is_struct(type_):
-            yield from schema_to_paths(type_, f"{path}{column.name}.")
+def schema_to_paths(columns: Iterable[pa.Field]) -> Iterator[str]:
+    """The paths of all columns, each before those of its parts."""
+    return (".".join(path) for path, _ in nested_fields(columns))
+
+
+def list_map_parts(columns: Iterable[pa.Field]) -> set[str]:
+    """The paths inside maps. Releases up to 1.6.0 did not check them, so they can fail a job only under `strict=all`."""
+    maps = ((path, field) for path, field in nested_fields(columns) if pa.types.is_map(find_element(field.type)))
+    return {".".join(part) for path, field in maps for part, _ in nested_fields(list_parts(field.type), path)}
 
 
 def is_below(path: str, paths: Collection[str]) -> bool:
@@ -36,7 +38,7 @@ def struct_at(record: Record, path: str) -> Struct | None:
     struct = record.structs[0]
     for name in path.split(".") if path else ():
         near = struct.like(name)
-        inner = next(references(near[0].type), None) if near else None
+        inner = next(references(unwrap_items(record, near[0]).type), None) if near else None
         if inner is None:
             return None
         struct = record.struct(inner)

@@ -21,7 +21,7 @@ from pbio_spark.engine.columns import Converter, RecordRoute, SharedPlans, schem
 from pbio_spark.engine.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.engine.reading.planning.match import Matches, find_route
 from pbio_spark.engine.reading.request import Selection
-from pbio_spark.engine.reading.unsigned_check import find_unsigned_columns, wants_unsigned
+from pbio_spark.engine.reading.value_check import find_checked_columns, may_need_checks
 from pbio_spark.formats import Format
 
 if TYPE_CHECKING:
@@ -71,19 +71,19 @@ def add_converters(matches: Matches, shared: SharedPlans, *, fused: bool, refuse
             converters[form.id] = converter = compile_converter(matches.plan, form, route, shared, fused=fused)
             if refuses_rejected and isinstance(converter, Rejection) and not isinstance(converter, Misfit):
                 raise rejection_to_error(converter)
-    return with_unsigned_columns(replace(matches.plan, converters=converters), matches.routes)
+    return with_checked_columns(replace(matches.plan, converters=converters), matches.routes)
 
 
-def with_unsigned_columns(plan: ReadPlan, formats: Iterable[Format]) -> ReadPlan:
-    """A plan that knows which of the reader's unsigned fields some formats may overfill."""
-    if plan.strict == "silent" or not wants_unsigned(plan.selection):
+def with_checked_columns(plan: ReadPlan, formats: Iterable[Format]) -> ReadPlan:
+    """A plan that knows in which columns the values of some formats must be checked."""
+    if plan.strict == "silent" or not may_need_checks(plan.selection):
         return plan
-    unsigned = dict(plan.unsigned)
+    checked = dict(plan.checked)
     for format_ in formats:
         route = find_route(plan, format_)  # Compiling may have replaced the route that matching found.
         if not isinstance(route, Rejection) and route.plan is not None:
-            unsigned[format_.id] = tuple(find_unsigned_columns(plan.selection, route.plan))
-    return replace(plan, unsigned=unsigned)
+            checked[format_.id] = tuple(find_checked_columns(plan.selection, route.plan))
+    return replace(plan, checked=checked)
 
 
 def is_fused(size: int, columns: pa.Schema) -> bool:

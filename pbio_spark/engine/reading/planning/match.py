@@ -28,7 +28,8 @@ from pbio_spark.engine.reading.planning.entry_hints import suggest_for_rejection
 from pbio_spark.engine.reading.planning.router import Router
 from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.metadata import nested_fields, schema_to_units
+from pbio_spark.formats.arrow.metadata import schema_to_units
+from pbio_spark.formats.arrow.nesting import nested_fields
 
 
 @dataclass(frozen=True, slots=True)

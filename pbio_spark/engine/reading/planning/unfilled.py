@@ -12,7 +12,6 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import accumulate
-from typing import NoReturn
 
 from ecode.escaping import valid_text
 from ecode.suggest import did_you_mean
@@ -21,6 +20,7 @@ from morph import Rejection, edit_script
 from morph.evolution.lineages import labels_of
 from morph.evolution.renames import suspected_renames
 from morph.transforms import ComposedTransform, record_to_meaning
+from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.names import renamed
@@ -29,6 +29,7 @@ from pbio_spark.engine.reading.planning.column_paths import (
     NAMES_SHOWN,
     first_mistake,
     is_below,
+    list_map_parts,
     listed,
     names_at,
     schema_to_paths,
@@ -56,13 +57,14 @@ class Unfilled:
     Attributes:
         catalogue: numbers the versions, as it does for `readerFormat`.
         is_open: unknown formats may appear, and fill what known ones do not.
-        told: warnings already given.
+        told, reported: the warnings and the doubts already given.
     """
 
     request: ReadRequest
     catalogue: Catalogue
     is_open: bool = False
     told: set[str] = field(default_factory=set)
+    reported: set[Doubt] = field(default_factory=set)
 
     def check(
         self,
@@ -114,7 +116,10 @@ class Unfilled:
         having |= {path for path in lacking if any(_has(form.record, path) for _, form in readers)}
         nothing = [path for path in lacking if path not in having and not _is_inside(path, lacking, having)]
         if nothing:
-            self._report_never_filled(nothing, readers)
+            in_maps = set[str]().union(*(list_map_parts(selection.data_schema) for selection, _ in readers))
+            for is_new in (False, True):
+                if paths := [path for path in nothing if (path in in_maps) == is_new]:
+                    self._report_never_filled(paths, readers, is_new=is_new)
         some = {
             path: tuple(forms)
             for path, forms in lacking.items()
@@ -136,7 +141,9 @@ class Unfilled:
             map(str.lower, selection.data_schema.names)
         )
 
-    def _report_never_filled(self, paths: Sequence[str], readers: Sequence[tuple[Selection, Format]]) -> None:
+    def _report_never_filled(
+        self, paths: Sequence[str], readers: Sequence[tuple[Selection, Format]], *, is_new: bool
+    ) -> None:
         columns = {path for selection, _ in readers for path in schema_to_paths(selection.data_schema)}
         described = (form for selection, _ in readers if selection.request for form in selection.request.described)
         records = [form.record for form in dict.fromkeys((*(form for _, form in readers), *described))]
@@ -150,6 +157,7 @@ class Unfilled:
             path,
             suggestion(own, known),
             is_mistake=bool(mistake or self.request.transform),  # no sender fills what the reader's program does not
+            is_new=is_new,
         )
 
     def _report_sometimes_null(
@@ -243,26 +251,21 @@ class Unfilled:
                 what = f"{source.name} ({transform.source}) to {target.name} ({transform.target})"
                 self._fail(f"no record uses the transform from {what}", "", _why_unused(source, formats))
 
-    def _fail(self, reason: str, path: str, hint: str, *, is_mistake: bool = True) -> None:
+    def _fail(self, reason: str, path: str, hint: str, *, is_mistake: bool = True, is_new: bool = False) -> None:
         action = self.request.on_unfilled
-        if action == "fail" or (action is None and is_mistake and not self.is_open):
-            _raise(reason, path, hint)
-        self._warn(reason, f"{reason}{f': {hint}' if hint else ''}")
+        remedies = "; ".join(filter(None, (hint, "onUnfilled=warn or ignore accepts it")))
+        if action != "fail" and (action is not None or not is_mistake or self.is_open):
+            self._warn(reason, f"{reason}{f': {hint}' if hint else ''}")
+        elif not is_new:
+            raise PbioError("PBIO_UNFILLED", reason, field=f"$.{path}" if path else None, hint=remedies)
+        elif self.request.strict != "silent":
+            doubt = Doubt("PBIO_UNFILLED", reason, remedies, path, is_new=True)
+            report_doubt(doubt, self.request.strict, reported=self.reported)
 
     def _warn(self, key: str, message: str) -> None:
         if key not in self.told:
             self.told.add(key)
             log.warning("%s", valid_text(message))
-
-
-def _raise(reason: str, path: str, hint: str) -> NoReturn:
-    also = "onUnfilled=warn or ignore accepts it"
-    raise PbioError(
-        "PBIO_UNFILLED",
-        reason,
-        field=f"$.{path}" if path else None,
-        hint=f"{hint}; {also}" if hint else also,
-    )
 
 
 def _quoted(paths: Sequence[str]) -> str:

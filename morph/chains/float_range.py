@@ -1,0 +1,90 @@
+"""Ends a record where a step would store a finite number as an infinite float of 32 bits.
+
+Stored programs check the range of integers only, and their text decides IDs. So the check is added to the tree that
+runs: the value is computed again in 64 bits if it is infinite in 32. A written `(float)` keeps C's result.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+from ecode.passes.written_fields import field_path
+from ecode.typed import (
+    Arithmetic,
+    Assign,
+    Call,
+    Choice,
+    Compare,
+    CompoundAssign,
+    Constant,
+    Convert,
+    Evaluate,
+    Expression,
+    Logical,
+    Negate,
+    Typed,
+    TypedProgram,
+    rewritten,
+    walk,
+)
+from ecode.types import FLOAT32, FLOAT64, INT32
+from morph.refusals import MISFIT, TRAP, remark
+
+
+def check_float_range(program: TypedProgram, is_needless: Callable[[int], bool]) -> TypedProgram:
+    """Add the check to each assignment that may overflow, and its reason to the end of the text.
+
+    Args:
+        is_needless: says by its place in the text whether nobody wants the result of a statement.
+    """
+    source = program.source
+
+    def check(statement: Typed) -> Typed:
+        nonlocal source
+        if not (isinstance(statement, Evaluate) and isinstance(node := statement.expression, Assign)):
+            return statement
+        if node.type != FLOAT32 or not _may_overflow(node.value) or is_needless(statement.at):
+            return statement
+        at = len(source) + 1
+        source += f"\n{TRAP};{remark(field_path(node.place), f'(float32) {MISFIT}')}"
+        trap = Arithmetic(at, INT32, "/", Constant(at, INT32, 1), Constant(at, INT32, 0))
+        narrow = Convert(at, FLOAT64, node.value)
+        overflows = Logical(at, INT32, "&&", _times_zero(narrow, "!="), _times_zero(_widen(node.value), "=="))
+        checked = Choice(node.at, FLOAT32, overflows, Convert(at, FLOAT32, trap), node.value)
+        return replace(statement, expression=replace(node, value=checked))
+
+    body = rewritten(program.body, check)
+    return replace(program, source=source, body=body)
+
+
+def _may_overflow(value: Expression) -> bool:
+    """An expression with side effects cannot be computed twice, and stays unchecked."""
+    nodes = list(walk(value))
+    if any(
+        isinstance(node, Assign | CompoundAssign) or (isinstance(node, Call) and not node.function.is_pure)
+        for node in nodes
+    ):
+        return False
+    narrows = any(isinstance(node, Convert) and node.value.type == FLOAT64 for node in nodes)
+    return narrows or any(isinstance(node, Arithmetic) and node.type == FLOAT32 for node in nodes)
+
+
+def _widen(value: Expression) -> Expression:
+    """Return an expression of 32 bits as one that computes in 64."""
+    match value:
+        case Convert(is_cast=False) if value.value.type == FLOAT64:
+            return value.value
+        case Arithmetic():
+            return replace(value, type=FLOAT64, left=_widen(value.left), right=_widen(value.right))
+        case Negate():
+            return replace(value, type=FLOAT64, value=_widen(value.value))
+        case Choice():
+            return replace(value, type=FLOAT64, then=_widen(value.then), otherwise=_widen(value.otherwise))
+    return Convert(value.at, FLOAT64, value)
+
+
+def _times_zero(value: Expression, comparison: str) -> Compare:
+    """Compare `value * 0` with zero. They are equal only for a finite value."""
+    zero = Constant(value.at, FLOAT64, 0.0)
+    return Compare(value.at, INT32, comparison, Arithmetic(value.at, FLOAT64, "*", value, zero), zero)

@@ -1,0 +1,73 @@
+"""Recovers what fills each field of a stored step, so that its program can be written again for other types."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+
+from ecode import Mode, Program
+from ecode.types import Record
+from morph.analysis.slots import record_to_slots
+from morph.effects import (
+    Unwritten,
+    effect_to_assignment,
+    find_exact_source,
+    parameter_type,
+    program_to_dependences,
+    program_to_value_effects,
+    programs_to_effects,
+)
+from morph.shortform.expressions import Formula, NotExpressibleError, parse_formula
+from morph.shortform.factors import SAME
+from morph.shortform.inverse import add_structures
+from morph.shortform.recovery import ends_in_block, recover_expressions
+from morph.shortform.writer import Fill, ProgramDraft, Take
+from morph.units import Path, record_to_leaves
+
+_VARIABLE = re.compile(r"(?<![\w.])v\d+\b")
+
+
+def recover_fills(program: Program, names: Collection[str]) -> dict[Path, Fill]:
+    """Find what fills each part of some outermost fields. Raises NotExpressibleError."""
+    source = parameter_type(program, Mode.IN)
+    target = parameter_type(program, Mode.OUT)
+    effects = programs_to_effects([program])
+    fills: dict[Path, Fill] = {}
+    for path in record_to_leaves(target):
+        if path[0] not in names or isinstance(effects[path], Unwritten):
+            continue
+        assigned = effect_to_assignment(program_to_value_effects(program)[path])
+        has_cast = assigned is not None and any(operation.is_cast for operation in assigned.operations)
+        if not has_cast and (origin := find_exact_source(effects[path])):
+            fills[path] = Take(origin, SAME)
+        elif not ends_in_block(program) and (origin := find_converted(program, path, source, target)):
+            fills[path] = Take(origin)
+        else:
+            fills[path] = _recover_formula(program, path, effects[path].sources)
+    return fills
+
+
+def find_converted(program: Program, path: Path, source: Record, target: Record) -> Path | None:
+    """Find the field that a program copies to `path`, by the very statements that are generated for the two types."""
+    origins = programs_to_effects([program])[path].sources & record_to_leaves(source).keys()
+    if len(origins) != 1:
+        return None
+    (origin,) = origins
+    fills = add_structures({path: Take(origin)}, source, target)
+    names = program.params[0].name, program.params[1].name
+    statements = ProgramDraft(source, target, fills, (), by_name=False, names=names).conversions.get(path)
+    text = _VARIABLE.sub("v", program.source)  # their numbers depend on the other fields
+    return origin if statements and all(_VARIABLE.sub("v", line.strip()) in text for line in statements) else None
+
+
+def _recover_formula(program: Program, path: Path, inputs: frozenset[Path]) -> Formula:
+    source = parameter_type(program, Mode.IN)
+    formula = parse_formula(recover_expressions(program).get(path, ""), source, program.params[0].name)
+    dependence = program_to_dependences(program).fields[path]
+    if any(record_to_slots(source)[slot] for slot in dependence.read - dependence.tested):
+        raise NotExpressibleError("the program reads a null as zero on purpose")
+    counts = {name for struct in source.structs for name in struct.controls}
+    unnamed = inputs - {mention.path for mention in formula.mentions}
+    if any(read in record_to_leaves(source) and read[-1] not in counts for read in unnamed):
+        raise NotExpressibleError("the field depends on more than its expression, such as the bound of a loop")
+    return formula

@@ -8,5 +8,6 @@ choice        `choose_version`: the version of some rows, or the reason why ther
 tags          whether the version tags of columns conflict with the version in which they would be stored
 varying       the columns of a read that differ between versions
 forks         whether a new format would change what a number means
+copied_types  the types of the columns that a writer's step only copies
 origins       the versions from which the plain records of a folder were copied
 """

@@ -35,6 +35,7 @@ from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.evolve import evolve, with_base
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.formats.versioning.copied_types import keep_copied_types
 from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.formats.versioning.origins import CopyOrigin
 
@@ -80,6 +81,7 @@ class Placement:
         record = self._spell(nulls)
         if self.record is not None and not is_same_type(self.record, record):
             record = with_masks(self.record) if nulls == "mask" else self.record
+        record = keep_copied_types(record, self.steps, nulls)
         form = record_to_format(record, machine)
         for parent, text in self.steps:
             form = evolve(parent, form, text.ecode, changes=text.changes, upgrade=text.upgrade, strict=self.strict)

@@ -30,6 +30,7 @@ from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.merge import extends
 from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.formats.versioning.copied_types import keep_copied_types
 from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.tables.options.options import Options, nulls_of
 from pbio_spark.tables.write.candidates import Candidates
@@ -95,6 +96,10 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: 
         return take(parent, min(same, key=lambda child: (_lacks_units(record, child), child.base is not None)))
     if children:
         return take(parent, children[0])
+    kept = keep_copied_types(record, [(parent, text)])
+    for result, prior in list_results(text, known, lambda result: kept is not record and extends(kept, result.shape)):
+        if known.version_of(prior) is version and result.base is None and not has_type(kept, result.shape):
+            return replace(take(parent, None), model=_choose_twin(result, known), relatives=known.formats)
     if text.is_idle:
         is_passed = version.stem in history.superseded and extends(record, parent.record)
         return (columns.place_in([version]) if is_passed else None) or take(parent, None)
@@ -102,7 +107,7 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: 
         return take(parent, None)
     result, prior = results[0]
     try:
-        complete_transform(parent.record, record, text.changes, text.ecode, text.upgrade)
+        complete_transform(parent.record, kept, text.changes, text.ecode, text.upgrade)
     except MorphError:
         return take(known.with_ancestors(prior), result)
     earlier, label = history.labels[prior.id.hex()], history.label(version)
@@ -197,7 +202,11 @@ def _link_latest(latest: Format, known: KnownVersions) -> Format:
 
 def find_taken(text: TransformText, record: Record, known: KnownVersions) -> Iterator[Format]:
     """The formats to which known ones of a type have a step with the same changes, the latest first."""
-    return (prior for _, prior in _list_reached(text, record, known, lambda version: has_type(record, version.shape)))
+    for _, prior in _list_reached(text, record, known, lambda version: has_type(record, version.shape)):
+        yield prior
+    for result, prior in list_results(text, known, lambda version: not has_type(record, version.shape)):
+        if has_type(keep_copied_types(record, [(prior, text)]), result.shape):
+            yield prior
 
 
 def list_results(

@@ -61,8 +61,9 @@ def shown_default(field: Field) -> Default:
 
 def copied_default(default: Default, source: Field, target: Field) -> Default:
     """Return what a default becomes if a program assigns its stored number to a field of another scale or symbols."""
+    default = shown_default(source) if default is None else default
     number = stored_default(source, default)
-    if type(number) is not int:
+    if type(number) is not int or (not target.notes.symbols and number == stored_default(target, default)):
         return default
     if decimal := _DECIMAL.fullmatch(target.notes.logical or ""):
         return str(_WIDEST_DECIMAL.scaleb(number, -int(decimal[1])))

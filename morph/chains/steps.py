@@ -29,7 +29,7 @@ from morph.effects import (
     parameter_type,
     programs_to_effects,
 )
-from morph.units import Path, record_to_fields, record_to_leaves
+from morph.units import Path, field_at, record_to_fields, record_to_leaves
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +79,8 @@ def route_to_steps(
         if is_last or number + 1 in running:
             # What runs next reads defaults for the fields that are empty by now, also after skipped programs.
             defaults = dict(_list_unwritten(parameter_type(program, ecode.Mode.OUT), after, needed))
+            if is_last and not fills_columns and route.seen is not None:
+                defaults.update(_list_seen_defaults(route.seen, defaults))
             steps[-1] = replace(steps[-1], absences={**steps[-1].absences, **defaults})
         before = after
     return steps
@@ -153,6 +155,12 @@ def _list_unwritten(record: Record, effects: Effects, names: Collection[str]) ->
     for path, field in list_fields(record):
         if path[0] in names and isinstance(effect := effects[path], Unwritten) and not field.notes.hidden:
             yield path, None if effect.default is None else stored_default(field, effect.default)
+
+
+def _list_seen_defaults(seen: Record, paths: Collection[Path]) -> list[tuple[Path, Stored]]:
+    """A reader's programs see the defaults that its columns show, which may replace those of the versions."""
+    fields = ((path, field_at(seen, path)) for path in paths)
+    return [(path, stored_default(field)) for path, field in fields if field and field.notes.default is not None]
 
 
 def with_presence(steps: Sequence[ChainStep], fields: Collection[str]) -> tuple[list[ChainStep], Mapping[Path, str]]:

@@ -73,7 +73,7 @@ def test_a_format_and_its_notes():
     with refused("PBIO_BAD_BODY"):
         pbio.Format.from_body(METER.body[:3] + b"\3" + METER.body[4:])
     with refused("PBIO_BAD_OPT_INFO"):
-        pbio.Format.from_structs([replace(METER.structs[0], opt_info=(OptInfo(NOTES, b'{"version": 4}'),))])
+        pbio.Format.from_structs([replace(METER.structs[0], opt_info=(OptInfo(NOTES, b'{"version": 5}'),))])
 
 
 @pytest.mark.parametrize("stream", ["folder", "channel", "run.bp"])

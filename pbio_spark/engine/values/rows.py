@@ -206,7 +206,7 @@ def with_row(error: PbioError, given: Rows) -> PbioError:
     if error.code != "PBIO_CANNOT_BE_NULL" or error.field is None:
         return error
     hint = (
-        "give it a value (defaults of a type are for readers), or a type that has nulls: a pointer, such as '*float64' "
+        "give it a value (no default fills a dict or a null), or a type that has nulls: a pointer, such as '*float64' "
         "in JSON or Pointer(FLOAT64), or that of an Arrow schema, which open_writer takes with nulls='mask'"
     )
     if isinstance(given, pa.RecordBatch | pa.Table):

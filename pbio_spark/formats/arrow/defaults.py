@@ -18,7 +18,7 @@ from typing import Any
 import pyarrow as pa
 
 from ecode.types import Default, Field, Pointer, Record, Struct, record, references
-from morph.units import field_at, struct_at
+from morph.units import path_to_column, record_to_fields, struct_at
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.metadata import metadata_to_notes
 from pbio_spark.formats.arrow.nesting import nested_fields
@@ -69,10 +69,12 @@ def default_to_note(default: Default, field: Field) -> Default:
 def with_column_defaults(of_columns: Record, schema: pa.Schema) -> Record:
     """The record type of a schema for a reader. It also has the defaults that `arrow_to_record` leaves out."""
     stated = {path: metadata_to_notes(column).default for path, column in nested_fields(schema)}
+    if all(default is None for default in stated.values()):
+        return of_columns
     structs = {struct.name: {field.name: field for field in struct.fields} for struct in of_columns.structs}
-    for path, default in stated.items():
-        field = None if default is None else field_at(of_columns, path)
-        if field is not None and field.notes.default is None:
+    for path, field in record_to_fields(of_columns).items():
+        default = stated.get(path_to_column(of_columns, path))
+        if default is not None and field.notes.default is None:
             structs[struct_at(of_columns, path[:-1]).name][field.name] = with_default(field, default)
     return Record(tuple(Struct(name, tuple(fields.values())) for name, fields in structs.items()))
 

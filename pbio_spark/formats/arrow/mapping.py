@@ -280,6 +280,9 @@ class _Reading(_Mapper):
     def _wanted(self, struct: Struct, want: pa.Field, path: Path, where: str) -> Mapped:
         found, key = self.names.find(struct, want.name, path), ".".join(path)
         default = self.spec.defaults.get(key)
+        for symbol, number in () if default is None else self.spec.symbols.get(key, ()):
+            if default in (symbol, number):
+                default = symbol if self.is_text(want.type) else number
         if found is not None and (found.type, found.notes.logical) == (STRING, VOID):
             return Mapped(FieldRule.ABSENT, path, where, want.type, nullable=want.nullable)
         if found is not None:

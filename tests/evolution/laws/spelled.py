@@ -10,7 +10,7 @@ import pbio_spark as pbio
 
 STATES = {"type": "enumeration32", "symbols": {"IDLE": 0, "RUN": 4}}
 
-MEMBER_PLACES = ("top", "structure", "pointer", "structures", "map of structures")
+MEMBER_PLACES = ("top", "structure", "pointer", "structures", "map of structures", "lists of structures")
 """Here `x` has a name, so that a version may lack it."""
 PLACES = (*MEMBER_PLACES, "list", "map")
 
@@ -31,6 +31,8 @@ def type_with(place, kind, **others):
             return {"r": top | {"at": {"type": "part[]", "logical": "item"}}, "part": {"item": field}}
         element, bracket, extents = field["type"].partition("[")
         return {"r": top | {"at": field | {"type": f"{element}[]{bracket}{extents}"}}}
+    if place == "lists of structures":
+        return {"r": top | {"at": {"type": "row[]", "logical": "item"}}, "row": {"item": "part[]"}, "part": part}
     if place.startswith("map"):
         entry = {"key": "string", "value": field if place == "map" else "part"}
         return {"r": top | {"at": {"type": "entry[]", "logical": "map"}}, "entry": entry, "part": part}
@@ -40,7 +42,13 @@ def type_with(place, kind, **others):
 def row_with(place, value):
     """A row of `type_with`; None leaves the field out."""
     part = {"n": 2} if value is None else {"n": 2, "x": value}
-    nested = {"list": [value], "map": [("k", value)], "structures": [part], "map of structures": [("k", part)]}
+    nested = {
+        "list": [value],
+        "map": [("k", value)],
+        "structures": [part],
+        "map of structures": [("k", part)],
+        "lists of structures": [[part]],
+    }
     return {"id": 1, **(part if place == "top" else {"at": nested.get(place, part)})}
 
 
@@ -54,6 +62,8 @@ def table_with(place, column):
         inner = pa.MapArray.from_arrays([0, 1], ["k"], inner)
     elif place in ("list", "structures"):
         inner = pa.ListArray.from_arrays([0, 1], inner)
+    elif place == "lists of structures":
+        inner = pa.ListArray.from_arrays([0, 1], pa.ListArray.from_arrays([0, 1], inner))
     return pa.table({"id": [1], "at": inner})
 
 

@@ -38,7 +38,7 @@ VALUES = {
     "uint16": ("uint16", Decimal(300), NUMBER, "uint32"),
     "uint32": ("uint32", 2**32 - 1, NUMBER, "int64"),
     "uint64": ("uint64", str(2**64 - 1), NUMBER, "uint64"),
-    "float32": ("float32", 0.1, NUMBER, "float64"),
+    "float32": ("float32", 0.1, NUMBER, "float32"),
     "float64": ("float64", "2.5", NUMBER, "float32"),
     "char": ("char", 200, NUMBER, "char"),
     "boolean": ("boolean32", True, NUMBER, "int32"),
@@ -66,11 +66,12 @@ IN_CODE = {
     "pointer": "at->x",
     "structures": "at[0].x",
     "map of structures": "at[0].value.x",
+    "lists of structures": "at[0].item[0].x",
 }
 
 
 def path_of(place):
-    return IN_CODE[place].replace("[0]", "").replace("->", ".")
+    return IN_CODE[place].replace("[0]", "").replace("->", ".").replace(".item", "")
 
 
 def read(path, **options):
@@ -150,6 +151,30 @@ def test_a_handwritten_copy_gets_the_stored_number_of_a_default(tmp_path, kind, 
     lacking = store(tmp_path / "lacking.ffs", third, row_with("top", None))
     for reader in (first, second):
         assert read(lacking, readerFormat=reader) == read(stored, readerFormat=reader)
+
+
+def test_a_filter_sees_the_option_that_replaces_the_default_of_a_version(tmp_path):
+    old = type_with("top", None)
+    version = pbio.evolve(old, {"r": {"key": "int64", "n": "int64", "x": ["decimal(10,2)", 5]}}, changes={"id": "key"})
+    lacking = store(tmp_path / "lacking.ffs", old, row_with("top", None))
+    stored = store(tmp_path / "stored.ffs", version, {"key": 1, "n": 2, "x": 7})
+    keep = "{ return input.key && input.x == 700; }"
+    assert read(lacking, readerFormat=version, defaults={"x": 7}, filter=keep) == read(stored)
+
+
+@pytest.mark.parametrize("default", ["RUN", 4])
+@pytest.mark.parametrize("column", [pa.string(), pa.int64()])
+def test_the_default_of_an_enumeration_fills_names_and_numbers(tmp_path, default, column):
+    _, lacking, stored = store_both(tmp_path, "symbol", "top")
+    options = {"readerFormat": type_with("top", to_field(STATES, default=default)), "schema": pa.schema({"x": column})}
+    assert read(lacking, **options) == read(stored, **options)
+
+
+def test_a_table_of_a_named_format_is_published_with_its_defaults(tmp_path):
+    version, _, stored = store_both(tmp_path, "whole decimal", "top")
+    channel = pbio.ChannelSpace.create(tmp_path / "space").create_channel("c", version)
+    channel.submit(table_with("top", None), format=version)
+    assert receive(channel) == read(stored)
 
 
 def test_spark_sees_a_default_as_a_value(spark, tmp_path):

@@ -72,8 +72,10 @@ class _Seen:
     def _own(self, path: list[str]) -> str | None:
         """The structure at a path, which no other path leads to; None if there is none."""
         struct = self.top
-        for name in path:
-            near = self._like(struct, name)
+        waiting = path[::-1]
+        wrappers = len(self.structs)  # a wrapper may contain itself
+        while waiting:
+            near = self._like(struct, waiting.pop())
             if len(near) != 1 or (inner := next(references(near[0].type), None)) is None:
                 return None
             if self._uses()[inner] > 1:
@@ -84,6 +86,10 @@ class _Seen:
                 self.structs[struct][near[0].name] = replace(near[0], type=referring_to(near[0].type, copy))
                 inner = copy
             struct = inner
+            visible = [name for name, field in self.structs[inner].items() if not field.notes.hidden]
+            if near[0].notes.logical == "item" and len(visible) == 1 and wrappers:
+                waiting += visible  # the inner list of a list of lists has no name in the path of a column
+                wrappers -= 1
         return struct
 
     def _uses(self) -> Counter[str]:

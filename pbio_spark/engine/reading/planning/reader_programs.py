@@ -13,11 +13,12 @@ from ecode.defaults import shown_default
 from ecode.typed import StringPointer, walk
 from ecode.types import Default, Record
 from morph.in_place import in_place
-from morph.units import record_to_fields
+from morph.units import path_to_column, record_to_fields
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.planning.input_type import record_to_seen
 from pbio_spark.engine.reading.request import PARAMETERS, STATE, BoundRequest
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.schema import ITEM
 
 _EMPTY = re.compile(r"\s*\{(\s|/\*([^*]|\*(?!/))*\*/|//[^\n]*\n)*\}\s*")
 """A program of nothing but comments. There is at most one way to match a text: else each comment doubles the work."""
@@ -130,8 +131,12 @@ def _characters(program: ecode.Program) -> int:
 
 
 def _defaults(record: Record) -> dict[str, Default]:
-    """The defaults of a type's fields at any depth."""
+    """The defaults of a type's fields at any depth, by the paths of their columns."""
     if all(field.notes.default is None for struct in record.structs for field in struct.fields):
         return {}
-    fields = record_to_fields(record).items()
-    return {".".join(path): shown_default(field) for path, field in fields if field.notes.default is not None}
+    fields = record_to_fields(record)
+    return {
+        ".".join(path_to_column(record, path)): shown_default(field)
+        for path, field in fields.items()
+        if field.notes.default is not None and fields.get(path[:-1], field).notes.logical != ITEM
+    }

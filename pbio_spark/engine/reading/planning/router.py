@@ -44,7 +44,7 @@ from morph.planning.format_plan import FormatPlan
 from morph.planning.new_fields import find_new_fields
 from morph.planning.planner import FormatPlanner
 from morph.planning.scoring import NO_PROBLEMS
-from morph.units import Path, field_at, record_to_fields, struct_at
+from morph.units import Path, field_at, path_to_column, record_to_fields, struct_at
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.catalogue import Catalogue
@@ -195,7 +195,13 @@ def _find_defaults(plan: FormatPlan, wanted: Record | None) -> Iterator[tuple[st
         if default is not None:
             stated, bound = (record and field_at(record, path) for record in (wanted, plan.sources[path].reference))
             if not (stated and bound) or stated.notes.default in (None, bound.notes.default):
-                yield ".".join(path), default
+                reference = plan.sources[path].reference
+                yield (
+                    ".".join(
+                        path_to_column(reference, path) if reference and path in record_to_fields(reference) else path
+                    ),
+                    default,
+                )
 
 
 def find_references(router: Router, formats: Sequence[Format], *, were_unbound: bool) -> dict[Path, Key]:

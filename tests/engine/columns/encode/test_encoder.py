@@ -251,7 +251,7 @@ def test_fields_without_a_column_become_their_default_or_null() -> None:
 
 @pytest.mark.parametrize(
     ("type_", "default"),
-    [(STRING, "a\0b"), (Array(CHAR, (4,)), "abcde"), (Array(CHAR, ("n",)), "abc"), (FLOAT32, 1e300)],
+    [(STRING, "a\0b"), (Array(CHAR, (4,)), "abcde"), (Array(CHAR, ("n",)), "a\0b"), (FLOAT32, 1e300)],
 )
 def test_defaults_that_cannot_be_written_are_refused(type_: Type, default: Any) -> None:
     with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE[^$]*\$\.f"):

@@ -316,7 +316,7 @@ the reasons.
 `writeFormat` uses the format of a file instead of creating one: `writeFormat=old/part-0.ffs#reading`. Fixed arrays,
 `char[n]`, counts and the ID stay the same, so a program that reads that file can read the new ones. Counts without a
 column are the lengths of their arrays; counts with a column are compared with them. Three things are errors: a column
-without a field, a field without a column, and a value that its field cannot hold."""
+without a field, a field without a column or a default, and a value that its field cannot hold."""
 
 
 VALUES = """\
@@ -326,7 +326,7 @@ In JSON, a field with notes is an object: `{"type": "double", "units": "kPa"}`. 
 `comment`, `default`, `weight`, `symbols` (`{"red": 0}`), `logical`, `interval` and `hidden`. In Arrow and Spark, the
 metadata of a field has `units`, `accuracy` and `comment` as text, and `pbio.default` and `pbio.weight` as JSON text.
 There, symbols are the values of a
-string column. DDL has no notes, and a field that is a pointer has no default.
+string column. DDL has no notes.
 
 A column has [one unit](versions.md#columns-of-all-versions). Records in another unit pass through a transform
 that converts them, or the read fails. A column is not written to a field of another unit.
@@ -355,6 +355,34 @@ value that would lose a part is `PBIO_BAD_VALUE`. Scalars of numpy and Arrow cou
 Plain `pbio cat` prints dates and times as their stored numbers, such as `19783`; with `--columns` it prints this text.
 
 Columns of Arrow and Spark must be of the field's kind: cast a `DOUBLE` column before writing it to an integer field.
+
+A value beyond its field is noticed in a dict, a table and a DataFrame alike, at any depth. Two kinds can be stored
+intact, so they are [doubts](versions.md#doubts), which fail only `strict=all`:
+
+| value | is a bad record, unless the reader |
+| --- | --- |
+| a number without a name in an enumeration, from a column of integers or as digits | asks for `BIGINT` |
+| text that is not UTF-8, from a column of strings or bytes | sets `encoding`, or asks for `BINARY` |
+
+## Defaults
+
+A default fills a field that a record lacks, or for which a written table has no column. Writers, filters, transforms
+and upgrades see it as they see a stored value. Spell it [as a written value](#values-of-python-and-json), in a type or
+in the option `defaults`: `["decimal(10,2)", 1.5]`, `["date", "2024-01-01"]`.
+
+| case | rule |
+| --- | --- |
+| Dates, timestamps, intervals | A whole number counts days for a date, and otherwise microseconds. |
+| Binary | Text stands for its bytes in UTF-8, and is not hexadecimal. |
+| Enumerations | The default is a name or its number. It also replaces the names that a step finds no number for. |
+| A `float32` that becomes a `float64` | The column shows the default as it is spelled: 0.1, and not 0.10000000149. |
+| Pointers, lists, maps, structures | They have no default. The fields of a structure may have one, wherever it is. |
+| A dict that leaves a field out | It gives a null, and not the default. |
+| A table for a channel | It needs all columns of a version, unless `format=` names the type. |
+| Dataclasses | A format gets the defaults of `int`, finite `float`, `str` and `bool` fields. Others, such as an \
+`IntEnum` or a `Decimal`, apply when the class is the reader's type. |
+| `pbio.default` of a schema | A format gets it if it is of the stored kind, as a count of days is. Others, such as \
+ISO text or a decimal's fraction, apply when the schema is the reader's. |
 
 ## Text files
 

@@ -470,7 +470,7 @@ class ChannelSpace:
             from pbio_spark.channels.live.source import LiveSource
 
             with self._joining:
-                self._live = self._live or LiveSource(self.publisher, self.id, self.tcp)
+                self._live = self._live or LiveSource(self.publisher, self.id, self.tcp, self.strict)
         return self._live
 
     @suggesting

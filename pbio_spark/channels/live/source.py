@@ -19,6 +19,7 @@ import numpy as np
 from msgspec import Struct
 
 from ecode.types import Record
+from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import lifetime, times
 from pbio_spark.channels.commits.checked import check_name
@@ -118,10 +119,11 @@ class LiveSource:
 
     largest = LARGEST_EVENT
 
-    def __init__(self, publisher: Publisher, space: str, tcp: LiveTcp | None) -> None:
+    def __init__(self, publisher: Publisher, space: str, tcp: LiveTcp | None, strict: Strict | None = None) -> None:
         self._folder, self._history, self._deriver = publisher.folder, publisher.history, publisher.deriver
         self._space, self._tcp = space, tcp
-        self._writer_of, self._admission = cache(RowWriter), Admission(publisher.formats)
+        self._writer_of = cache(partial(RowWriter, strict=strict))
+        self._admission = Admission(publisher.formats, strict=strict)
         self._timer = PeriodTimer(self._run_periods)
         self._reset()
         lifetime.reset_in_child(self._reset)

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import io
-from collections.abc import Iterable, Mapping, MutableMapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, MutableMapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
+from typing import Literal
 
 import pyarrow as pa
 from cachetools import LRUCache
@@ -16,10 +17,12 @@ from morph import Rejection, field_fits
 from morph.evolution.edits import Insert, Move, Update, edit_script
 from morph.explain import FIELDS_SHOWN
 from morph.meanings.table import Certainty
+from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.grouping import column_of
+from pbio_spark.channels.publish.trial_read import TrialRead, misfit_to_doubt
 from pbio_spark.channels.types import WHOLE, channel_format
 from pbio_spark.channels.versions import ChannelVersions, load_versions
 from pbio_spark.engine.columns import Encoded
@@ -47,15 +50,20 @@ class Admission:
         formats: the store of the space.
     """
 
-    def __init__(self, formats: FormatStore, *, is_foreign: bool = False) -> None:
+    def __init__(
+        self, formats: FormatStore, *, is_foreign: bool = False, strict: Strict | Literal["silent"] | None = "silent"
+    ) -> None:
         """
         Args:
             is_foreign: whether others encoded the events, so that their IDs and further fields are checked too.
                 Threads must not share such a one.
+            strict: whether a misfit (see `TrialRead`) is an error or a warning; by default it is neither.
         """
         self.formats = formats
         self._is_foreign = is_foreign
-        self._plans: MutableMapping[tuple[tuple[str, ...], frozenset[Format]], list[ReadPlan]]
+        self._strict = strict
+        self._reported: set[Doubt] = set()
+        self._plans: MutableMapping[tuple[tuple[str, ...], frozenset[Format]], list[TrialRead]]
         self._plans = LRUCache(_FOREIGN_PLANS) if is_foreign else {}
         self._stored: set[Format] = set()
 
@@ -66,10 +74,10 @@ class Admission:
 
         Raises what `plans`, `read_batches` and the format store raise, and PBIO_UNKNOWN_COLUMN.
         """
-        found = []
+        found: list[pa.RecordBatch] = []
         if self._is_foreign or not all(self.is_safe(info, form) for form in forms):
             plans = self.plans(info, forms)
-            for converter in plans[0].converters.values() if columns else ():
+            for converter in plans[0].plan.converters.values() if columns else ():
                 if isinstance(converter, Rejection):
                     raise rejection_to_error(converter)
             # A part never begins at offset 0, where a file has its magic.
@@ -77,13 +85,26 @@ class Admission:
             part = FilePart("the events", 1, len(data))
             if self._is_foreign:
                 part = FilePart("", 1, len(data), 0, records=len(encoded.offsets) - 1)
-            for plan in plans:
+
+            def read(plan: ReadPlan) -> Iterator[pa.RecordBatch]:
+                found.clear()  # a trial may read twice
                 for batch in read_batches(plan, part, io.BytesIO(data)):
-                    if columns and plan is plans[0]:
+                    if columns:
                         found.append(pa.record_batch({name: column_of(batch, name) for name in columns}))
+                    yield batch
+
+            self._report(plans[0].find_misfit(read), info.name)
+            for whole in plans[1:]:
+                whole.find_misfit(lambda plan: read_batches(plan, part, io.BytesIO(data)))
         for form in forms:
             self.store(form)  # the channel's own too, which a copy of the space may have lost
         return found
+
+    def _report(self, misfit: PbioError | None, channel: str) -> None:
+        if misfit is not None and self._strict != "silent":
+            hint = "correct the value; or evolve the channel to a type that holds it"
+            doubt = misfit_to_doubt(misfit, misfit.code, "an event does not fit the channel's type", hint)
+            report_doubt(doubt, self._strict, place=f"channel {channel}", reported=self._reported)
 
     def admit_evolved(self, events: Iterable[Prepared], channels: Mapping[int, ChannelInfo]) -> None:
         """Check those of some events that go to channels whose types have evolved. Raises what `admit` raises."""
@@ -106,7 +127,7 @@ class Admission:
             self.formats.put(form)
             self._stored.update((form, *form.history))
 
-    def plans(self, info: ChannelInfo, forms: Sequence[Format]) -> list[ReadPlan]:
+    def plans(self, info: ChannelInfo, forms: Sequence[Format]) -> list[TrialRead]:
         """The plan that reads events of some formats as the channel's type, then those that read them as a whole.
 
         Raises PBIO_REJECTED if a format does not reach that type; PBIO_BAD_ID, PBIO_FORMAT_CONFLICT.
@@ -122,12 +143,13 @@ class Admission:
         for form in forms:
             if form not in versions.formats:
                 self._check_format(info.name, versions, form)
-        plans = [plan_as(own, versions, forms, self.formats)]
+        plans = [TrialRead(plan_as(own, versions, forms, self.formats), forms)]
         for form in foreign:
             if form.record != own.record:
                 with suppress(PbioError):  # it has no columns, so no reader reads it as a whole
                     whole = ReadRequest(Selection(record_to_arrow(form.record), ids=(form.id,)))
-                    plans.append(ReadPlanner(whole, Catalogue(forms, self.formats)).plan(InputSummary([form])))
+                    plan = ReadPlanner(whole, Catalogue(forms, self.formats)).plan(InputSummary([form]))
+                    plans.append(TrialRead(plan, ()))
         self._plans[key] = plans
         return plans
 

@@ -36,6 +36,7 @@ from pbio_spark.engine.columns import (
     rows_to_batch,
     with_row,
 )
+from pbio_spark.engine.columns.encode.unreadable import UnreadableCheck
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.schema import record_to_arrow
@@ -49,6 +50,7 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.formats.versioning.copied_types import keep_copied_types
 from pbio_spark.formats.versioning.forks import doubt_new_format
 from pbio_spark.formats.versioning.history import KnownVersions
 
@@ -113,7 +115,8 @@ class Preparer:
         self._reported: set[Doubt] = set()
         self.unless_restarted: Doubt | None = None
         self.encoders = Encoders()
-        self._admission = Admission(formats)
+        self._unreadable = UnreadableCheck(strict)
+        self._admission = Admission(formats, strict=strict)
         self.meant: dict[int, str] = {}
         self._row_versions: dict[tuple[int, tuple[str, ...], HandleVersion], RowVersions] = {}
         self._evolved: dict[int, ChannelInfo] = {}
@@ -141,7 +144,7 @@ class Preparer:
         return self._row_versions[key]
 
     def _writer_of(self, form: Format) -> RowWriter:
-        return self._writers.get(form) or self._writers.setdefault(form, RowWriter(form))
+        return self._writers.get(form) or self._writers.setdefault(form, RowWriter(form, strict=self._strict))
 
     def as_version(self, info: ChannelInfo, form: Format) -> Format:
         """A given format; in place of a version's bare type, the version. Reports one that forks a history."""
@@ -266,18 +269,22 @@ class Preparer:
         rows = part.rows if len(fields) == part.rows.num_columns else part.rows.select(fields)
         if order is not None:
             rows = rows.take(pa.array(order))
+        encoder = self.encoders.find(form, rows.schema, self._null_value)
         if len(part.infos) == 1:
-            encoded = self.encoders.find(form, rows.schema, self._null_value).encode(rows)
+            encoded = encoder.encode(rows)
+            self._unreadable.check(encoder.plan, rows)
             self._admission.admit(part.infos[0], [form], encoded)
             return split(encoded, groups, [form])
         forms = [channel_format(info, self._formats) for info in part.infos]
         counts = np.bincount(groups.rows["format"], groups.rows["count"]).astype(np.int64)  # without duplicates
         try:
-            return split(self.encoders.encode(rows, forms, counts, self._null_value), groups, forms)
+            encoded = self.encoders.encode(rows, forms, counts, self._null_value)
         except PbioError:  # say it of the type concerned
             for form, end, count in zip(forms, np.cumsum(counts).tolist(), counts.tolist(), strict=True):
                 self.encoders.find(form, rows.schema, self._null_value).encode(rows.slice(end - count, count))
             raise
+        self._unreadable.check(encoder.plan, rows)
+        return split(encoded, groups, forms)
 
     def _format_of(self, info: ChannelInfo, schema: pa.Schema, submission: Submission) -> tuple[Format, list[str]]:
         """The format that columns are written in for a channel, and those of them that are its fields."""
@@ -369,6 +376,7 @@ class Preparer:
         has_all = given <= names and names - given <= own.record.structs[0].controls
         is_own = has_all and not self._transforms and nulls == own_nulls
         record = own.record if is_own else columns_to_record(schema, own.name, nulls)
+        record = keep_copied_types(record, self._transforms, nulls)
         form = own if is_own and self._machine == "native" else record_to_format(record, self._machine)
         for prior, text in self._transforms:
             form = evolve(prior, form, text.ecode, changes=text.changes, upgrade=text.upgrade, strict=self._strict)

@@ -24,6 +24,7 @@ from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.numbers import doubt_evolution
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.publish.admission import plan_as, some
+from pbio_spark.channels.publish.trial_read import TrialRead, misfit_to_doubt
 from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.follower import LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
@@ -33,7 +34,7 @@ from pbio_spark.channels.upkeep.value_checks import may_refuse_values
 from pbio_spark.channels.versions import ChannelVersions, find_version, load_versions
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.catalogue import Catalogue
-from pbio_spark.engine.reading.plan import ReadPlan, rejection_to_error
+from pbio_spark.engine.reading.plan import rejection_to_error
 from pbio_spark.engine.reading.planner import ReadPlanner
 from pbio_spark.engine.reading.planning.column_paths import is_below
 from pbio_spark.engine.reading.request import ReadRequest
@@ -183,7 +184,7 @@ class Evolution:
         files = DataFiles(self._folder, self._history, fail_on_loss=False)
 
         @cache
-        def plan_of(format_id: str) -> ReadPlan | None:
+        def trial_of(format_id: str) -> TrialRead | None:
             """The result is None if the events of the format need not be read."""
             self._trial.put(form := stored_format(format_id, self._formats))
             if versions.only_adds(*versions.formats[-2:]) and form in versions.formats:
@@ -196,18 +197,28 @@ class Evolution:
                 pair.comparison.mismatch_ratio == 1 for pair in answer.considered[:1]
             ):
                 raise rejection_to_error(answer)  # it is not due to a step without a way back
-            return plan if may_refuse_values(answer) else None
+            trial = TrialRead(plan, [form])
+            return trial if trial.may_find_misfits or may_refuse_values(answer) else None
 
+        def find_misfit(piece: EventRange) -> PbioError | None:
+            if (trial := trial_of(piece.group.format)) is None:
+                return None
+            events = FileRange.of([piece], {self._info.id: self._info.name})
+            return trial.find_misfit(lambda plan: files.read(plan, events))
+
+        doubt = None
         for piece in follower.pieces(LogOffset(start), end):
             follower.forget(piece.version)
             try:
-                plan = plan_of(piece.group.format)
-                for _ in files.read(plan, FileRange.of([piece], {self._info.id: self._info.name})) if plan else ():
-                    pass
+                misfit = find_misfit(piece)
             except PbioError as error:
                 if error.code not in _OF_VALUES:
                     raise
                 raise self._unserved(piece, error) from error
+            if misfit is not None and doubt is None:
+                hint = "keep the field's type; or give an `upgrade` that replaces such values; or let the events expire"
+                doubt = misfit_to_doubt(misfit, "PBIO_CANNOT_EVOLVE", "a kept event does not fit the new type", hint)
+        self._report(doubt, self._info.name)
 
     def _unserved(self, piece: EventRange, error: PbioError) -> PbioError:
         first = Position(piece.version, piece.group.file, piece.first)

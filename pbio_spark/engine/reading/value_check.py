@@ -2,7 +2,7 @@
 
     the column                                    the finding                   is
     the `SMALLINT` of a reader's `uint8`          300 or -5                     a doubt
-    the `STRING` of a reader's enumeration        a name that a step dropped    a doubt
+    the `STRING` of a reader's enumeration        a name that it lacks          a doubt
     a decimal that was a float                    a null, as for NaN            a warning
 
 Planning finds the columns in which a format may have such values, and only these are looked at. Most reads have none.
@@ -19,6 +19,7 @@ from ecode.types import FLOAT32, FLOAT64, Basic, Field, Kind, Record
 from morph.comparison.convertible import shape
 from morph.effects import Copy, Unwritten
 from morph.planning.columns import fold
+from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.units import Path, path_to_column, record_to_leaves, units_differ
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
@@ -26,7 +27,6 @@ from pbio_spark.engine.values.leaves import has_decimals
 from pbio_spark.formats.arrow.nesting import find_element, nested_fields
 
 if TYPE_CHECKING:
-    from morph.planning.format_plan import FormatPlan
     from pbio_spark.engine.columns import Item
     from pbio_spark.engine.reading.plan import ReadPlan
     from pbio_spark.engine.reading.request import Selection
@@ -63,18 +63,20 @@ def find_checked_columns(selection: Selection, sources: FormatPlan) -> Iterator[
     columns = {fold(path): (path, find_element(column.type)) for path, column in nested_fields(selection.data_schema)}
     stored = record_to_leaves(sources.record)
     wanted_types = list(map(_fold_leaves, _list_reader_types(selection)))
-    for field, source in sources.sources.items():
+    for field in record_to_leaves(sources.reached):
+        source = sources.sources.get(field) or ColumnSource(Copy(field), ())
         origins = [stored[origin] for origin in source.effect.sources if origin in stored]
-        if len(origins) != 1 or field not in record_to_leaves(sources.reached):
+        if len(origins) != 1:
             continue
         name = fold(path_to_column(sources.reached, field))
         path, type_ = columns.get(name, ((), pa.null()))
-        if source.skips_checks and pa.types.is_string(type_):
+        if (source.skips_checks or source.effect == Copy(field)) and pa.types.is_string(type_):
             known = {symbol for fields in wanted_types if name in fields for symbol, _ in fields[name].notes.symbols}
             if known and (dropped := tuple(symbol for symbol, _ in origins[0].notes.symbols if symbol not in known)):
                 yield CheckedColumn(path, dropped_names=dropped)
         elif pa.types.is_decimal(type_) and shape(origins[0].type).core in (FLOAT32, FLOAT64):
-            if any(step.is_derived and ".".join(field) not in dict(step.upgrade) for step in source.route or ()):
+            inverses = (step for step in source.route or () if step.is_derived)
+            if any(".".join(field) not in dict(step.upgrade) for step in inverses):
                 yield CheckedColumn(path, was_float=True)
 
 
@@ -110,7 +112,8 @@ def _fold_leaves(record: Record) -> dict[Path, Field]:
 def _unsigned_bits(field: Field) -> int:
     """Return 0 for a field of any other kind."""
     core = shape(field.type).core
-    return 8 * core.size if isinstance(core, Basic) and core.kind is Kind.UNSIGNED else 0
+    kinds = () if field.notes.symbols else (Kind.UNSIGNED, Kind.ENUMERATION)
+    return 8 * core.size if isinstance(core, Basic) and core.kind in kinds else 0
 
 
 def _always_fits(source: Field, wanted: Field) -> bool:

@@ -83,8 +83,8 @@ def open_writer(
         indexed: interleave FFS's index blocks.
         beside: more formats for the file to describe, apart from the `history` of the records' format.
         options: writing options of the data source that apply to a single file: `machine`, `nullValue`, `formatStore`,
-            `compression` (by default that of the suffix: .zst, .lz4, .gz, .bz2); for an Arrow schema also
-            `nulls`, `formatName`, `transforms`, `writeFormat`, `strict`.
+            `strict`, `compression` (by default that of the suffix: .zst, .lz4, .gz, .bz2); for an Arrow schema also
+            `nulls`, `formatName`, `transforms`, `writeFormat`.
 
     Raises:
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_TYPE, PBIO_BAD_NAME,
@@ -170,7 +170,7 @@ class RecordWriter:
         self.format = format
         self._path = os.fsdecode(path)
         self._file = to_item_writer(file)
-        self._writer = RowWriter(format, options.null_value)
+        self._writer = RowWriter(format, options.null_value, options.strict)
         self._pending: list[Any] = []
         self._items: list[bytearray] = []
         """Rows that were encoded one by one; the pending ones, which wait for the kernel, come after them."""

@@ -18,6 +18,7 @@ import pyarrow as pa
 
 from pbio_spark.engine.columns.decode.plan import Load
 from pbio_spark.engine.columns.encode.null_value import NullValue
+from pbio_spark.formats.arrow.mapping import Mapped
 from pbio_spark.formats.format import Format
 
 Extent: TypeAlias = int | Load
@@ -172,6 +173,10 @@ class Count:
 Node: TypeAlias = Number | Text | Preset | Chars | Items | Deref | Structure | Flag | NullMarks | Count
 
 
+CheckedParts: TypeAlias = tuple[int, tuple[Mapped | None, ...]]
+"""The number of an outermost column, and its basic parts; None for those that `unreadable` need not look at."""
+
+
 @dataclass(frozen=True, slots=True)
 class EncodePlan:
     """The plan for one schema and one format.
@@ -190,6 +195,7 @@ class EncodePlan:
     blank: bytes
     null_value: NullValue | None
     without_null: tuple[tuple[int, str], ...] = ()
+    checked: tuple[CheckedParts, ...] = ()
 
 
 def is_flat(node: Node) -> bool:

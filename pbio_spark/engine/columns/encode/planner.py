@@ -41,6 +41,7 @@ from pbio_spark.engine.columns.encode.plan import (
     in_order,
     names_control,
 )
+from pbio_spark.engine.columns.encode.unreadable import list_checked
 from pbio_spark.formats.arrow.defaults import default_to_note
 from pbio_spark.formats.arrow.mapping import FieldRule, Mapped, map_written, refuse_written
 from pbio_spark.formats.arrow.schema import BINARY, check_expansion, shown
@@ -71,11 +72,21 @@ def format_to_encode_plan(
     check_writable(format)
     planner = _Planner(format, null_value, is_complete)
     try:
-        nodes, blank = planner.struct(format.record.structs[0], map_written(format.record, schema), None, _Where())
+        mapped = map_written(format.record, schema)
+        nodes, blank = planner.struct(format.record.structs[0], mapped, None, _Where())
         planner.nulls.check(planner.columns)
     except PbioError as error:
         raise error.at(format=format.name) from None
-    return EncodePlan(format, schema, tuple(planner.columns), nodes, blank, null_value, tuple(planner.without_null))
+    return EncodePlan(
+        format,
+        schema,
+        tuple(planner.columns),
+        nodes,
+        blank,
+        null_value,
+        tuple(planner.without_null),
+        tuple(list_checked(mapped)),
+    )
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,0 +1,87 @@
+"""Finds values that fit the bytes of their field, but that a plain read would take for a bad record.
+
+There are two kinds: a number that an enumeration has no name for, and text that is not UTF-8. The encoder stores both
+intact, and a reader can ask for numbers or for another encoding. So they are doubts, and no errors.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+import numpy as np
+import pyarrow as pa
+
+from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.engine.columns.encode.plan import CheckedParts, EncodePlan, offset_size
+from pbio_spark.engine.values.leaves import list_leaves
+from pbio_spark.formats.arrow.mapping import FieldRule, Mapped
+from pbio_spark.formats.arrow.schema import BINARY, VOID
+
+
+def list_checked(columns: Iterable[Mapped]) -> Iterator[CheckedParts]:
+    """Give the columns that may hold such values."""
+    for number, column in enumerate(columns):
+        nodes = tuple(node if _may_be_unreadable(node) else None for node in _list_basic_parts(column))
+        if any(nodes):
+            yield number, nodes
+
+
+def _list_basic_parts(node: Mapped) -> Iterator[Mapped]:
+    """Give the nodes of a column's basic parts, in the order of `list_leaves`."""
+    if not node.parts and node.rule is not FieldRule.STRUCT:
+        yield node
+    for part in node.parts:
+        yield from _list_basic_parts(part)
+
+
+def _may_be_unreadable(node: Mapped) -> bool:
+    """Whether a basic part fills a named enumeration or a text."""
+    is_text = node.rule in (FieldRule.STRING, FieldRule.CHARS) and node.notes.logical not in (BINARY, VOID)
+    return is_text or bool(node.notes.symbols)
+
+
+class UnreadableCheck:
+    """Checks the batches of one writer, and warns once for each field."""
+
+    def __init__(self, strict: Strict | None) -> None:
+        self._strict = strict
+        self._reported: set[Doubt] = set()
+
+    def check(self, plan: EncodePlan, batch: pa.RecordBatch) -> None:
+        """Look at a batch that was encoded by a plan. Raises PBIO_BAD_VALUE under `strict=all`."""
+        for number, nodes in plan.checked:
+            for node, values in zip(nodes, list_leaves(batch.column(number)), strict=True):
+                if node is not None and values.null_count < len(values) and (doubt := _find_doubt(node, values)):
+                    report_doubt(doubt, self._strict, place=f"format {plan.format.name}", reported=self._reported)
+
+
+def _find_doubt(node: Mapped, values: pa.Array) -> Doubt | None:
+    name = ".".join(node.path)
+    if node.notes.symbols:
+        # A column of text may spell a number by its digits.
+        known = {spelling for symbol, number in node.notes.symbols for spelling in (symbol, number, str(number))}
+        if known.issuperset(values.unique().drop_null().to_pylist()):
+            return None
+        reason = f"the column {name!r} has a number that its enumeration has no name for"
+        hint = "write only the field's symbols; or add the number to them"
+    elif _is_utf8(values):
+        return None
+    else:
+        reason = f"the column {name!r} has text that is not UTF-8"
+        hint = "give UTF-8; or make the field binary"
+    outcome = "It is stored, and is a bad record for readers of this type"
+    return Doubt("PBIO_BAD_VALUE", reason, hint, name, is_new=True, outcome=outcome)
+
+
+def _is_utf8(values: pa.Array) -> bool:
+    """Neither Arrow nor Spark guarantees it, even for a column of strings."""
+    size = offset_size(values.type)
+    _, offsets, data = values.buffers()
+    bounds = np.frombuffer(offsets, f"i{size}", len(values) + 1, size * values.offset)
+    if np.frombuffer(data or b"", np.uint8)[bounds[0] : bounds[-1]].max(initial=0) < 128:
+        return True
+    try:
+        values.view(pa.string() if size == 4 else pa.large_string()).validate(full=True)
+    except pa.ArrowInvalid:
+        return False
+    return True

@@ -76,6 +76,7 @@ class MissingSteps:
         versions = history.find_family(map(history.version_of, (*arrived, *keys)))
         oldest_first = (older for version in versions for older in reversed(history.find_family([version], [False])))
         self._positions = {version: number for number, version in enumerate(dict.fromkeys(oldest_first))}
+        self._family_positions: dict[Version, int] = {}
         self._paths: dict[Version, tuple[MissingStep, ...]] = {}
         """For each version of the tree, the steps that lead from it to the first family."""
         self._distances = dict.fromkeys(self._positions, float("inf"))
@@ -103,6 +104,7 @@ class MissingSteps:
         if self._paths:
             new, old = max(product(family, self._paths), key=lambda pair: self._rank(*pair))
             path = (MissingStep(new.key, old.key), *self._paths[old])
+        self._family_positions |= dict.fromkeys(family, min(self._positions[version] for version in family))
         for version in family:
             self._paths[version] = path
             del self._distances[version]
@@ -112,5 +114,7 @@ class MissingSteps:
 
     def _rank(self, new: Version, old: Version) -> tuple[Nearness, bool, int, int]:
         """Of equally near pairs, the first version of the new family follows the latest one that came before it."""
-        came_before = new in self._arrived and self._positions[old] < self._positions[new]
+        # The order of files is weak evidence, so it does not decide among the versions of one family.
+        position = self._positions[old] if new in self._arrived else self._family_positions[old]
+        came_before = position < self._positions[new]
         return measure_nearness(new.shape, old.shape), came_before, -self._positions[new], self._positions[old]

@@ -125,6 +125,12 @@ def test_a_field_that_is_dropped_before_another_is_added_or_changes_its_case_is_
     assert [row["way"] for row in read(readerFormat=V1)] == [2, None, None, 2]
 
 
+def test_a_later_version_without_the_field_does_not_hide_its_rename():
+    land(V1, typed(id="int64", trip="float64 km", load="float64"), typed(id="int64", load="float64"))
+    call = partial(read, readerFormat=V1)
+    assert call(transforms=list_choices(call, "PBIO_SPLIT_COLUMN")[0]) == [ROW, ROW, ROW | {"way": None}]
+
+
 def test_the_entry_repeats_what_an_entry_without_types_computes():
     land(V1, RENAMED)
     given = [{"changes": {"load": "share * 100"}}]

@@ -179,7 +179,8 @@ def test_an_alias_that_no_format_needs_any_more(sensors: Path) -> None:
 def test_what_only_some_formats_lack_is_said_once(sensors: Path, caplog: pytest.LogCaptureFixture) -> None:
     rows = load(sensors, readerFormat=record_to_json(V2))
     assert [row["temperature_k"] for row in rows] == [None] * 3 + [300.0]
-    (said,) = caplog.messages
+    doubt, said = caplog.messages
+    assert doubt.startswith("[PBIO_SPLIT_COLUMN]")
     assert "the columns 'temperature_k', 'quality' are null for 3 of 4 records, which lack them" in said
     assert f"sensor@1 ({record_to_format(V1, 'sparc').id.hex()})" in said
     assert "'temperature_k' may be called 'temp' there" in said

@@ -148,7 +148,7 @@ def with_null_elements(record: Record) -> Record:
 
 @lru_cache(maxsize=1 << 10)
 def list_values_in_containers(record: Record) -> Mapping[Path, Field]:
-    """The values of maps and the inner lists of lists. Like elements, they make columns that forbid nulls by default."""
+    """The values of maps and the inner lists of lists. Like elements, they may forbid nulls."""
     fields = record_to_fields(record)
     logicals = {path: field.notes.logical for path, field in fields.items()}
     last_parts = {path[:-1]: path for path in fields if logicals.get(path[:-1]) in ("map", "item")}

@@ -108,7 +108,7 @@ def link_step(graph: TransformGraph, step: Transform) -> Mapping[Path, FieldLink
 
 
 def link_inverse(graph: TransformGraph, step: Transform) -> Mapping[Path, FieldLink]:
-    """Return the links that the program of a derived step has by itself. An `upgrade` may contradict the written step."""
+    """Return the links of a derived step's own program. An `upgrade` may contradict the written step."""
     return _link_program(graph.program(step), ())
 
 

@@ -81,7 +81,7 @@ class SourceFinder:
         return sources if self.asked is not None else self._without_empty_maps(sources)
 
     def _without_empty_maps(self, sources: dict[Path, ColumnSource]) -> dict[Path, ColumnSource]:
-        """A map whose values nothing fills is null as a whole, as a list is, if the reader's type forbids null values."""
+        """A map whose values nothing fills is null as a whole if the reader's type forbids null values."""
         for path, value in list_values_in_containers(self.columns).items() if self.columns else ():
             source = sources.get(path)
             if source and isinstance(source.effect, Unwritten) and source.reference and _forbids_null(value):

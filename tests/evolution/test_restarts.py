@@ -102,3 +102,28 @@ def test_units_are_compared_if_the_earlier_reader_format_is_not_at_hand(tmp_path
     assert Query(space, offset, channel="c", strict="true", **WITH_UNITS[1]).batch() == [{"id": 1, "x": 3000.0}]
     with pytest.raises(pbio.PbioError, match="PBIO_MEANING_CHANGED"):
         Query(space, offset, channel="c", strict="true", **WITH_UNITS[0]).batch()
+
+
+def test_a_stream_of_an_earlier_release_warns_once_of_a_column_that_loses_decimals(tmp_path, caplog):
+    gross = typed(x="decimal(10,2)")
+    net = pbio.evolve(gross, typed(x="decimal(12,4)"), changes={"x": "round((long) x * 1.19 / 100)"})
+    fill(tmp_path, (gross, {"x": 1}), (net, {"x": 1}))
+    query = Query(tmp_path, schemaInference="true")
+    query.batch()
+    offset = {key: value for key, value in query.offset.items() if key != "columnTypes"}
+    for _ in range(2):
+        fill(tmp_path, (net, {"x": 2}))
+        query = Query(tmp_path, offset, schemaInference="true")
+        assert str(query.batch()[0]["x"]) == "2.38"
+        offset = query.offset
+    (warning,) = (text for text in caplog.messages if "changed its type" in text)
+    assert warning.index("'x'") < warning.index("(12, 4)") < warning.index("(10, 2)")
+
+
+def test_a_restart_warns_of_an_inferred_column_that_has_become_wider(tmp_path, caplog):
+    fill(tmp_path, (typed(x="int32"), {"x": 1}))
+    query = Query(tmp_path, schemaInference="true")
+    query.batch()
+    fill(tmp_path, (typed(x="int64"), {"x": 2**40}))
+    assert Query(tmp_path, query.offset, schemaInference="true", strict="all").batch()[0]["x"] == 2**40
+    assert "'x' has changed its type from int32 to int64" in caplog.text

@@ -2,17 +2,29 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
 
 import pyarrow as pa
 
+from ecode.types import STRING, Basic, Field, Record, record
+from morph.comparison.convertible import shape
 from morph.planning.columns import fold
+from morph.units import Path, path_to_column, record_to_leaves
 from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.names import warn_of_dropped
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.nesting import find_element, list_parts, nested_fields
+from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import list_carried, list_tags
+from pbio_spark.formats.merge import merge
 from pbio_spark.tables.file_stream.progress import Progress
 from pbio_spark.tables.query.restart import StreamMeanings, find_changes, with_parents
+
+log = logging.getLogger("pbio_spark.source")
 
 
 def find_meanings(progress: Progress, known: Sequence[Format]) -> StreamMeanings:
@@ -29,6 +41,48 @@ def warn_of_lost_columns(before: Progress, after: Progress) -> None:
     had = before.columns or [path for path, _ in (*before.references, *before.units.wanted)]
     columns = with_parents(after.columns)
     warn_of_dropped([path for path in dict.fromkeys(had) if fold(path) not in columns])
+
+
+def list_column_types(schema: pa.Schema) -> dict[Path, str]:
+    """The type of each column that has no parts, or of its elements."""
+    return {path: str(find_element(field.type)) for path, field in nested_fields(schema) if not list_parts(field.type)}
+
+
+def warn_of_changed_types(before: Progress, after: Progress, known: Sequence[Format]) -> None:
+    """Warn of the inferred columns to which the first batch of a run gives another type."""
+    types = dict(zip(after.columns, after.column_types, strict=False))
+    if not types:
+        return
+    earlier = dict(zip(before.columns, before.column_types, strict=False)) or dict(_list_mixed(before, known))
+    for path, old in earlier.items():
+        if types.get(path, old) != old:
+            log.warning(
+                "the column %r has changed its type from %s%s to %s. Check that the sink takes it; .schema(...) or "
+                "pbio.schemaLocation keeps a type",
+                ".".join(path),
+                old,
+                "" if before.column_types else ", which releases up to 1.5.0 inferred,",
+                types[path],
+            )
+
+
+def _list_mixed(progress: Progress, known: Sequence[Format]) -> Iterator[tuple[Path, str]]:
+    """List the columns in which release 1.5.0 took a step for a copy, with the type that held both versions."""
+    kept = find_meanings(progress, known)
+    for format_ in (form for form in progress.bodies if form.id in progress.formats):
+        for change in kept.compare(StreamMeanings.of([format_]), known):
+            if change.is_new:
+                values = (_isolate(record_to_leaves(end.record)[change.path]) for end in (change.old, change.new))
+                with suppress(PbioError):  # no type holds both, so that release had today's
+                    (column,) = record_to_arrow(merge(values))
+                    yield path_to_column(change.old.record, change.path), str(column.type)
+
+
+def _isolate(field: Field) -> Record:
+    """Return a record type with a single value of a field."""
+    notes = replace(field.notes, null_bit=None, null_items=None)
+    core = shape(field.type).core
+    return record("alone", [Field("value", core if isinstance(core, Basic) else STRING, notes)])
 
 
 def find_restart_doubts(before: Progress, after: Progress, known: Sequence[Format]) -> Iterator[Doubt]:

@@ -88,6 +88,7 @@ class Progress:
         columns: the paths of those without parts; offsets of release 1.2.0 and earlier lack them.
         late, renamed: the keys of the files that are too old or whose rest is left out, and the IDs of the formats that
             `formatName` misses, as far as a warning has named them.
+        column_types: those of `columns`, if they were inferred; offsets of release 1.6.0 and earlier lack them.
     """
 
     names: tuple[str, ...] = ()
@@ -101,6 +102,7 @@ class Progress:
     columns: tuple[tuple[str, ...], ...] = ()
     late: tuple[str, ...] = ()
     renamed: tuple[str, ...] = ()
+    column_types: tuple[str, ...] = ()
 
 
 class _File(msgspec.Struct, rename={"start": "from"}):
@@ -130,6 +132,7 @@ class _Stored(msgspec.Struct):
     columns: tuple[tuple[str, ...], ...] = ()
     late: tuple[str, ...] = ()
     renamed: tuple[str, ...] = ()
+    column_types: tuple[str, ...] = msgspec.field(default=(), name="columnTypes")
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
@@ -165,6 +168,8 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
         offset["readerFormats"] = dict(progress.reader_types)
     if progress.references:
         offset["columnVersions"] = paths_to_json(progress.references)
+    if progress.column_types:
+        offset["columnTypes"] = list(progress.column_types)
     lists = {"columns": list(map(list, progress.columns)), "late": [*progress.late], "renamed": [*progress.renamed]}
     return FILE_OFFSET.marked(offset | {key: values for key, values in lists.items() if values})
 
@@ -227,6 +232,7 @@ def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
             stored.columns,
             stored.late,
             stored.renamed,
+            stored.column_types,
         )
 
 

@@ -36,6 +36,8 @@ from pbio_spark.tables.file_stream.meanings import (
     find_meanings,
     find_restart_doubts,
     find_wrong_tags,
+    list_column_types,
+    warn_of_changed_types,
     warn_of_lost_columns,
 )
 from pbio_spark.tables.file_stream.migration import migrate
@@ -106,6 +108,9 @@ class FileStream(Follower):
     ) -> None:
         self._tracker, self._has_started = tracker, False
         self._inferred_units = dict(schema_to_units(schema).wanted) if is_inferred and not options.reader_format else {}
+        self._inferred_types = (
+            tuple(list_column_types(schema).values()) if is_inferred and not options.reader_format else ()
+        )
         self._options, self._types = options, types or ReaderTypes(options.reader_format, transforms=options.transforms)
         self._paths = paths
         self._follower = FileFollower(paths, options)
@@ -173,6 +178,7 @@ class FileStream(Follower):
         if self._latest is None or latest.units.wanted != before.units.wanted:
             known = self._catalogue.formats
             warn_of_lost_columns(before, latest)
+            warn_of_changed_types(before, latest, known)
             for doubt in (*find_restart_doubts(before, latest, known), *find_wrong_tags(self._schema, latest, known)):
                 report_doubt(doubt, self._options.strict)
         self._renamed = self._report_renamed(before)
@@ -306,6 +312,7 @@ class FileStream(Follower):
             formats=tuple(dict.fromkeys((*before.formats, *(form.id for form in arrived)))),
             units=before.units,
             columns=tuple(leaves(self._schema)),
+            column_types=self._inferred_types,
             bodies=tuple(kept | dict.fromkeys(new)),
             reader_types=tuple((name, form.id.hex()) for name, form in fixed.items()),
         )

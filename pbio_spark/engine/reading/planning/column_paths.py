@@ -22,7 +22,7 @@ def schema_to_paths(columns: Iterable[pa.Field]) -> Iterator[str]:
 
 
 def list_map_parts(columns: Iterable[pa.Field]) -> set[str]:
-    """The paths inside maps. Releases up to 1.6.0 did not check them, so they can fail a job only under `strict=all`."""
+    """The paths inside maps. Releases up to 1.6.0 did not check them, so they fail only `strict=all`."""
     maps = ((path, field) for path, field in nested_fields(columns) if pa.types.is_map(find_element(field.type)))
     return {".".join(part) for path, field in maps for part, _ in nested_fields(list_parts(field.type), path)}
 

@@ -8,7 +8,6 @@ tagged       for that: what becomes of columns that were read as another version
 records      the same for records that others have encoded
 grouping     for both: rows of any channels and producers -> their groups
 admission    for both: whether the events reach their channel's type
-trial_read   for that: whether their values fit it
 publisher    batches -> one commit, tried until it is made
 deduplicate  for each attempt: what the log already has
 draft        for each attempt: the data files and the commit

@@ -22,7 +22,6 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.grouping import column_of
-from pbio_spark.channels.publish.trial_read import TrialRead, misfit_to_doubt
 from pbio_spark.channels.types import WHOLE, channel_format
 from pbio_spark.channels.versions import ChannelVersions, load_versions
 from pbio_spark.engine.columns import Encoded
@@ -30,6 +29,7 @@ from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan, rejection_to_error
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
+from pbio_spark.engine.reading.planning.trial_read import TrialRead, misfit_to_doubt
 from pbio_spark.engine.reading.request import ReadRequest, Selection
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow

@@ -24,7 +24,6 @@ from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.numbers import doubt_evolution
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.publish.admission import plan_as, some
-from pbio_spark.channels.publish.trial_read import TrialRead, misfit_to_doubt
 from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.follower import LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
@@ -37,6 +36,7 @@ from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.plan import rejection_to_error
 from pbio_spark.engine.reading.planner import ReadPlanner
 from pbio_spark.engine.reading.planning.column_paths import is_below
+from pbio_spark.engine.reading.planning.trial_read import TrialRead, misfit_to_doubt
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms

@@ -5,11 +5,15 @@ first step that was wrong on the release, or that the release refused and this c
 
 Both also draw the histories of `tests.evolution.hard_steps`. These must get the same IDs and numbers, and each value
 that the release gives under `strict=true`, and that the oracle accepts, must stay.
+
+Last, both run the changes of `tests.evolution.laws` on all types, in all places. These must get the same IDs, and each
+value that the release also gives at the top of a record must stay, unless the changelog calls it wrong.
 """
 
 import json
 import logging
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -19,6 +23,16 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
 STEPS = 10
+CORRECTED = "|".join(
+    (
+        r".* \+ 0\.5.*; newer",  # a half that rounds
+        r"float\d+ to decimal.*; newer.* = None",
+        r".*float32(?!.*\(float\)).*(204|102) = inf",  # the finite values beyond float32
+        r"uint16 to uint32 by \(.*; older: 201",  # a cast that was skipped
+        r".* by \$ and \$ \* 2; newer",  # an upgrade that was skipped
+    )
+)
+"""The typed changes whose values releases up to 1.6.0 got wrong even at the top of a record."""
 
 
 def print_runs(seeds):
@@ -36,6 +50,26 @@ def print_runs(seeds):
         with tempfile.TemporaryDirectory() as folder:
             for name, step in list_hard_steps(Path(folder), seed):
                 print(json.dumps([f"hard history {seed}, {name}", [step]], default=str), flush=True)
+    for seed in range(2 * seeds):
+        print(json.dumps([f"typed change {seed}", describe_typed_change(seed)]), flush=True)
+
+
+def describe_typed_change(seed):
+    """Return the IDs and the values of a drawn change, each with whether it counts as right."""
+    from tests.evolution.laws.runs import BAD, Run, without_compiler
+
+    run = Run.draw(seed)
+    with without_compiler():
+        results = run.observe(strict=True)
+        if "refused" in results:
+            return {}
+        plain = Run(run.change).observe(strict=True)
+    values = {"ids": ([format_.id.hex() for format_ in run.evolve()], True)}
+    for key, value in results.items():
+        if key[-1].isdigit():
+            is_usual = value != BAD and value == plain.get(key, "None")
+            values[key] = value, is_usual and not re.match(CORRECTED, f"{run.change}; {key} = {value}")
+    return values
 
 
 def list_hard_steps(folder, seed):
@@ -75,6 +109,10 @@ def start_runs(code, seeds):
 
 def compare_run(released, current):
     """Return the number of right steps that agree, and the first pair that does not, or None."""
+    if isinstance(released, dict):  # the values of a typed change, which do not depend on each other
+        right = {key: value for key, (value, is_right) in released.items() if is_right}
+        changed = {key: value for key, value in right.items() if current.get(key, [None])[0] != value}
+        return len(right) - len(changed), (changed, current) if changed else None
     agreeing = 0
     for before, now in zip(released, current, strict=True):
         if "error" in before and "error" in now:

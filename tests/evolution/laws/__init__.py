@@ -1,0 +1,1 @@
+"""The laws of `docs/reference/versions.md`. Each test compares two runs of the product."""

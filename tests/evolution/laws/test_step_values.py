@@ -1,0 +1,109 @@
+"""The right values of the steps on which the laws only demand agreement."""
+
+from decimal import Decimal
+from math import inf, nan
+
+import pyarrow as pa
+import pytest
+
+import pbio_spark as pbio
+from tests.evolution.laws.runs import BAD, Run
+from tests.evolution.places import Folder
+
+
+def typed(x, **others):
+    return {"probe": {"id": "int32", "x": x, **others}}
+
+
+def read_x(folder, reader, **options):
+    return pbio.read_arrow(folder.path, readerFormat=reader, **options)["x"].to_pylist()
+
+
+@pytest.fixture
+def folder(tmp_path):
+    return Folder(tmp_path / "data")
+
+
+@pytest.mark.parametrize(
+    ("change", "expected"),
+    [
+        ("uint16 to uint32 by (unsigned short) $", {"older: 201": "4464", "table: 201": "70000"}),
+        ("uint8 to uint16", {"older: 201": "300", "older: doubts a value": True}),
+        ("more states to states", {"newer: 102": "HOLD", "newer: doubts a value": True}),
+        ("int32 to float32", {"newer: 103": "16777216.0"}),
+        ("int32 to int64 by $ and $ * 2", {"newer: 100": "6"}),
+        ("float32 to float64", {"older: 204": BAD, "older: 205": "-inf", "table: 204": "1e+300"}),
+        ("float32 to float64 by (float) $", {"older: 204": "inf"}),
+        ("int64 from s to ms", {"older: 202": "2", "newer: 100": "3000"}),
+    ],
+)
+def test_a_step_gives_the_values_that_the_manual_states(change, expected):
+    results = Run(change).observe()
+    assert {key: results[key] for key in expected} == expected
+
+
+@pytest.mark.parametrize(
+    ("expression", "upgrade", "value"),
+    [
+        ("(int) (x + 0.5)", None, 30),
+        ("(int) (0.5 + x * 10)", None, 3),
+        ("floor(x * 10 + 0.5)", None, 3),
+        ("ceil(x - 0.5)", None, 30),
+        ("x * 2 + 10 + 0.5", None, 10),
+        ("round(x + 0.5)", None, 29.5),
+        ("(int) ((x + 0.5) * 10)", None, 2.5),
+        ("(int) (x + 0.5)", {"x": "x - 0.5"}, 29.5),
+    ],
+)
+def test_only_a_half_that_rounds_is_no_offset(folder, expression, upgrade, value):
+    folder.send([{"id": 1, "x": 30}], typed("int32"))
+    new = pbio.evolve(typed("int32"), typed("float64"), changes={"x": expression}, upgrade=upgrade)
+    assert read_x(folder, new) == [value]
+
+
+def test_a_float_becomes_the_nearest_decimal_and_only_a_null_is_warned_of(folder, caplog):
+    new = pbio.evolve(typed("float64[]"), typed("decimal(4,2)[]"), changes={})
+    folder.send([{"id": 1, "x": [19.99, -0.126]}], typed("float64[]"))
+    assert read_x(folder, new, strict="all") == [[Decimal("19.99"), Decimal("-0.13")]]
+    assert not caplog.messages
+    folder.send([{"id": 2, "x": [nan, 99.994, 99.996, -inf]}], typed("float64[]"))
+    assert read_x(folder, new, strict="all")[1] == [None, Decimal("99.99"), None, None]
+    assert "'x' has nulls" in caplog.text
+
+
+@pytest.mark.parametrize("expression", ["x", "x * 10", "x * id", "fabs(x)"])
+def test_a_step_refuses_a_finite_number_beyond_float32(folder, expression):
+    new = pbio.evolve(typed("float32"), typed("float64"), changes={"x": expression})
+    folder.send([{"id": 1, "x": x} for x in (1e300, inf, 1e-300)], new)
+    assert read_x(folder, "probe@1", mode="DROPMALFORMED") == [inf, 0]
+    with pytest.raises(pbio.PbioError, match="PBIO_VALUE_BEYOND_TYPE"):
+        read_x(folder, "probe@1")
+
+
+def with_map(values, units=None, **others):
+    field = pa.field("x", pa.map_(pa.string(), values), metadata=units and {"units": units})
+    return pa.schema([("id", pa.int32()), field, *others.items()])
+
+
+def test_the_unit_of_a_map_is_converted_beside_any_expression(folder):
+    old, new = (with_map(pa.float64(), units, n=pa.int32()) for units in ("km", "m"))
+    evolved = pbio.evolve(old, new, "{ old.id = new.id + 1; }", changes={"n": "present(n) ? n : -1"}, strict="all")
+    folder.send([{"id": 1, "x": {"a": 2000.0, "b": None}, "n": None}], evolved)
+    assert folder.read("record@1") == [{"id": 2, "x": [("a", 2.0), ("b", None)], "n": -1}]
+
+
+def test_units_of_a_map_that_do_not_convert_are_a_new_doubt_of_evolve():
+    old, new = (with_map(pa.float64(), units) for units in ("kg", "l"))
+    pbio.evolve(old, new, changes={}, strict=True)
+    with pytest.raises(pbio.PbioError, match="PBIO_UNIT_CONFLICT"):
+        pbio.evolve(old, new, changes={}, strict="all")
+    pbio.evolve(old, new, changes={"x.value": "x.value * 0.8"}, strict="all")
+
+
+def test_an_unfilled_field_in_a_map_fails_only_the_strictest_job(folder, caplog):
+    folder.write(pa.table({"id": [1], "x": [{"a": {"count": 1}}]}, with_map(pa.struct({"count": pa.int32()}))))
+    options = {"schema": with_map(pa.struct({"cuont": pa.int32()})), "onUnfilled": "fail"}
+    assert read_x(folder, None, strict=True, **options) == [[("a", {"cuont": None})]]
+    assert "x.value.cuont" in caplog.text
+    with pytest.raises(pbio.PbioError, match="PBIO_UNFILLED"):
+        read_x(folder, None, strict="all", **options)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import hashlib
 import logging
-from collections.abc import Callable, Mapping, Sequence
-from typing import NamedTuple
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -18,6 +18,9 @@ from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import State
 from pbio_spark.wire.resync import numbered
+
+if TYPE_CHECKING:
+    from pbio_spark.channels.publish.draft import Draft
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -68,8 +71,7 @@ def known_of(parts: Sequence[Groups], state: State, sequences: Mapping[tuple[int
 def next_transaction(
     history: CommitHistory,
     batch: Transaction,
-    recount: Callable[[Groups], Contents],
-    count_new: Callable[[], int],
+    draft: Draft,
     *,
     fail_on_loss: bool,
     is_gapless: bool,
@@ -79,8 +81,7 @@ def next_transaction(
     """The transaction that commits a batch; None if the same batch has been published. Raises PBIO_OTHER_BATCH.
 
     Args:
-        recount: gives the contents of the batch with the format IDs of published groups.
-        count_new: gives how many of its events are not known by their sequence numbers.
+        draft: has the events of the batch.
         fail_on_loss, is_gapless, after: as for `Publisher.publish`.
     """
     application, number, contents = batch.application, batch.number, batch.contents or Contents()
@@ -98,7 +99,7 @@ def next_transaction(
         _find_transaction(history, application, number, version) if version else _Found(Transaction(application, last))
     )
     # A batch without new events makes no commit, so its repeat also has an unused number.
-    if is_unused and not is_gapless and (lost := count_new()):
+    if is_unused and not is_gapless and (lost := draft.count_new()):
         reason = (
             f"batch {number} of {application[:80]!r} was never published, but is dropped with "
             f"{numbered(lost, 'event')}, since its number is below the last one, {last}"
@@ -107,7 +108,7 @@ def next_transaction(
         report_doubt(Doubt("PBIO_OTHER_BATCH", reason, hint, is_new=True, is_advice=not fail_on_loss), strict, log=log)
     is_known = not is_gapless if published is None else published.contents in (None, contents)
     if not is_known and published is not None and data is not None:
-        is_known = published.contents == recount(history.all_groups(data))
+        is_known = published.contents == draft.recount(history.all_groups(data))
     if is_known:
         return None
     if not fail_on_loss:

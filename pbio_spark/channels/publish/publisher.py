@@ -99,7 +99,7 @@ class Publisher:
             fail_on_loss: whether it is an error if other events were published as the batch of that number; otherwise
                 the batch counts as published.
             is_gapless: whether it is an error if the batch was not published but batches of higher numbers were;
-                otherwise the number was skipped, and the batch is dropped with a warning.
+                otherwise the number was skipped, and the batch is dropped with a doubt.
             after: the number that the previous batch must have; -1 if there must be none. Such a batch is committed
                 even without events, so that the next one can follow it.
             unless: asked before each attempt whether the events are already published, and with which result.
@@ -123,8 +123,7 @@ class Publisher:
                     due = next_transaction(
                         self.history,
                         numbered,
-                        draft.recount,
-                        draft.count_new,
+                        draft,
                         fail_on_loss=fail_on_loss,
                         is_gapless=is_gapless,
                         after=after,

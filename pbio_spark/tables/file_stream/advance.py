@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 
@@ -88,6 +88,22 @@ def advance(
     if isinstance(chunker, FrameChunker):
         chunker.report_count = doubts.append
         chunker.is_growing = time.time() - file.modified < ABANDONED
+    step, used = _walk(chunker, end, start, digest, room)
+    if UNKNOWN_FORMAT in used and start.offset:
+        earlier = formats_before(open_chunker, start.offset)
+        if not earlier.keys() <= known.keys():
+            return advance(open_chunker, file, end, start, before, {**known, **earlier}, room)
+    if isinstance(chunker, Chunker) and step.cut is not None and step.cut.offset:
+        return replace(step, hole=find_hole(chunker.source, step.cut.offset))
+    if isinstance(chunker, RawChunker):
+        return replace(step, stale_count=chunker.doubt_count())
+    return replace(step, stale_count=doubts[0]) if doubts else step
+
+
+def _walk(
+    chunker: Chunker | StructChunker, end: int, start: Mark, digest: Digest, room: int | None
+) -> tuple[Advance, set[int]]:
+    """Return the next part of a file, and the chunker's numbers for the formats of its records."""
     used, to = set[int](), start
     damage: PbioError | None = None
     cut: TruncatedError | None = None
@@ -118,17 +134,9 @@ def advance(
             break
         digest.add(chunk, count, len(ends))
         junk = int(ends[-1]) - to.offset
-    if UNKNOWN_FORMAT in used and start.offset:
-        earlier = formats_before(open_chunker, start.offset)
-        if not earlier.keys() <= known.keys():
-            return advance(open_chunker, file, end, start, before, {**known, **earlier}, room)
     formats = {form.id: form for form in chunker.formats}
     forms = tuple(form for number, form in enumerate(chunker.formats) if number in used)
-    hole = find_hole(chunker.source, cut.offset) if isinstance(chunker, Chunker) and cut and cut.offset else None
-    stale_count = chunker.doubt_count() if isinstance(chunker, RawChunker) else next(iter(doubts), None)
-    return Advance(
-        start, to, digest.head, formats, forms, is_all, damage, cut, junk if is_all else 0, hole, stale_count
-    )
+    return Advance(start, to, digest.head, formats, forms, is_all, damage, cut, junk if is_all else 0), used
 
 
 def formats_before(open_chunker: ChunkerMaker, end: int) -> dict[bytes, Format]:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import json
 import logging
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 import pyarrow as pa
 
-from morph import Rejection
+from morph import MorphError, Rejection
 from morph.planning.conflicts import CIRCLE, CircleConflict
 from morph.units import Path
 from pbio_spark.base.doubts import Doubt, report_doubt
@@ -76,7 +77,8 @@ def check_splits(plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema) -
         return
     if planner := plan.router.planner_for(formats):
         query = ReadQuery(plan, request, planner, needed, formats, NO_FILES)
-        report_doubts(plan, find_reader_splits(query), _of_source)
+        with suppress(MorphError):  # Types that are too complex to compare can still be read.
+            report_doubts(plan, find_reader_splits(query), _of_source)
 
 
 def _skip_repeated(plan: ReadPlan, doubts: Iterable[Doubt]) -> Iterator[Doubt]:
@@ -112,9 +114,10 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
                 f"the format {form.name} ({key}) fits both {' and '.join(labels)}, in which {'.'.join(column)!r} has "
                 f"different meanings, so {outcome}"
             )
-            hint = suggest_for_conflict(key, conflict, query.missing_steps, query.label)
-            if not query.plan.wording.has_options:
-                hint = "let its sender make it with pbio.evolve from one of them"
+            hint = "let its sender make it with pbio.evolve from one of them"
+            if query.plan.wording.has_options:
+                with suppress(MorphError):  # The types are too complex for an entry.
+                    hint = suggest_for_conflict(key, conflict, query.missing_steps, query.label)
             yield Doubt("PBIO_TWO_MEANINGS", reason, hint, ".".join(column), labels, is_new=is_new)
         history = query.planner.history
         is_established = any(isinstance(problem, CircleConflict) for problem in problems)

@@ -90,7 +90,7 @@ def holds(wide: Basic, narrow: Basic) -> bool:
 
 def may_overflow_float32(operations: Operations) -> bool:
     """Whether a finite number may become infinite in 32 bits, although no cast asks for that."""
-    if any(operation.is_cast for operation in operations) or not is_floating(operations[-1].type):
+    if not operations or any(operation.is_cast for operation in operations) or not is_floating(operations[-1].type):
         return False
     return any(
         operation.type == FLOAT32 and (operation.op != "as" or before.type == FLOAT64)

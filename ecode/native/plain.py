@@ -223,7 +223,12 @@ def _define_arithmetic() -> dict[str, Any]:
     names: dict[str, Any] = dict.fromkeys(("inline", "early", "within", "shared"), lambda function: function)
     names |= {_WRAP: _wrap, _DIVIDE: _divide, "as_float32": _as_float32, "as_float64": float}
     names["c_fabs"] = math.fabs  # The checks of exact steps call it.
-    roundings = {"trunc": math.trunc, "floor": math.floor, "ceil": math.ceil, "round": _round_half_away}
+    roundings: dict[str, Callable[[float], int]] = {
+        "trunc": math.trunc,
+        "floor": math.floor,
+        "ceil": math.ceil,
+        "round": _round_half_away,
+    }
     names |= {f"c_{name}": partial(_round_float, rounding) for name, rounding in roundings.items()}
     for bits in (8, 16, 32, 64):
         names |= _define_integer(f"int{bits}", -(1 << bits - 1), bits) | _define_integer(f"uint{bits}", 0, bits)

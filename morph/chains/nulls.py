@@ -23,7 +23,7 @@ from ecode.in_a_row import EACH, InputField, Inputs
 from ecode.passes.guard_statements import guard_statements
 from ecode.passes.narrow_output import narrow_output
 from ecode.program import replace_tree
-from ecode.types import STRING, Pointer, Record
+from ecode.types import CHAR, STRING, Pointer, Record, Struct
 from morph.analysis.slots import Slot, list_fields, list_prefixes, locate_values, record_to_slots, slot_to_path
 from morph.chains.float_range import check_float_range
 from morph.comparison.convertible import shape
@@ -40,6 +40,7 @@ from morph.effects import (
     programs_to_effects,
 )
 from morph.refusals import NOT_NULLABLE, TRAP, remark
+from morph.twins import can_be_null
 from morph.units import Path, field_at, record_to_fields
 
 _NONE: Inputs = frozenset()
@@ -112,7 +113,7 @@ class NullPropagation:
         return bool(self._lost or self._refused) or refuses or any(map(self._mistakes_null, self.null_with))
 
     def _mistakes_null(self, path: Path) -> bool:
-        """Whether a generated statement may refuse a null string, or make an empty array of one that is null.
+        """Whether a generated statement may refuse a null string, or make an empty array or zero bytes of a null.
 
         Programs see an array in place of a pointer to it, and so can neither write its null nor always read it.
         """
@@ -123,8 +124,12 @@ class NullPropagation:
         ends = (field, *sources)
         if len(path) > 1 and any(isinstance(end.type, Pointer) and shape(end.type).dims for end in ends):
             return True
-        is_from_string = len(sources) == 1 and shape(sources[0].type).core == STRING
-        return is_from_string and path not in self._structures and shape(field.type).core != STRING
+        if len(sources) != 1 or path in self._structures or shape(field.type).core == STRING:
+            return False
+        is_bytes = shape(field.type).core == CHAR and isinstance(self._effects[path], Computed)
+        return shape(sources[0].type).core == STRING or (
+            is_bytes and can_be_null(sources[0]) and not can_be_null(field)
+        )
 
     @property
     def output_nulls(self) -> InputNulls:
@@ -174,7 +179,7 @@ class NullPropagation:
         source = effect.source if isinstance(effect, Copy | Linear) else find_exact_source(effect)
         if source:
             slots.update(list_prefixes(locate_values(self._input).get(source, ())))
-        causes = self._select_nullable(slots)
+        causes = self._select_nullable(slots | self._find_counted(slots) if is_structure else slots)
         if is_structure and not isinstance(effect, Computed):
             return causes
         per_element = (slot for slot in slots if self._is_null_per_element(slot) and not self._keeps_null(path, slot))
@@ -190,6 +195,13 @@ class NullPropagation:
         elif elements:
             self._refused[path] = elements
         return causes
+
+    def _find_counted(self, slots: Collection[Slot]) -> set[Slot]:
+        """Find the outermost arrays whose hidden counts are among some slots. What has such a length has their null."""
+        top = self._input.structs[0]
+        counts = {field.name for field in top.fields if field.notes.hidden and (field.name,) in slots}
+        arrays = (field for field in top.fields if counts and not field.notes.hidden)
+        return {(field.name,) for field in arrays if Struct("", (field,)).controls & counts}
 
     def _select_nullable(self, slots: Iterable[Slot]) -> Inputs:
         """Those slots of the input that may be null, and then in all elements of the arrays around them."""

@@ -10,8 +10,9 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from ecode.caching import cached_property
-from ecode.types import Basic, Default, Record
-from morph.effects import Copy, Effect, Effects, Linear, Unwritten, effect_at
+from ecode.types import STRING, Basic, Default, Record
+from morph.comparison.convertible import shape
+from morph.effects import Computed, Copy, Effect, Effects, Linear, Unwritten, effect_at
 from morph.grafts import Donor, graft
 from morph.planning.columns import fold, record_to_folded
 from morph.transforms import Route
@@ -30,7 +31,6 @@ class ColumnSource(NamedTuple):
         is_optional: whether a value that cannot be computed is null, rather than an error.
         field: the path of the reference's field, if it is not that of the column.
         is_assumed: whether its values pass by name, although the steps are not shown to keep all of them.
-        skips_checks: whether they pass by name, although declared steps might refuse some of them.
     """
 
     effect: Effect
@@ -40,7 +40,6 @@ class ColumnSource(NamedTuple):
     is_optional: bool = False
     field: Path = ()
     is_assumed: bool = False
-    skips_checks: bool = False
 
 
 class RouteEnd(NamedTuple):
@@ -100,16 +99,20 @@ class FormatPlan:
         for path, source in self.foreign.items():
             assert source.reference is not None
             origins = [origin for read in source.effect.sources if (origin := field_at(self.record, read))]
-            donor = with_null_elements(source.reference) if any(map(has_null_elements, origins)) else source.reference
+            is_parsed = isinstance(source.effect, Computed) and [
+                shape(origin.type).core for origin in origins if not origin.notes.hidden
+            ] == [STRING]
+            has_nulls = is_parsed or any(map(has_null_elements, origins))
+            donor = with_null_elements(source.reference) if has_nulls else source.reference
             donors[path] = Donor(donor, source.field or path, source.number)
             is_lost = isinstance(source.effect, Unwritten) and path in list_values_in_containers(source.reference)
-            if len(path) > 1 and (is_lost or any(map(is_nullable, origins))):
+            if len(path) > 1 and (is_lost or is_parsed or any(map(is_nullable, origins))):
                 nullable.append(path)
             if any(map(is_nullable, origins)):
                 nullable += (part for part in list_values_in_containers(donor) if part[: len(path)] == path != part)
         reached = graft(self.record, donors) if donors else self.record
         for path in nullable:  # inside arrays, a program passes on only the nulls that it can write
-            if (column := field_at(reached, path)) and not is_nullable(column):
+            if (column := field_at(reached, path)) and not (is_nullable(column) or column.type == STRING):
                 reached = with_null_bit(reached, path)
         return reached
 

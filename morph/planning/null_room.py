@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from ecode.types import FLOAT32, FLOAT64, Record
+from ecode.types import FLOAT32, FLOAT64, STRING, Record
 from morph.comparison.convertible import DECIMAL, shape
+from morph.planning.columns import field_to_kind
 from morph.twins import has_null_elements, is_nullable, list_values_in_containers, with_null_elements, with_null_values
-from morph.units import Path, record_to_leaves
+from morph.units import Path, field_at, record_to_leaves
 
 
 def with_stored_nulls(version: Record, stored: Collection[Record]) -> Record:
@@ -21,7 +22,9 @@ def with_stored_nulls(version: Record, stored: Collection[Record]) -> Record:
     values = list_values_in_containers(version)
     if values and any(is_nullable(field) for record in stored for field in list_values_in_containers(record).values()):
         version = with_null_values(version, values)
-    return version
+    # Any string may be null, and so may the number that a step makes of it.
+    nested = [path for path in _list_nested(version) if field_to_kind(record_to_leaves(version)[path]).values != "text"]
+    return _allow_nulls(version, [path for path in nested if any(_is_string(record, path) for record in stored)])
 
 
 def with_null_decimals(wanted: Record, stored: Collection[Record]) -> Record:
@@ -34,13 +37,26 @@ def with_null_decimals(wanted: Record, stored: Collection[Record]) -> Record:
     for record in stored:
         floats = _list_floats(record) - own_floats
         converted = [path for path in decimals if floats and (path in floats or path not in record_to_leaves(record))]
-        wanted = with_null_values(wanted, sorted(list_values_in_containers(wanted).keys() & converted))
-        if any(shape(leaves[path].type).dims for path in converted):
-            wanted = with_null_elements(wanted)
+        wanted = _allow_nulls(wanted, converted)
     return wanted
 
 
+def _allow_nulls(record: Record, paths: Collection[Path]) -> Record:
+    has_elements = any(shape(record_to_leaves(record)[path].type).dims for path in paths)
+    record = with_null_values(record, sorted(list_values_in_containers(record).keys() & paths))
+    return with_null_elements(record) if has_elements else record
+
+
+def _list_nested(record: Record) -> list[Path]:
+    """List the values that are elements, or parts of other fields."""
+    return [path for path, field in record_to_leaves(record).items() if len(path) > 1 or shape(field.type).dims]
+
+
 def _list_floats(record: Record) -> set[Path]:
-    """List the floats that are nested, or elements."""
-    shapes = {path: shape(field.type) for path, field in record_to_leaves(record).items()}
-    return {path for path, own in shapes.items() if own.core in (FLOAT32, FLOAT64) and (own.dims or len(path) > 1)}
+    leaves = record_to_leaves(record)
+    return {path for path in _list_nested(record) if shape(leaves[path].type).core in (FLOAT32, FLOAT64)}
+
+
+def _is_string(record: Record, path: Path) -> bool:
+    field = field_at(record, path)
+    return field is not None and shape(field.type).core == STRING

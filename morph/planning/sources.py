@@ -20,7 +20,7 @@ from ecode.types import Basic, Field, Kind, Record, references
 from morph.comparison.convertible import field_to_look, shape
 from morph.effects import Computed, Copy, Effect, Linear, Unwritten, effect_at, effect_to_assignment, find_exact_source
 from morph.grafts import Donor, graft
-from morph.linear import Operation, holds
+from morph.linear import Operation, holds, may_overflow_float32
 from morph.meanings.frozen import Equivalence
 from morph.meanings.links import is_dropped
 from morph.meanings.table import RouteMeanings
@@ -98,8 +98,9 @@ class SourceFinder:
         bound = record_to_fields(composed.record)[path]
         effect = _find_effect(composed, path)
         if stored is not None:
-            if isinstance(effect, Copy) and effect.source == path and _is_kept(effect, stored, bound):
-                return ColumnSource(effect, composed.route if composed.can_run else ())
+            copy = effect_to_assignment(effect) if find_exact_source(effect) == path else None
+            if isinstance(copy, Copy) and _is_kept(copy, stored, bound):
+                return ColumnSource(copy, composed.route if composed.can_run else ())
             if by_name := self._pass_by_name(path, composed, effect, stored, bound):
                 return by_name
 
@@ -118,7 +119,7 @@ class SourceFinder:
             composed = self.route_finder.around_link(version, path) or composed
             effect = _find_effect(composed, path)
 
-        is_optional = isinstance(effect, Computed) and self._is_optional(path, composed)
+        is_optional = isinstance(effect, Computed) and self._is_optional(path, composed, effect)
         route = composed.route if composed.can_run else None
         source = ColumnSource(effect, route, composed.record, is_optional=is_optional, is_assumed=is_assumed)
         wanted = None if self.columns is None else record_to_folded(self.columns).get(fold(column))
@@ -133,11 +134,21 @@ class SourceFinder:
             return False
         return composed.is_detour or any(map(is_in_link, composed.route))
 
-    def _is_optional(self, path: Path, composed: ComposedRoute) -> bool:
+    def _is_optional(self, path: Path, composed: ComposedRoute, effect: Computed) -> bool:
         """Whether a column is null where it cannot be computed, since nobody has asked for it."""
         if self.asked is None or fold(path) in self.asked:
             return False
-        return path not in self._stored or self.fits(self._record, composed.record, path)
+        if (
+            effect.is_in_place
+            and effect.assigned
+            and not effect.is_checked
+            and may_overflow_float32(effect.assigned.operations)
+        ):
+            return False  # as where the decoder scales it
+        if path not in self._stored:
+            return True
+        is_converted = units_differ(self._stored[path].notes.units, record_to_fields(composed.record)[path].notes.units)
+        return not is_converted and self.fits(self._record, composed.record, path)
 
     def _pass_by_name(
         self, path: Path, composed: ComposedRoute, effect: Effect, stored: Field, bound: Field
@@ -194,7 +205,7 @@ class SourceFinder:
         if is_float and is_as_bound and is_narrower(column, stored):  # a step rounds, where a column would refuse
             return None if is_either else _convert_number(path, _to_number(stored), number, composed.record)
         # With its route, the field does not keep the others from running as one program.
-        return ColumnSource(Copy(path), composed.route if is_either else (), skips_checks=not is_either)
+        return ColumnSource(Copy(path), composed.route if is_either else ())
 
     def _is_forgotten(self, path: Path, route: Route) -> bool:
         """Whether a written step leaves a field empty, although every version on the route has it."""

@@ -61,7 +61,7 @@ def mend_upgrade(program: Program, stored: Program, upgrade: Changes, new: Recor
     Args:
         stored: the program before readers mended it.
     """
-    entries = dict(upgrade)
+    entries = {name: text for name, text in upgrade.items() if name != text or not _is_hidden_enumeration(stored, name)}
 
     decimals = list(_list_nearest_decimals(program, stored))
     for path, text, implied in (*decimals, *_list_unit_copies(program, stored), *_list_roundings(program)):
@@ -86,6 +86,19 @@ def _list_unit_copies(program: Program, stored: Program) -> Iterator[_Entry]:
             yield _Entry(origin, path_to_text(path, "old"))
         elif _has_implied_copy(stored, path):
             yield _Entry(origin, None, implied=".".join(path))
+
+
+def _is_hidden_enumeration(stored: Program, name: str) -> bool:
+    """Whether an entry only copies an enumeration back, and is stored because a test for null hides the step's copy."""
+    new, old = _find_types(stored)
+    path = tuple(name.split("."))
+    if (
+        path not in record_to_leaves(old)
+        or not find_field(old, path).notes.symbols
+        or not _has_implied_copy(stored, path)
+    ):
+        return False
+    return program_to_value_effects(stored)[path] == Copy(path) and find_field(new, path).notes.default is None
 
 
 def _has_implied_copy(stored: Program, path: Path) -> bool:

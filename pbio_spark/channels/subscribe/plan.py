@@ -13,6 +13,7 @@ import pyarrow as pa
 from ecode.escaping import valid_text
 from ecode.types import Record
 from morph import Rejection
+from morph.planning.null_room import with_null_decimals
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.log.state import ChannelInfo
@@ -172,6 +173,8 @@ class SubscriberPlanner:
 
     def _new_planner(self, record: Record, wanted: Record | ReaderType | None) -> ReadPlanner:
         """The planner for events as one of the subscriber's types, or, for the rest, as their own."""
+        known = (*load_versions(self.channel.lineage, self._formats).formats, *Catalogue(self._own_formats).formats)
+        record = with_null_decimals(record, [form.record for form in known])
         columns = record_to_arrow(record).append(PLACE if self.channel.is_live else PLACES)
         request = ReadRequest(Selection(columns, metadata_column=PLACE.name), errors=ErrorPolicy(self._options.mode))
         if wanted is not None:

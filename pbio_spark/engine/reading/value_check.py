@@ -70,7 +70,7 @@ def find_checked_columns(selection: Selection, sources: FormatPlan) -> Iterator[
             continue
         name = fold(path_to_column(sources.reached, field))
         path, type_ = columns.get(name, ((), pa.null()))
-        if (source.skips_checks or source.effect == Copy(field)) and pa.types.is_string(type_):
+        if source.effect == Copy(field) and pa.types.is_string(type_):
             known = {symbol for fields in wanted_types if name in fields for symbol, _ in fields[name].notes.symbols}
             if known and (dropped := tuple(symbol for symbol, _ in origins[0].notes.symbols if symbol not in known)):
                 yield CheckedColumn(path, dropped_names=dropped)

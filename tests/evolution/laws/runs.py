@@ -1,6 +1,7 @@
 """Runs one change of the field `probed` in some surroundings, and reports what each reader gets of that field."""
 
 import random
+import re
 from collections.abc import Callable
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
@@ -20,8 +21,8 @@ from tests.evolution.laws.changes import CHANGES
 from tests.evolution.places import ERRORS, collect_warnings
 
 BAD = "a bad record"
-NULL_ROWS = 90
-"""The rows of version 1 count from 100, and those of version 2 from 200. Those with a null begin at this offset."""
+NULL_ROWS, NULL_HOLDERS = 90, 95
+"""The rows of version 1 count from 100, and those of version 2 from 200. Those with a null begin at these offsets."""
 
 
 class Container(NamedTuple):
@@ -86,10 +87,12 @@ class Run:
     is_followed: bool = False
 
     def __post_init__(self):
-        """Names cannot lie behind pointers, and a list of characters has no nulls."""
+        """Names cannot lie behind pointers, a list of `char[n]` has no nulls, and one of `char` is a text."""
         sorts = list(filter(None, CHANGES[self.change][:2]))
         storages = self.storages
-        if any(sort.characters or sort.core == CHAR for sort in sorts) and "list" in PLACES[self.place][1]:
+        if any(sort.core == CHAR for sort in sorts) and "list" in PLACES[self.place][1]:
+            object.__setattr__(self, "place", "map")
+        if any(sort.characters for sort in sorts) and "list" in PLACES[self.place][1]:
             storages = "none", "none"
         elif not all(map(is_arrow, sorts)):
             storages = tuple(storage.replace("pointer", "mask") for storage in storages)
@@ -182,6 +185,13 @@ class Run:
             if outside is not None:
                 row = {"holder": wrap(row, outside)}
             yield {"id": 100 * (version + 1) + number, "spare": 0, **row}
+        if outside is not None and "none" not in self.storages:
+            for depth in range(len(outside) + 1):
+                yield {
+                    "id": 100 * (version + 1) + NULL_HOLDERS + depth,
+                    "spare": 0,
+                    "holder": wrap(None, outside[:depth]),
+                }
 
     def _store(self, path, formats):
         """Store rows of the first two versions, and return the type of each reader."""
@@ -227,8 +237,9 @@ class Run:
         results = {
             f"{name}: doubts a value": any("BEYOND_TYPE" in text and "has the value" in text for text in warnings)
         }
-        if self.door != "subscriber":  # which warns only of fields that no event fills
-            results[f"{name}: warns of nulls"] = any("probed" in text and " null for " in text for text in warnings)
+        results[f"{name}: warns of nulls"] = any(
+            "probed" in text and re.search(" null (for|there)", text) for text in warnings
+        )
         for sent in (*self._make_rows(0), *self._make_rows(1)):
             results[f"{name}: {sent['id']}"] = self._find_value(rows[sent["id"]]) if sent["id"] in rows else BAD
         return results
@@ -237,6 +248,8 @@ class Run:
         outside, inside = PLACES[self.place]
         try:
             holder = row if outside is None else unwrap(row["holder"], outside)
+            if row["id"] % 100 >= NULL_HOLDERS:
+                return str(holder)
             return "lost" if holder is None else str(unwrap(holder.get("probed"), inside))
         except LookupError:
             return "empty"

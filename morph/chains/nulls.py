@@ -23,7 +23,7 @@ from ecode.in_a_row import EACH, InputField, Inputs
 from ecode.passes.guard_statements import guard_statements
 from ecode.passes.narrow_output import narrow_output
 from ecode.program import replace_tree
-from ecode.types import CHAR, STRING, Pointer, Record, Struct
+from ecode.types import STRING, Pointer, Record, Struct
 from morph.analysis.slots import Slot, list_fields, list_prefixes, locate_values, record_to_slots, slot_to_path
 from morph.chains.float_range import check_float_range
 from morph.comparison.convertible import shape
@@ -40,6 +40,7 @@ from morph.effects import (
     programs_to_effects,
 )
 from morph.refusals import NOT_NULLABLE, TRAP, remark
+from morph.shortform.recovered_fills import find_converted_bytes
 from morph.twins import can_be_null
 from morph.units import Path, field_at, record_to_fields
 
@@ -124,12 +125,11 @@ class NullPropagation:
         ends = (field, *sources)
         if len(path) > 1 and any(isinstance(end.type, Pointer) and shape(end.type).dims for end in ends):
             return True
-        if len(sources) != 1 or path in self._structures or shape(field.type).core == STRING:
+        if path in self._structures or not isinstance(self._effects[path], Computed):
             return False
-        is_bytes = shape(field.type).core == CHAR and isinstance(self._effects[path], Computed)
-        return shape(sources[0].type).core == STRING or (
-            is_bytes and can_be_null(sources[0]) and not can_be_null(field)
-        )
+        has_room = can_be_null(field) and not shape(field.type).dims
+        may_be_null = any(can_be_null(source) or shape(source.type).core == STRING for source in sources)
+        return may_be_null and not has_room and find_converted_bytes(self._program, path) is not None
 
     @property
     def output_nulls(self) -> InputNulls:
@@ -220,9 +220,12 @@ class NullPropagation:
         dependence = program_to_dependences(self._program).fields[path]
         outputs = record_to_slots(self._output)
         places = list_prefixes(locate_values(self._output)[path])
-        can_be_null = any(outputs[place] for place in places if EACH in place or EACH not in places[-1])
+        has_place = any(outputs[place] for place in places if EACH in place or EACH not in places[-1])
         field = field_at(self._output, path)
-        if not can_be_null and not (field and shape(field.type).core == STRING):
+        is_string = field is not None and shape(field.type).core == STRING
+        if is_string and self._effects[path] == Copy(slot_to_path(slot)):
+            return True
+        if not (has_place or is_string):
             return False
         return slot in dependence.tested or (dependence.is_moved and record_to_slots(self._input)[slot])
 

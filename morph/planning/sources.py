@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
-from ecode.types import Basic, Field, Kind, Record, references
+from ecode.types import STRING, Basic, Field, Kind, Record, references
 from morph.comparison.convertible import field_to_look, shape
 from morph.effects import Computed, Copy, Effect, Linear, Unwritten, effect_at, effect_to_assignment, find_exact_source
 from morph.grafts import Donor, graft
@@ -46,6 +46,7 @@ class SourceFinder:
     Attributes:
         columns: the types of the columns, as far as they are known.
         asked: for a table, the columns that the user named, in lower case; the others are optional.
+        restores_forgotten: whether a reader's type gets a field by name that a hand-written program never writes.
     """
 
     graph: TransformGraph
@@ -53,6 +54,7 @@ class SourceFinder:
     fits: Fits
     columns: Record | None
     asked: Collection[Path] | None = None
+    restores_forgotten: bool = False
 
     def __post_init__(self) -> None:
         self._record = self.route_finder.direct.record
@@ -98,8 +100,8 @@ class SourceFinder:
         bound = record_to_fields(composed.record)[path]
         effect = _find_effect(composed, path)
         if stored is not None:
-            copy = effect_to_assignment(effect) if find_exact_source(effect) == path else None
-            if isinstance(copy, Copy) and _is_kept(copy, stored, bound):
+            copy = Copy(path) if stored.type == STRING else effect_to_assignment(effect)
+            if isinstance(copy, Copy) and find_exact_source(effect) == path and _is_kept(copy, stored, bound):
                 return ColumnSource(copy, composed.route if composed.can_run else ())
             if by_name := self._pass_by_name(path, composed, effect, stored, bound):
                 return by_name
@@ -164,6 +166,8 @@ class SourceFinder:
             return by_name  # no step speaks of this field of an unlinked type
 
         is_empty = is_dropped(effect, self._record, bound)
+        if is_empty and not (is_table or composed.is_detour or composed.route[0].is_derived or self.restores_forgotten):
+            return None
 
         def allows(equivalence: Equivalence) -> bool:
             match equivalence:

@@ -5,7 +5,7 @@ step to `{m}` is a perfect match for a reader of `{m}`. The match is found in th
 
 1. Find the source of each column by itself (`sources`), and judge what these sources fill (`_judge`).
 2. If all columns pass by name, the stored type may be judged in place of the steps' result (`_names_may_do_better`).
-   That changes no value.
+   Only then, or to rescue a sparse match, does a field that a hand-written program forgets pass by name too.
 3. Accept a version of the wanted type even if most fields stay empty (`_relative_needs_no_threshold`).
 
 A step is *written* if its author gave it, and *derived* if it is the inverse of such a step. A match is *sparse* if
@@ -21,6 +21,7 @@ from ecode.types import FLOAT32, FLOAT64, Record
 from morph.comparison.convertible import shape
 from morph.effects import unwritten_paths
 from morph.field_map import fills_by_name
+from morph.meanings.frozen import Equivalence, guess_equivalence
 from morph.planning.binding import BoundColumns
 from morph.planning.format_plan import FormatPlan, RouteEnd
 from morph.planning.partial_types import without_fields
@@ -74,14 +75,15 @@ class TypeMatcher:
 
     def find_match(self) -> TypeMatch | None:
         """The result is None if the type has another name. Raises what `RouteFinder.to` raises."""
-        columns = self.scorer.matcher.wanted[self.wanted]
-        finder = SourceFinder(self.scorer.graph, self.route_finder, _fills_exactly, columns)
-        plan = FormatPlan(self.route_finder.direct.record, finder.find(self.binding.references))
+        plan = self._plan(restores_forgotten=False)
         match = self._judge(plan, may_skip_steps=self._to_nearest.is_detour)
         if match is None:
             return None
-        if plan.is_direct and self._names_may_do_better(match):
-            match = self._judge(plan, may_skip_steps=True) or match
+        if self._names_may_do_better(match):
+            restored = plan if plan.is_direct or match.is_derived else self._plan(restores_forgotten=True)
+            fills_more = match.is_sparse and len(restored.unwritten) < len(plan.unwritten)
+            if fills_more or all(map(self._resembles_copy, restored.foreign)):
+                match = self._judge(restored, may_skip_steps=True) or match
         if match.is_sparse and self._relative_needs_no_threshold(match):
             return match._replace(candidate=replace(match.candidate, verdict=Verdict.ACCEPTED))
         return match
@@ -97,6 +99,13 @@ class TypeMatcher:
         return bool(self.route_finder.entry)
 
     # Stage 1
+
+    def _plan(self, *, restores_forgotten: bool) -> FormatPlan:
+        columns = self.scorer.matcher.wanted[self.wanted]
+        finder = SourceFinder(
+            self.scorer.graph, self.route_finder, _fills_exactly, columns, restores_forgotten=restores_forgotten
+        )
+        return FormatPlan(self.route_finder.direct.record, finder.find(self.binding.references))
 
     def _judge(self, plan: FormatPlan, *, may_skip_steps: bool) -> TypeMatch | None:
         """Have MaxMatch judge what the sources of the columns fill."""
@@ -147,7 +156,7 @@ class TypeMatcher:
     # Stage 2
 
     def _names_may_do_better(self, match: TypeMatch) -> bool:
-        """Records `{id, host}` match a wanted `{id, host}` as they are, so no step need count against them.
+        """Records `{id, host}` have `host`, even if their step to a wanted `{id, host, zone}` forgets to copy it.
 
         A sparse match is worth a second try if any stored field has a wanted name. An accepted one is, if its steps
         are derived, or if the stored fields are just the wanted ones.
@@ -158,6 +167,12 @@ class TypeMatcher:
         if match.is_sparse:
             return stored.comparison.mismatch_ratio != 1
         return match.is_derived or stored.comparison.is_perfect
+
+    def _resembles_copy(self, path: Path) -> bool:
+        """Whether release 1.5.0 passed a field by name. Its step then keeps no forgotten field from passing."""
+        composed = self._to_nearest
+        fits = _fills_exactly(self.route_finder.direct.record, composed.record, path)
+        return fits and guess_equivalence(self.scorer.graph, composed.route, path) is Equivalence.SAME
 
     # Stage 3
 

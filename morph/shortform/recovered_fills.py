@@ -3,11 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 
 from ecode import Mode, Program
-from ecode.types import Record
+from ecode.analysis.slices import written_paths
+from ecode.typed import If, Place, walk
+from ecode.types import CHAR, STRING, Record
+from morph.analysis.assignments import program_to_writes
+from morph.analysis.marks import find_tested
+from morph.analysis.pointees import without_pointees
 from morph.analysis.slots import record_to_slots
+from morph.comparison.convertible import shape
 from morph.effects import (
     Unwritten,
     effect_to_assignment,
@@ -20,7 +26,7 @@ from morph.effects import (
 from morph.shortform.expressions import Formula, NotExpressibleError, parse_formula
 from morph.shortform.factors import SAME
 from morph.shortform.inverse import add_structures
-from morph.shortform.recovery import ends_in_block, recover_expressions
+from morph.shortform.recovery import recover_expressions
 from morph.shortform.writer import Fill, ProgramDraft, Take
 from morph.units import Path, record_to_leaves
 
@@ -29,7 +35,6 @@ _VARIABLE = re.compile(r"(?<![\w.])v\d+\b")
 
 def recover_fills(program: Program, names: Collection[str]) -> dict[Path, Fill]:
     """Find what fills each part of some outermost fields. Raises NotExpressibleError."""
-    source = parameter_type(program, Mode.IN)
     target = parameter_type(program, Mode.OUT)
     effects = programs_to_effects([program])
     fills: dict[Path, Fill] = {}
@@ -40,17 +45,38 @@ def recover_fills(program: Program, names: Collection[str]) -> dict[Path, Fill]:
         has_cast = assigned is not None and any(operation.is_cast for operation in assigned.operations)
         if not has_cast and (origin := find_exact_source(effects[path])):
             fills[path] = Take(origin, SAME)
-        elif not ends_in_block(program) and (origin := find_converted(program, path, source, target)):
+        elif origin := find_converted_bytes(program, path):
             fills[path] = Take(origin)
         else:
             fills[path] = _recover_formula(program, path, effects[path].sources)
     return fills
 
 
+def find_converted_bytes(program: Program, path: Path) -> Path | None:
+    """`find_converted` for a conversion to or from text or a wide decimal, which no single expression describes."""
+    source = parameter_type(program, Mode.IN)
+    target = parameter_type(program, Mode.OUT)
+    leaves = record_to_leaves(source)
+    read = programs_to_effects([program])[path].sources & leaves.keys()
+    ends = [record_to_leaves(target)[path], *(leaves[origin] for origin in read)]
+    sorts = {(shape(end.type).core, end.notes.logical) for end in ends}
+    has_bytes = len(sorts) > 1 and any(core in (CHAR, STRING) for core, _ in sorts)
+    return find_converted(program, path, source, target) if has_bytes else None
+
+
+def _list_tested(program: Program, path: Path) -> Iterator[Place | None]:
+    """For each condition around a write to a field, give the place that it tests for null, if that is all it does."""
+    structs = program.checked.structs
+    for node in walk(without_pointees(program.checked.body)):
+        if isinstance(node, If) and any(path in written_paths(inner, structs) for inner in walk(node)):
+            test = find_tested(node.condition, structs)
+            yield test[0] if test else None
+
+
 def find_converted(program: Program, path: Path, source: Record, target: Record) -> Path | None:
     """Find the field that a program copies to `path`, by the very statements that are generated for the two types."""
     origins = programs_to_effects([program])[path].sources & record_to_leaves(source).keys()
-    if len(origins) != 1:
+    if len(origins) != 1 or None in _list_tested(program, path) or _count_values(program, path) != 1:
         return None
     (origin,) = origins
     fills = add_structures({path: Take(origin)}, source, target)
@@ -60,12 +86,19 @@ def find_converted(program: Program, path: Path, source: Record, target: Record)
     return origin if statements and all(_VARIABLE.sub("v", line.strip()) in text for line in statements) else None
 
 
+def _count_values(program: Program, path: Path) -> int:
+    writes = (write for write in program_to_writes(program.checked, by_bits=True) if write.path == path)
+    return sum(not (write.is_resize or write.null_with or write.marks or write.refuses_null) for write in writes)
+
+
 def _recover_formula(program: Program, path: Path, inputs: frozenset[Path]) -> Formula:
     source = parameter_type(program, Mode.IN)
     formula = parse_formula(recover_expressions(program).get(path, ""), source, program.params[0].name)
     dependence = program_to_dependences(program).fields[path]
     if any(record_to_slots(source)[slot] for slot in dependence.read - dependence.tested):
         raise NotExpressibleError("the program reads a null as zero on purpose")
+    if any(place and place.type == STRING for place in _list_tested(program, path)):
+        raise NotExpressibleError("the expression alone does not test its string for null")
     counts = {name for struct in source.structs for name in struct.controls}
     unnamed = inputs - {mention.path for mention in formula.mentions}
     if any(read in record_to_leaves(source) and read[-1] not in counts for read in unnamed):

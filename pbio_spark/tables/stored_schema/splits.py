@@ -18,7 +18,7 @@ from morph.planning.new_fields import find_new_fields
 from morph.transforms import Key
 from morph.units import Path
 from pbio_spark.base.doubts import Doubt
-from pbio_spark.engine.reading.doubts.splits import Split, SplitFinder, list_names, list_sources
+from pbio_spark.engine.reading.doubts.splits import ColumnSplit, SplitFinder, list_names, list_sources
 from pbio_spark.engine.reading.planning.own_transforms import bind_transforms, select_named
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
@@ -82,7 +82,7 @@ def _sort_by_arrival(formats: Sequence[Format]) -> list[Format]:
     return list(dict.fromkeys(older for form in with_histories(formats) for older in oldest_first(form)))
 
 
-def _list_newly_lost(split: Split, history: History, met: Mapping[Key, Effects]) -> list[Path]:
+def _list_newly_lost(split: ColumnSplit, history: History, met: Mapping[Key, Effects]) -> list[Path]:
     """The lost columns, without those that the sender's versions have left null in earlier runs."""
     source, target = map(history.version_of, split.step)
     if source.name != target.name and met.keys().isdisjoint(target.keys):  # Two kinds of record begin side by side.

@@ -32,7 +32,7 @@ def check(run):
         assert_lawful(run, run.observe())
 
 
-@pytest.mark.parametrize("seed", range(0, 2000, 1 if LONG else 67))
+@pytest.mark.parametrize("seed", range(2000) if LONG else [*range(0, 2000, 67), 572, 582, 698, 714, 1070, 1200, 1445])
 def test_a_drawn_history_breaks_no_law(seed):
     check(Run.draw(seed))
 

@@ -33,7 +33,7 @@ from pbio_spark.formats.transform_text import TransformText
 _NAMES_SHOWN = 12
 
 
-class Split(NamedTuple):
+class ColumnSplit(NamedTuple):
     """The columns that are `lost` on a step, and the fields of its source that may have their values."""
 
     step: MissingStep
@@ -58,7 +58,7 @@ class SplitFinder:
     owners: Mapping[Path, Key]
     texts: Sequence[TransformText]
 
-    def find(self, key: Key, columns: Iterable[Path]) -> Iterator[Split]:
+    def find(self, key: Key, columns: Iterable[Path]) -> Iterator[ColumnSplit]:
         """The splits that keep a format from filling some columns; the one nearest to these comes first."""
         empty = [column for column in columns if column in self.owners and column not in self.effects(key)]
         for step in reversed(self.missing.between(key, *(self.owners[column] for column in empty))):
@@ -66,9 +66,9 @@ class SplitFinder:
             kept = record_to_leaves(self._record(step.target)).keys() - self._list_fields(step.target, lost)
             brought = [field for field in record_to_leaves(self._record(step.source)) if field not in kept]
             if lost and brought:
-                yield Split(step, lost, brought)
+                yield ColumnSplit(step, lost, brought)
 
-    def to_doubt(self, split: Split, brought: str, outcome: str = "") -> Doubt:
+    def to_doubt(self, split: ColumnSplit, brought: str, outcome: str = "") -> Doubt:
         source = split.step.source
         reason = (
             f"records of the format {self._record(source).name} ({source}) leave {list_names('column', split.lost)} "

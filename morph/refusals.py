@@ -17,6 +17,7 @@ from morph.units import Path
 TRAP = "1 / 0"
 NOT_NULLABLE = "cannot be null"
 MISFIT = "cannot hold the value"
+OTHER_LENGTH = "elements, and the value has another number"
 
 OVERFLOW, RESULT_MISFIT = f"{TRAP}L", "cannot hold the result"
 """The same in a user's expression. The letter tells it from the user's own `1 / 0`."""

@@ -16,6 +16,7 @@ from itertools import takewhile
 from typing import NamedTuple
 
 from ecode import Mode, Program
+from ecode.defaults import stored_default
 from ecode.passes.fold_constants import fold_constants
 from ecode.passes.written_fields import field_path
 from ecode.semantics.arithmetic import is_floating
@@ -132,7 +133,10 @@ def _list_nearest_decimals(program: Program, stored: Program) -> Iterator[_Entry
             if is_uncut and all(map(math.isclose, factor_and_offset(effect.operations), scale.invert())):
                 digits = f"round({scale_number(path_to_text(path, 'old'), scale)})"
                 precision = re.findall(r"\d+", notes.logical or "")[0]
-                text = f"!(fabs({digits}) < 1e{precision}) ? NULL : {digits}"
+                default = stored_default(decimals[effect.source])
+                text = (
+                    f"!(fabs({digits}) < 1e{precision}) ? {default if isinstance(default, int) else 'NULL'} : {digits}"
+                )
                 yield _Entry(effect.source, text)
                 if scale == SAME and isinstance(programs_to_effects([stored])[path], Computed):
                     yield _Entry(effect.source, text, implied=".".join(path))

@@ -23,6 +23,7 @@ from morph.effects import (
     program_to_value_effects,
     programs_to_effects,
 )
+from morph.refusals import OTHER_LENGTH, list_refusals
 from morph.shortform.expressions import Formula, NotExpressibleError, parse_formula
 from morph.shortform.factors import SAME
 from morph.shortform.inverse import add_structures
@@ -59,8 +60,8 @@ def find_converted_bytes(program: Program, path: Path) -> Path | None:
     leaves = record_to_leaves(source)
     read = programs_to_effects([program])[path].sources & leaves.keys()
     ends = [record_to_leaves(target)[path], *(leaves[origin] for origin in read)]
-    sorts = {(shape(end.type).core, end.notes.logical) for end in ends}
-    has_bytes = len(sorts) > 1 and any(core in (CHAR, STRING) for core, _ in sorts)
+    sorts = {(shape(end.type), end.notes.logical) for end in ends}
+    has_bytes = len(sorts) > 1 and any(own.core in (CHAR, STRING) for own, _ in sorts)
     return find_converted(program, path, source, target) if has_bytes else None
 
 
@@ -76,7 +77,10 @@ def _list_tested(program: Program, path: Path) -> Iterator[Place | None]:
 def find_converted(program: Program, path: Path, source: Record, target: Record) -> Path | None:
     """Find the field that a program copies to `path`, by the very statements that are generated for the two types."""
     origins = programs_to_effects([program])[path].sources & record_to_leaves(source).keys()
-    if len(origins) != 1 or None in _list_tested(program, path) or _count_values(program, path) != 1:
+    # The check of a text's length is a further condition with a further write.
+    checks = sum(reason.endswith(OTHER_LENGTH) for reason in list_refusals(program.source, path))
+    conditions = sum(place is None for place in _list_tested(program, path))
+    if len(origins) != 1 or conditions > checks or _count_values(program, path) > 1 + checks:
         return None
     (origin,) = origins
     fills = add_structures({path: Take(origin)}, source, target)

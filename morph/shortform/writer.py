@@ -27,7 +27,7 @@ from morph.comparison.convertible import shape
 from morph.effects import Computed, Effect, Linear, effect_at, programs_to_effects
 from morph.errors import check_paths
 from morph.places import Spot, is_identifier
-from morph.refusals import MISFIT, NOT_NULLABLE, OVERFLOW, RESULT_MISFIT, TRAP, remark
+from morph.refusals import MISFIT, NOT_NULLABLE, OTHER_LENGTH, OVERFLOW, RESULT_MISFIT, TRAP, remark
 from morph.shortform.decimals import convert_decimal, group_digits, is_wide_decimal
 from morph.shortform.expressions import Formula, Mention, NotExpressibleError
 from morph.shortform.factors import SAME, Scale
@@ -586,7 +586,7 @@ def _size(target: Spot, source: Spot, axis: int, counts: dict[str, str]) -> tupl
     if len(target.core.dims) > 1 or not (is_text or isinstance(have, str)):
         raise _unlike(source, target)
     is_beyond = f"{source.value}[{want}]" if is_text else f"{length} != {want}"
-    comment = remark(target.path, f"has {want} elements, and the value has another number")
+    comment = remark(target.path, f"has {want} {OTHER_LENGTH}")
     return str(want), [f"if ({is_beyond}) {target.text}[{TRAP}] = {target.text}[0];{comment}"]
 
 

@@ -101,8 +101,12 @@ def check_units(place: str, program: Program) -> Iterator[Suspect]:
             yield from _check_value(place, ".".join(path), field, value, None)
 
 
-def check_places(program: Program, old: Record, new: Record, upgrade: Changes) -> Iterator[Suspect]:
-    """The parts of a complete step that would work for a single value, but do not inside its list or map."""
+def check_places(old: Record, new: Record, ecode: str, upgrade: Changes) -> Iterator[Suspect]:
+    """The parts of a complete step that would work for a single value, but do not inside its list or map.
+
+    Raises MORPH_BAD_TRANSFORM.
+    """
+    program = compile_transform(ecode, new, old)
     fills = parse_fills(upgrade, "upgrade", old, new)
     for path, gap in draft_upgrade(old, new, fills)[0].gaps.items() if fills else ():
         if gap is not NO_SOURCE and len(shape(find_field(new, path).type).dims) > 1:

@@ -115,12 +115,8 @@ def evolve(
     transform = FormatTransform(
         old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade, partial(log.warning, "%s"), doubt)
     )
-    program = compile_transform(transform.ecode, new.record, old.record)
-    suspects = (
-        *check_step(old.record, new.record, changes, ecode, upgrade),
-        *check_places(program, old.record, new.record, dict(transform.upgrade)),
-    )
-    for suspect in suspects_to_doubts(suspects):
+    misplaced = list(check_places(old.record, new.record, transform.ecode, dict(transform.upgrade)))
+    for suspect in suspects_to_doubts([*check_step(old.record, new.record, changes, ecode, upgrade), *misplaced]):
         report_doubt(suspect, strict, log=log)
     return with_transforms(new, [transform], history)
 

@@ -81,6 +81,8 @@ def unknown_format(data: bytes, hint: str, *, file: str | None = None, offset: i
     >>> unknown_format(b"?" * 16, "store it").reason
     'no format is known with the ID that the record begins with: it would be 3f3f3f3f3f3f3f3f3f3f3f3f'
     """
+    if data[:12] == bytes(12):
+        hint = f"zeros are no ID: if the file is damaged, have it sent again to its path; or {hint}"
     looks, hint = name_frame(data) or (f"it would be {data[:12].hex()}", hint)
     reason = f"no format is known with the ID that the record begins with: {looks}"
     return PbioError("PBIO_UNKNOWN_FORMAT", reason, file=file, offset=offset, hint=hint)

@@ -32,11 +32,11 @@ from pbio_spark.engine.columns import (
     Encoders,
     NullValue,
     RowWriter,
+    UnreadableCheck,
     check_rows,
     rows_to_batch,
     with_row,
 )
-from pbio_spark.engine.columns.encode.unreadable import UnreadableCheck
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.schema import record_to_arrow

@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.encode.null_value import NullValue as NullValue
     from pbio_spark.engine.columns.encode.null_value import null_replacement as null_replacement
     from pbio_spark.engine.columns.encode.planner import format_to_encode_plan as format_to_encode_plan
+    from pbio_spark.engine.columns.encode.unreadable import UnreadableCheck as UnreadableCheck
     from pbio_spark.engine.columns.encoders import Encoders as Encoders
     from pbio_spark.engine.columns.lossless import exactly as exactly
     from pbio_spark.engine.columns.lossless import text_to_number as text_to_number

@@ -7,8 +7,7 @@ from copy import copy
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.columns import Encoded, RecordBuffer, format_to_encoder
-from pbio_spark.engine.columns.encode.unreadable import UnreadableCheck
+from pbio_spark.engine.columns import Encoded, RecordBuffer, UnreadableCheck, format_to_encoder
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.merge import extends
 from pbio_spark.tables.options.options import Options, machine_of, nulls_of

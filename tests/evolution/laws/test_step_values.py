@@ -80,6 +80,12 @@ def test_a_step_refuses_a_finite_number_beyond_float32(folder, expression):
         read_x(folder, "probe@1")
 
 
+def test_a_float_that_no_decimal_holds_gets_the_default(folder):
+    new = pbio.evolve(typed("float64"), typed({"type": "decimal(4,2)", "default": 5}), changes={})
+    folder.send([{"id": 1, "x": x} for x in (1.5, nan)], typed("float64"))
+    assert read_x(folder, new) == [Decimal("1.50"), Decimal(5)]
+
+
 def with_map(values, units=None, **others):
     field = pa.field("x", pa.map_(pa.string(), values), metadata=units and {"units": units})
     return pa.schema([("id", pa.int32()), field, *others.items()])

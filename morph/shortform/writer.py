@@ -94,6 +94,7 @@ class ProgramDraft:
 
     Attributes:
         uses_twins: whether it is written for the nullable twins, since the types' own storage of nulls will not do.
+        declares_twins: whether release 1.6.0 used them too. That decides the version of a format's notes, and its ID.
         gaps: the fields that could not be filled, and why.
         copies: for the fields that take one field, converted at most, that field.
         conversions: for those of them that hold a value, the statements that convert it, without tests for null.
@@ -121,8 +122,10 @@ class ProgramDraft:
         self._type_names = {struct.name for struct in (*source.structs, *target.structs)}
         self._target_name = names[1]
         self._lacks_room = False
+        self._points_to_digits = False
         self._write(source, target, names)
-        self.uses_twins = handwritten is None and self._lacks_room
+        self.declares_twins = handwritten is None and self._lacks_room
+        self.uses_twins = handwritten is None and (self._lacks_room or self._points_to_digits)
         if self.uses_twins:
             self._write(to_nullable_twin(source), to_nullable_twin(target), names)
 
@@ -273,6 +276,7 @@ class ProgramDraft:
             return []
         self.reshaped.add(target.path)
         self._lacks_room |= bool(scope.loops)
+        self._points_to_digits |= is_wide_decimal(target) and isinstance(target.type, Pointer)
         digits, carry, counter = (self._declare_next("long", extent) for extent in ("[33]", "", ""))
         lines = convert_decimal(source, target, scale, digits, carry, counter)
         return lines if is_wide_decimal(target) else [*lines, *self._assign(target, carry, None, scope)]

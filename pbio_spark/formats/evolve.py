@@ -188,7 +188,9 @@ def _choose_version(form: Format, step: FormatTransform, ancestors: Sequence[For
                 draft, _ = draft_upgrade(old, form.record, parse_fills(dict(step.upgrade), "upgrade", old, form.record))
                 copies = ((find_field(old, read), find_field(form.record, path)) for path, read in draft.copies.items())
                 is_beyond_1_1 |= bool(draft.reshaped)
-                is_beyond_1_2 |= draft.uses_twins or any(_is_new_copy(have.notes, want.notes) for have, want in copies)
+                is_beyond_1_2 |= draft.declares_twins or any(
+                    _is_new_copy(have.notes, want.notes) for have, want in copies
+                )
     return 3 if is_beyond_1_2 or words else 1 + is_beyond_1_1
 
 

@@ -27,7 +27,7 @@ CORRECTED = "|".join(
     (
         r".* \+ 0\.5.*; newer",  # a half that rounds
         r"float\d+ to decimal.*; newer.* = None",
-        r".*float32(?!.*\(float\)).*(204|102) = inf",  # the finite values beyond float32
+        r".*float32(?!.*\(float\)).*(102|104|204) = inf",  # the finite values beyond float32
         r"uint16 to uint32 by \(.*; older: 201",  # a cast that was skipped
         r".* by \$ and \$ \* 2; newer",  # an upgrade that was skipped
     )

@@ -32,7 +32,9 @@ def check(run):
         assert_lawful(run, run.observe())
 
 
-@pytest.mark.parametrize("seed", range(2000) if LONG else [*range(0, 2000, 67), 572, 582, 698, 714, 1070, 1200, 1445])
+@pytest.mark.parametrize(
+    "seed", range(2000) if LONG else [*range(0, 2000, 67), 572, 582, 589, 698, 714, 1070, 1200, 1445]
+)
 def test_a_drawn_history_breaks_no_law(seed):
     check(Run.draw(seed))
 

@@ -15,11 +15,14 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
+from graphlib import TopologicalSorter
+from heapq import heappop, heappush
 from itertools import permutations
 
 from ecode.caching import cached_property
 from ecode.types import Record
 from morph.errors import MorphError
+from morph.graphs import list_components
 from morph.grouping.finder import VersionFinder
 from morph.grouping.results import join_results
 from morph.meanings.frozen import seems_same
@@ -295,15 +298,22 @@ class History:
         return positions | {label: key for label, key in sorted(self._aliases.items()) if label not in positions}
 
 
-def sort_by_descent(older: Mapping[Key, Iterable[Key]]) -> list[Key]:
+def sort_by_descent(older: Mapping[Key, Collection[Key]]) -> list[Key]:
     """Each key after its older ones; in a circle, and where nothing orders them, as they are given."""
-    import networkx as nx
-
     order = {key: number for number, key in enumerate(older)}
-    descent: nx.DiGraph[Key] = nx.DiGraph()
-    descent.add_nodes_from(older)
-    descent.add_edges_from((parent, key) for key in older for parent in older[key])
-    circles = nx.condensation(descent)
-    members = {circle: sorted(keys, key=order.__getitem__) for circle, keys in circles.nodes(data="members")}
-    ordered = nx.lexicographical_topological_sort(circles, key=lambda circle: order[members[circle][0]])
-    return [key for circle in ordered for key in members[circle]]
+    circles = [sorted(component, key=order.__getitem__) for component in list_components(older)]
+    circles.sort(key=lambda circle: order[circle[0]])
+    numbers = {key: number for number, circle in enumerate(circles) for key in circle}
+    sorter: TopologicalSorter[int] = TopologicalSorter()
+    for key, number in numbers.items():
+        sorter.add(number, *(numbers[parent] for parent in older[key] if numbers[parent] != number))
+    sorter.prepare()
+    ready: list[int] = []
+    ordered = []
+    while sorter.is_active():
+        for number in sorter.get_ready():
+            heappush(ready, number)
+        earliest = heappop(ready)
+        ordered += circles[earliest]
+        sorter.done(earliest)
+    return ordered

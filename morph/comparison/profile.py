@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 
 from ecode.types import Basic, Notes, Record, Struct, references
 from morph.comparison.convertible import Look, field_to_look, shape
+from morph.graphs import list_components
 
 Weights = dict[str, "_Weights"]
 
@@ -116,16 +117,8 @@ def _tree(field_weights: tuple[tuple[str, float], ...]) -> Weights:
 
 
 def _heights(record: Record) -> dict[str, int]:
-    if len(record.structs) == 1:
-        return {record.name: 0}
-    import networkx as nx  # which takes a tenth of a small job
-
-    graph = nx.DiGraph()
-    graph.add_nodes_from(struct.name for struct in record.structs)
-    graph.add_edges_from((struct.name, name) for struct in record.structs for name in _inner_names(struct))
-    return {
-        name: height for height, component in enumerate(nx.strongly_connected_components(graph)) for name in component
-    }
+    graph = {struct.name: list(_inner_names(struct)) for struct in record.structs}
+    return {name: height for height, component in enumerate(list_components(graph)) for name in component}
 
 
 def _inner_names(struct: Struct) -> Iterator[str]:

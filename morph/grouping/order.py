@@ -30,14 +30,12 @@ Some circles do not show where they begin. Below, one writer went from `x` to `y
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from morph.graphs import list_components, list_reachable
 from morph.grouping.facts import FormatFacts
 from morph.transforms import Key
 from morph.versions import IMPLIED
-
-if TYPE_CHECKING:
-    import networkx as nx
 
 
 class FormatOrder(NamedTuple):
@@ -92,9 +90,11 @@ class _WaitingFormats:
 
 def _find_circle(awaited: dict[Key, list[Key]]) -> list[Key]:
     """List the formats that wait only for each other, in the order of adding. They may form several circles."""
-    import networkx as nx
-
-    members = set[Key]().union(*nx.attracting_components(_to_digraph(awaited)))
+    waits = _to_graph(awaited)
+    members: set[Key] = set()
+    for component in map(set, list_components(waits)):
+        if all(component.issuperset(waits[key]) for key in component):
+            members |= component
     return [key for key in awaited if key in members]
 
 
@@ -103,22 +103,13 @@ def _find_beginning(circle: list[Key], awaited: dict[Key, list[Key]], facts: For
 
     A lookalike whose step is only implied does not count: that step was made up for this very format, which came later.
     """
-    import networkx as nx
-
     implied = {step.source for step in facts.graph.transforms if step.ecode.endswith(IMPLIED)}
     starts = [key for key in circle if not facts.parents[key] and implied.isdisjoint(awaited[key])]
-    descent = _to_digraph(awaited)
-    descent.remove_edges_from(list(descent.out_edges(starts)))
-    for start in starts:
-        descendants = nx.ancestors(descent, start)  # the edges lead from a child to its parent
-        if not descendants.isdisjoint(awaited[start]):
-            return start
-    return None
+    waits = _to_graph(awaited)
+    ancestry = waits | {start: [] for start in starts}  # The edges lead from a child to its parent.
+    return next((start for start in starts if start in list_reachable(ancestry, waits[start])), None)
 
 
-def _to_digraph(awaited: dict[Key, list[Key]]) -> nx.DiGraph[Key]:
-    import networkx as nx
-
-    waits: nx.DiGraph[Key] = nx.DiGraph()
-    waits.add_edges_from((key, other) for key in awaited for other in awaited[key] if other in awaited)
-    return waits
+def _to_graph(awaited: dict[Key, list[Key]]) -> dict[Key, list[Key]]:
+    """Leave out the formats that are already taken."""
+    return {key: [other for other in others if other in awaited] for key, others in awaited.items()}

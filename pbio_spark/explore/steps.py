@@ -16,6 +16,7 @@ from morph.evolution.lineages import Relative
 from morph.evolution.missing_steps import measure_nearness
 from morph.evolution.moves import find_successors
 from morph.evolution.renames import known_renames
+from morph.graphs import list_components
 from morph.units import Path
 from pbio_spark.formats.type_names import TypeNames
 
@@ -92,15 +93,16 @@ def _list_changes(
 
 def families_of(lineage: Lineage, united: Sequence[str] = ()) -> list[list[Relative]]:
     """The record types that share a name, have one of the `united` names, or are linked by transforms, oldest first."""
-    from networkx.utils import UnionFind
-
-    linked = UnionFind()
-    linked.union(*(("name", name) for name in united))
+    groups: list[list[object]] = [[("name", name) for name in united]]
+    groups += [[one.key, *one.older, *([("name", one.name)] if one.name else [])] for one in lineage.types]
+    rings: dict[object, list[object]] = {}
+    for group in groups:
+        for position, member in enumerate(group):
+            rings.setdefault(member, []).append(group[position - 1])
+    numbers = {member: number for number, members in enumerate(list_components(rings)) for member in members}
+    families: dict[int, list[Relative]] = {}
     for one in lineage.types:
-        linked.union(one.key, *one.older, *([("name", one.name)] if one.name else []))
-    families: dict[object, list[Relative]] = {}
-    for one in lineage.types:
-        families.setdefault(linked[one.key], []).append(one)
+        families.setdefault(numbers[one.key], []).append(one)
     return list(families.values())
 
 

@@ -1,0 +1,48 @@
+"""Searches in a directed graph, which maps each node to its successors.
+
+Every process that plans a read needs them, and importing networkx would take longer than the planning.
+
+>>> graph = {"a": ["b"], "b": ["c"], "c": ["b", "d"], "d": []}
+>>> list_reachable(graph, ["b"])
+['d', 'c', 'b']
+>>> [sorted(component) for component in list_components(graph)]
+[['d'], ['b', 'c'], ['a']]
+"""
+
+from collections.abc import Collection, Hashable, Iterable, Mapping
+from typing import TypeVar
+
+_Node = TypeVar("_Node", bound=Hashable)
+
+
+def list_reachable(
+    graph: Mapping[_Node, Collection[_Node]], starts: Iterable[_Node], seen: set[_Node] | None = None
+) -> list[_Node]:
+    """List the starts and all that they lead to, in depth-first postorder. The search avoids and extends `seen`."""
+    seen = set() if seen is None else seen
+    finished = []
+    path = []
+    branches = [iter(starts)]
+    while branches:
+        for node in branches[-1]:
+            if node not in seen:
+                seen.add(node)
+                path.append(node)
+                branches.append(iter(graph[node]))
+                break
+        else:
+            branches.pop()
+            if path:
+                finished.append(path.pop())
+    return finished
+
+
+def list_components(graph: Mapping[_Node, Collection[_Node]]) -> list[list[_Node]]:
+    """List the strongly connected components by Kosaraju's algorithm. Each comes after those that it leads to."""
+    predecessors: dict[_Node, list[_Node]] = {node: [] for node in graph}
+    for node, successors in graph.items():
+        for successor in successors:
+            predecessors[successor].append(node)
+    seen: set[_Node] = set()
+    sinks_first = reversed(list_reachable(predecessors, graph))
+    return [list_reachable(graph, [node], seen) for node in sinks_first if node not in seen]

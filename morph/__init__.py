@@ -12,7 +12,8 @@
 From the smallest question to the largest:
 
     errors         errors and problems
-    units          the units of fields, and whether two are one; `spellings` reads them
+    graphs         searches in directed graphs
+    units          the units of fields, and whether two are one; `spellings` reads them, `measures` sizes them
     policy         thresholds, weights, limits; those of the paper and of FFS
     comparison     how well one record type can replace another: Algorithm 1
     field_map      which field fills which, defaults, dropped fields
@@ -36,7 +37,7 @@ From the smallest question to the largest:
     deprecated     what only programs for earlier releases use, with `deprecation`
 
 The package knows record types and E-code, but no bytes, no Arrow and no Spark. This module imports its exports at first
-use, and networkx only for a graph, so that policies and answers stay light.
+use, so that policies and answers stay light.
 """
 
 from typing import TYPE_CHECKING

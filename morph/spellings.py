@@ -15,6 +15,8 @@ from fractions import Fraction
 from functools import lru_cache, partial
 from typing import Any, NamedTuple
 
+from morph.measures import Measure, read_kept_measures
+
 _NAME = r"[A-Za-z_°µμ\u03a9\u2126\u00c5\u212b%‰][A-Za-z0-9_\u03a9\u2126]*+"
 _TERM = rf"(?:{_NAME}(?:(?:(?:\^|\*\*)-?|-)[1-9]|⁻?[¹²³⁴])?|1)"
 _FACTOR = r"(?:[1-9][0-9]*+(?:\.[0-9]*+)?|0?\.0*+[1-9][0-9]*+)(?:[eE][-+]?[0-9]{1,2})?"
@@ -93,6 +95,9 @@ def are_synonyms(first: str, second: str) -> bool:
     names, other_names = _find_names(one.product), _find_names(other.product)
     if len(names) != len(other_names) or (names != other_names and names | other_names <= COMMON_NAMES):
         return False
+    kept = read_kept_measures()
+    if one.product in kept and other.product in kept and kept[one.product] != kept[other.product]:
+        return False
     identity = _identify(one.product)
     return identity is not None and identity == _identify(other.product)
 
@@ -118,6 +123,15 @@ def _identify(product: str) -> Hashable | None:
         meanings.add((names, powers))
     directions = tuple(direction[0].upper() for direction in re.findall(_DIRECTION, product))
     return frozenset(meanings), directions
+
+
+def measure_by_pint(product: str) -> Measure:
+    """Ask Pint for the measure of a product. Raises errors of many built-in classes, as for an unknown unit."""
+    registry = find_registry()
+    zero, one = (registry.Quantity(Fraction(x), registry.parse_units(product)).to_root_units() for x in (0, 1))
+    roots = {name: float(power) for name, power in one.unit_items()}
+    dimensions = {name: float(power) for name, power in one.dimensionality.items()}
+    return Measure(Fraction(one.magnitude - zero.magnitude), Fraction(zero.magnitude), roots, dimensions)
 
 
 def find_registry() -> Any:

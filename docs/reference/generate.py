@@ -17,6 +17,7 @@ from docs.reference.generate_api import api
 from docs.reference.generate_cli import cli
 from docs.reference.generate_keywords import KEYWORDS, keywords
 from docs.reference.generate_limits import limits
+from docs.reference.generate_measures import MEASURES, measures
 from docs.reference.generate_remedies import REMEDIES, SYMPTOMS
 from ecode.errors import CODES as ECODE_CODES
 from ecode.types import (
@@ -469,7 +470,8 @@ PAGES: dict[str, Callable[[], str]] = {
 
 
 def main() -> None:
-    """Write all pages, and the types of options."""
+    """Write all pages, the types of options, and the measures of common units."""
+    MEASURES.write_text(measures(), encoding="utf-8")
     KEYWORDS.write_text(keywords(), encoding="utf-8")
     for name, page in PAGES.items():
         (REFERENCE / name).write_text(page(), encoding="utf-8")

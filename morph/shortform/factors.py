@@ -14,6 +14,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from ecode.suggest import suggest_spelling
+from morph.measures import read_kept_measures
 from morph.shortform.expressions import NotExpressibleError
 from morph.spellings import COMMON_NAMES, find_registry, list_readings, unit_to_spelling
 
@@ -77,12 +78,20 @@ def _list_names(dimension: str) -> list[str]:
 def _find_dimension(unit: str) -> str:
     try:
         powers = find_registry().parse_units(unit).dimensionality.items()
-    except Exception:  # as in `_measure`
+    except Exception:  # as in `_ask_pint`
         return ""
     return " ".join(name.strip("[]") + f"^{power}" * (power != 1) for name, power in powers) or "a number"
 
 
 def _measure(source: str, target: str) -> Scale | None:
+    have, want = map(read_kept_measures().get, (source, target))
+    if have is None or want is None:
+        return _ask_pint(source, target)
+    return Scale(have.size / want.size, (have.zero - want.zero) / want.size) if have.roots == want.roots else None
+
+
+def _ask_pint(source: str, target: str) -> Scale | None:
+    """Ask Pint for the conversion between two products; None if there is none."""
     registry = find_registry()
     try:
         have, want = registry.parse_units(source), registry.parse_units(target)

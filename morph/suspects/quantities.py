@@ -1,4 +1,4 @@
-"""Products of stated units, and whether one is the unit of a field. Pint is loaded only if their texts differ.
+"""Products of stated units, and whether one is the unit of a field. Pint is loaded only for uncommon ones.
 
 >>> speed = Quantity.of("m").times(Quantity.of("s").to_power(-1))
 >>> print(speed, find_mismatch(speed, Quantity.of("mm/s")), find_mismatch(speed, Quantity.of("m s-1")))
@@ -8,15 +8,16 @@ m * s^-1 Mismatch(factor=1000.0, offset=0.0) None
 from __future__ import annotations
 
 import math
+from collections import defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from fractions import Fraction
 from typing import NamedTuple
 
+from morph.measures import read_kept_measures
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import units_to_scale
-from morph.spellings import find_registry, list_readings, unit_to_spelling
+from morph.spellings import list_readings, measure_by_pint, unit_to_spelling
 
 _MAX_POWER = 16
 
@@ -102,15 +103,17 @@ def _list_conversions(ratio: Quantity, found: Quantity, wanted: Quantity) -> set
 
 
 def _measure(factor: float, reading: Sequence[str], ratio: Quantity, *, is_copy: bool) -> Mismatch:
-    registry = find_registry()
-    rest = registry.parse_units("")
+    roots: dict[str, float] = defaultdict(float)
+    dimensions: dict[str, float] = defaultdict(float)
     for product, (_, power) in zip(reading, ratio.powers, strict=True):
-        zero, one = (registry.Quantity(Fraction(x), registry.parse_units(product)).to_root_units() for x in (0, 1))
-        factor *= float(one.magnitude - zero.magnitude) ** power
-        rest *= one.units ** Fraction(power)
-    if rest.dimensionality:
+        measure = read_kept_measures().get(product) or measure_by_pint(product)
+        factor *= float(measure.size) ** power
+        for totals, exponents in (roots, measure.roots), (dimensions, measure.dimensions):
+            for name, exponent in exponents.items():
+                totals[name] += exponent * power
+    if any(dimensions.values()):
         return Mismatch()
-    if rest == registry.parse_units("") or math.isclose(factor, 1):
+    if not any(roots.values()) or math.isclose(factor, 1):
         return Mismatch(factor)
     # Radians, counts or bits are left, for which Pint's factor means little: counts per minute may well be rpm.
     return Mismatch() if is_copy else Mismatch(1)

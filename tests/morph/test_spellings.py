@@ -2,11 +2,18 @@
 
 import subprocess
 import sys
+from itertools import product
 
 import pytest
 
-from morph.spellings import COMMON_NAMES, find_registry
+from docs.reference.generate_measures import MEASURES, measures
+from morph import spellings as spellings_module
+from morph.measures import read_kept_measures
+from morph.shortform import factors
+from morph.shortform.expressions import NotExpressibleError
+from morph.spellings import COMMON_NAMES, are_synonyms, find_registry
 from morph.units import same_unit
+from tests.selection import LONG
 
 
 @pytest.mark.parametrize(
@@ -52,6 +59,26 @@ def test_no_two_common_names_are_one_unit_for_pint():
     registry = find_registry()
     units = [str(registry.parse_units(name)) for name in COMMON_NAMES if name in registry]
     assert len(set(units)) == len(units) > 100
+
+
+def test_the_kept_measures_are_those_of_pint():
+    assert MEASURES.read_text(encoding="utf-8") == measures()
+
+
+def test_kept_units_convert_and_compare_exactly_as_by_pint(monkeypatch):
+    def answer(pair):
+        try:
+            scale = factors.units_to_scale.__wrapped__(*pair)
+        except NotExpressibleError as error:
+            scale = str(error)
+        return scale, are_synonyms.__wrapped__(*pair)
+
+    kept = read_kept_measures()
+    pairs = [(a, b) for a, b in product(kept, kept) if LONG or kept[a].dimensions == kept[b].dimensions]
+    answers = {pair: answer(pair) for pair in pairs}
+    for module in (factors, spellings_module):
+        monkeypatch.setattr(module, "read_kept_measures", dict)
+    assert answers == {pair: answer(pair) for pair in pairs}
 
 
 def test_equal_spellings_and_common_units_are_compared_without_pint():

@@ -1,6 +1,7 @@
 """Local disks, object stores and HDFS, through fsspec.
 
 locations  from a path to its file system
+local_disk the file system of local paths
 settings   the options `storage.*` and the default file system, bound to a path
 hadoop     Hadoop's settings as arguments of file systems
 site_files Hadoop's `core-site.xml` and `hdfs-site.xml`

@@ -32,10 +32,12 @@ def may_create(fs: AbstractFileSystem) -> bool:
 
     fsspec's general way looks first and writes then: it passes any probe, and loses races.
     """
+    if is_local(fs):
+        return True
     from fsspec import AbstractFileSystem
 
     is_own = type(fs).pipe_file is not AbstractFileSystem.pipe_file or fs.async_impl
-    return is_local(fs) or (is_own and "http" not in protocols(fs))
+    return is_own and "http" not in protocols(fs)
 
 
 def create_file(fs: AbstractFileSystem, path: str, pieces: Sequence[Any]) -> bool:

@@ -213,7 +213,7 @@ def write_hint(fs: AbstractFileSystem, path: str, data: bytes) -> FileVersion | 
     """Write a file that appears whole, but need not survive a crash. Returns its version, if the store says."""
     if (bucket := bucket_of(fs)) is not None:
         return bucket.write(path, data)
-    if _is_own_hdfs(fs):
+    if not is_local(fs) and _is_own_hdfs(fs):
         fs.pipe_file(path, data)
     else:
         fs.pipe_file(f"{path}.tmp", data)
@@ -225,6 +225,8 @@ def list_names(fs: AbstractFileSystem, folder: str) -> list[str]:
     """The names in a folder, without a look at each; none if it is missing."""
     folder, paths = folder.rstrip("/"), list[str]()
     with suppress(FileNotFoundError):
+        if is_local(fs):
+            return sorted(os.listdir(folder)) if stat.S_ISDIR(os.stat(folder).st_mode) else []
         bucket = bucket_of(fs)
         paths = fs.ls(folder, detail=False) if bucket is None else [info["name"] for info in bucket.keys(folder)]
     return sorted({plain.rpartition("/")[2] for path in paths if (plain := path.rstrip("/")) != folder})

@@ -24,6 +24,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import install_hint
 from pbio_spark.base.keywords import OF_ANY_FILE_SYSTEM, unknown_argument
 from pbio_spark.storage.identity import drop_ambient_azure, forget_outdated, overridden, without_configured
+from pbio_spark.storage.local_disk import LOCAL_DISK
 from pbio_spark.storage.pool import REQUESTS
 from pbio_spark.storage.secrets import hidden, remember
 
@@ -186,9 +187,7 @@ def locate(path: str | os.PathLike[str], **storage_options: Any) -> tuple[Abstra
     local = _local(text)
     if local is None:
         return _remote(text, {**arguments_of(path), **storage_options})
-    from fsspec.implementations.local import LocalFileSystem
-
-    return LocalFileSystem(**storage_options), local
+    return LOCAL_DISK, local
 
 
 def is_local(fs: AbstractFileSystem) -> bool:

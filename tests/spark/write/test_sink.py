@@ -6,10 +6,10 @@ import json
 import fsspec
 import pyarrow as pa
 import pytest
-from fsspec.implementations.local import LocalFileSystem
 from pyspark.errors import AnalysisException
 
 import pbio_spark as pb
+from pbio_spark.storage.local_disk import LocalDisk
 from pbio_spark.tables.write import job, sink, staging
 from tests.spark.by_hand import QUERY, save, stage, stream_writer, task
 from tests.storage.conftest import azure, store
@@ -59,7 +59,7 @@ def test_a_commit_that_is_killed_at_any_step_is_finished_by_the_next_run(tmp_pat
             return call
 
         with monkeypatch.context() as patch:
-            for module, name in (*steps, (LocalFileSystem, "rm_file")):
+            for module, name in (*steps, (LocalDisk, "rm_file")):
                 patch.setattr(module, name, dying(getattr(module, name)))
             try:
                 stage(folder, 1, rows(1, 2), rows(3), **options)()

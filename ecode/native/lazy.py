@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import astuple
-from functools import lru_cache
+from functools import cache, lru_cache
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from ecode.caching import cached_property
@@ -23,10 +23,12 @@ FEW_VALUES = 16_384
 """Python takes about a tenth of a second for so many, and the compiler at least a second."""
 FEW_BYTES = 256 << 10
 """The kernels for more input than this are compiled at once."""
+_SHIPPED_SHARE = 16
+"""`FEW_BYTES` is divided by this for executors, so that a task stays below `FEW_VALUES` and need not compile."""
 _LINES_PER_VALUE = 32
 """A longer text counts each element as several values."""
 
-_is_deferring = ContextVar("is_deferring", default=False)
+_defer: ContextVar[Callable[[str], LazyKernel] | None] = ContextVar("defer", default=None)
 
 
 class LazyKernel:
@@ -59,11 +61,18 @@ class LazyKernel:
     def _compiled(self) -> Kernel:
         return compile_kernel(self.source)
 
-    def __reduce__(self) -> tuple[type[Kernel], tuple[Any, ...]]:
+    def __reduce__(self) -> tuple[type[AnyKernel], tuple[Any, ...]]:
         return Kernel, astuple(self._compiled)
 
     def __str__(self) -> str:
         return self.source
+
+
+class _ShippedKernel(LazyKernel):
+    """Pickles as its text, so that neither the driver nor an executor compiles it for a tiny input."""
+
+    def __reduce__(self) -> tuple[type[AnyKernel], tuple[Any, ...]]:
+        return _ShippedKernel, (self.source,)
 
 
 AnyKernel: TypeAlias = Kernel | LazyKernel
@@ -76,25 +85,28 @@ def defer_kernel(source: str) -> LazyKernel:
 
 
 @contextmanager
-def deferring_for(size: int | None) -> Iterator[None]:
+def deferring_for(size: int | None, *, is_shipped: bool = False) -> Iterator[None]:
     """Plan the work on so many bytes, or None for many. If they are few, `try_deferring` gives lazy kernels meanwhile.
 
-    It concerns only this thread.
+    It concerns only this thread. `is_shipped` says that the plan will be pickled for executors.
     """
-    token = _is_deferring.set(size is not None and size < FEW_BYTES)
+    limit = FEW_BYTES // _SHIPPED_SHARE if is_shipped else FEW_BYTES
+    defer = cache(_ShippedKernel) if is_shipped else defer_kernel
+    token = _defer.set(defer if size is not None and size < limit else None)
     try:
         yield
     finally:
-        _is_deferring.reset(token)
+        _defer.reset(token)
 
 
 def is_deferring() -> bool:
-    return _is_deferring.get()
+    return _defer.get() is not None
 
 
 def try_deferring(source: str) -> LazyKernel | None:
     """The lazy kernel of a text if the work that is being planned is small; None if the caller should compile it."""
-    return defer_kernel(source) if is_deferring() and is_runnable(source) else None
+    defer = _defer.get()
+    return defer(source) if defer is not None and is_runnable(source) else None
 
 
 def run_kernel(kernel: AnyKernel, count: int, table: Table, values: int) -> int:

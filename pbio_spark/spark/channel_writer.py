@@ -292,7 +292,8 @@ def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos
             preparer.report(doubt, info.name)
         deriver = Deriver(space.formats, Source(services=options.services))
         publisher = replace(space.publisher, deriver=deriver, has_timer=False)  # workers outlive their queries
-        submission = Submission(options.channel, schema.empty_table(), producer=options.producer, columns=columns)
+        no_rows = pa.Table.from_batches([], schema)  # `empty_table` would import pandas
+        submission = Submission(options.channel, no_rows, producer=options.producer, columns=columns)
         _task_writers[key] = TaskWriter(publisher, preparer, submission)
     return _task_writers[key]
 

@@ -38,7 +38,7 @@ def rows_to_batch(given: Rows, form: Format | None, *, is_json: bool = False) ->
             PBIO_NAME_COLLISION for columns of one name.
     """
     if isinstance(given, pa.Table):
-        given = pa.concat_batches(given.to_batches() or [pa.RecordBatch.from_pylist([], given.schema)])
+        given = pa.concat_batches(given.to_batches() or [_empty_batch(given.schema)])
     if isinstance(given, pa.RecordBatch):
         return _plain(_distinct(given))
     check_rows(given)
@@ -54,6 +54,11 @@ def rows_to_batch(given: Rows, form: Format | None, *, is_json: bool = False) ->
                 error.reason = f"row {number}: {error.reason}"
                 raise error.at(format=form.name) from None
         raise
+
+
+def _empty_batch(schema: pa.Schema) -> pa.RecordBatch:
+    """`from_pylist` would import pandas."""
+    return pa.RecordBatch.from_arrays([pa.nulls(0, field.type) for field in schema], schema=schema)
 
 
 def check_rows(given: Any) -> None:

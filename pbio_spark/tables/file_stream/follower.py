@@ -118,6 +118,11 @@ class FileFollower:
         """Consider the files complete as they are now."""
         self._fixed = {stat.id or stat.path: stat.file.size for stat in self.folders.files_there()}
 
+    @property
+    def total_size(self) -> int | None:
+        """The most bytes that this run will read; None if its files may grow."""
+        return None if self._fixed is None else sum(self._fixed.values())
+
     def find_errands(self, start: Progress, max_files: int | None, max_bytes: int | None) -> list[Errand]:
         """Check the files for the next call of `latest`, and return the walks that other machines should make."""
         self._begun = self._survey(start, max_files, max_bytes)

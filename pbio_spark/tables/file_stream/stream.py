@@ -13,6 +13,7 @@ from typing import Any, BinaryIO
 import pyarrow as pa
 
 from ecode.caching import cached_property
+from ecode.native.lazy import deferring_for
 from morph.units import Path, same_unit
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError, StillOpenError
@@ -158,7 +159,7 @@ class FileStream(Follower):
         self._follower.accept_errands(results)
 
     def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
-        with stream_hints(self._options):
+        with stream_hints(self._options), deferring_for(self._follower.total_size, is_shipped=True):
             return self._find_latest(start, limits)
 
     def _find_latest(self, start: Offset, limits: TriggerLimits) -> Offset:
@@ -195,7 +196,7 @@ class FileStream(Follower):
         return dict(Counter(self._follower.left_out.values()))
 
     def tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None = None, parallelism: int = 0) -> list[Task]:
-        with stream_hints(self._options):
+        with stream_hints(self._options), deferring_for(self._follower.total_size, is_shipped=True):
             return self._make_tasks(start, end, pushdown)
 
     def _make_tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None) -> list[Task]:

@@ -76,11 +76,11 @@ class FileTable:
             now = time.time()
             files, listed_at = snapshot or (files_to_read(self._paths, options), now)
             indexed = scan_files(files, options, schema, pushdown)
-        # Executors get machine code, and a compressed file that was not walked may have any size.
         is_in_process = parallelism in (IN_THREADS, FIRST_ROWS)
-        may_defer = is_in_process and indexed.is_whole
         planner = self._planner if is_in_process else ScanPlanner()
-        with deferring_for(sum(file.size for file in indexed.files) if may_defer else None):
+        # A compressed file that was not walked may have any size.
+        known_size = sum(file.size for file in indexed.files) if indexed.is_whole else None
+        with deferring_for(known_size, is_shipped=not is_in_process):
             plan = planner.plan(indexed, schema, is_projection=is_projection, pushdown=pushdown)
         partitions = plan_partitions(indexed.files, indexed.file_indexes, options, plan, parallelism)
         tasks = [(splits, [split.file.path for split in splits]) for splits in partitions]

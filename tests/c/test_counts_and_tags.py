@@ -1,10 +1,12 @@
 """Flexible arrays with `counted_by`, tags of several letters, and versions in namespaces."""
 
 import json
+from unittest.mock import patch
 
 import pytest
 
 import pbio_spark as pb
+from pbio_spark.formats.c_parser import process
 from tests.c.compilers import needed, run
 
 RADAR = """#include <stdint.h>
@@ -122,6 +124,46 @@ def test_a_constant_takes_precedence_over_its_letters(log):
 def test_letters_that_cannot_be_a_tag_are_refused(log, tags):
     with pytest.raises(pb.PbioError, match="PBIO_BAD_OPTION"):
         pb.read_arrow(log, **{**FRAMES, "cStruct": tags})
+
+
+MESSAGES = """
+#define TEXT "text"
+#define OPEN {
+#define NEXT(n) (n + 1)
+enum { LONG_SIZE = 100 + sizeof(long) };
+struct head { unsigned short id; };
+struct wanted { struct head head; short n; };
+struct other { struct head head; short m; };
+""" + "".join(f"#define ID_{number} {number}\n" for number in range(40))
+OTHERS = {f"ID_{number}": "other" for number in range(40)}
+
+
+def read_messages(folder, tags, **options):
+    """Return the values of a log whose records hold their own tags, and how often the compiler ran."""
+    log = folder / "messages.bin"
+    log.write_bytes(b"".join(2 * tag.to_bytes(2, "little") for tag in (3, 40, 104, 108, 0x4241)))
+    options |= {"cHeader": f"{MESSAGES}// {folder}", "cFrame": "head", "cTag": "id", "cLength": "4"}
+    with patch.object(process, "parse_headers", wraps=process.parse_headers) as compiler:
+        table = pb.read_arrow(log, **options, cStruct=tags, formatName="wanted")
+    return table["n"].to_pylist(), compiler.call_count
+
+
+@pytest.mark.parametrize(("machine", "long_tag"), [("native", 108), ("esp32", 104)])
+def test_all_named_tags_take_one_more_compilation(tmp_path, machine, long_tag):
+    tags = OTHERS | {"LONG_SIZE": "wanted", "NEXT(ID_39)": "wanted"}
+    assert read_messages(tmp_path, tags, machine=machine) == ([40, long_tag], 2)
+
+
+def test_letters_among_constants_are_not_compiled_one_by_one(tmp_path):
+    values, runs = read_messages(tmp_path, OTHERS | {f"A{letter}": "wanted" for letter in "ABCDEFGH"})
+    assert values == [0x4241]
+    assert runs <= 4
+
+
+@pytest.mark.parametrize("bad", ["MISSING", "TEXT", "OPEN"])
+def test_the_error_names_the_one_bad_constant(tmp_path, bad):
+    with pytest.raises(pb.PbioError, match=f"PBIO_BAD_OPTION.*'{bad}'"):
+        read_messages(tmp_path, {"ID_1": "other", "ID_2": "other", bad: "wanted", "ID_3": "other"})
 
 
 def test_counts_and_letters_in_the_tasks_of_spark_and_in_a_stream(spark, log, tmp_path):

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Any, NoReturn
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.formats.c.constants import with_constants
+from pbio_spark.formats.c.constants import find_constants
 from pbio_spark.formats.c.header import CHeader
 from pbio_spark.formats.c.structs import find_member, header_to_declared
 from pbio_spark.formats.c_parser.declarations import CField
@@ -31,7 +31,9 @@ def with_letter_tags(options: Mapping[str, Any], header: CHeader) -> Mapping[str
         numbers = [_to_array_tag(tag, path, size) for tag in tags]
         path = " | ".join(f"(long) ({path}[{index}] & 255) << {8 * index}" for index in range(size))
     elif member.type.kind in _INTEGERS and not member.width:
-        numbers = [_to_integer_tag(tag, member, header) for tag in tags]
+        # A constant of the header takes precedence over the letters of its name.
+        constants = set(filter(str.isidentifier, find_constants(tags, header)))
+        numbers = [tag if tag in constants else _to_integer_tag(tag, member, header) for tag in tags]
     else:
         return options
     if len(set(numbers)) < len(tags):
@@ -64,10 +66,7 @@ def _to_array_tag(tag: int | str, path: str, size: int) -> int:
 
 
 def _to_integer_tag(tag: int | str, member: CField, header: CHeader) -> int | str:
-    """A constant of the header takes precedence over the letters of its name."""
     if isinstance(tag, int) or len(letters := _to_letters(tag)) != member.type.size:
-        return tag
-    if tag.isidentifier() and with_constants(tag, header) != tag:
         return tag
     is_signed = len(letters) == _MAX_LETTERS or not (member.type.element or member.type).kind.startswith("U")
     return int.from_bytes(letters, member.order or header.machine.byte_order, signed=is_signed)

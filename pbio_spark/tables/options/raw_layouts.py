@@ -13,7 +13,7 @@ from morph.comparison.convertible import shape
 from morph.units import record_to_fields
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.raw import SHORT_HINT, Framing, LengthCheck, RawLayout, StructChoice
-from pbio_spark.formats.c.constants import with_constants
+from pbio_spark.formats.c.constants import find_constants, with_constants
 from pbio_spark.formats.c.header import CHeader, CStruct
 from pbio_spark.formats.c.members import find_member_ends
 from pbio_spark.formats.c.null_masks import with_null_masks
@@ -157,10 +157,14 @@ def _with_numbers(options: Mapping[str, Any], header: CHeader) -> dict[str, Any]
     alone = () if "c_file_header" in options else ("skip_bytes", "record_count")
     options = {key: evaluate(value) if key in alone else value for key, value in options.items()}
     if isinstance(given := options.get("c_struct"), Mapping):
-        tags = options["c_struct"] = {evaluate(tag): name for tag, name in given.items()}
-        for tag in (tag for tag in tags if isinstance(tag, str)):
-            hint = "give a number, a constant of the header, or as many letters as the member in cTag has bytes"
-            _refuse(f"option 'cStruct' has the unknown tag {tag!r}", hint)
+        constants = {tag: number for tag, number in find_constants(given, header).items() if number >= 0}
+        tags = options["c_struct"] = {}
+        for tag, name in given.items():
+            number = evaluate(constants.get(tag, tag))
+            if isinstance(number, str):
+                hint = "give a number, a constant of the header, or as many letters as the member in cTag has bytes"
+                _refuse(f"option 'cStruct' has the unknown tag {tag!r}", hint)
+            tags[number] = name
         if len(tags) < len(given):
             _refuse("option 'cStruct' has a tag twice", "leave one of them out")
     return options

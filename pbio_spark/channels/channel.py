@@ -190,12 +190,14 @@ class Channel:
             is_sound = sequence is None or (type(sequence) is int and sequence in SEQUENCES and producer is not None)
             if is_one and is_sound and columns is _NO_COLUMNS:
                 return self.space.live.submit(self, events, producer, seconds, format, sequence, event_time)
-            self.space.live.catch_up(self._info)
+            info = self.space.live.catch_up(self._info)
         form = self._to_format(format, getattr(events, "schema", None))
         rows = read_rows(events, lambda: form or self.format, self.name)
         submission = Submission(self, rows, form, producer, sequence, event_time, columns)
         if self.is_live:
-            prepared = self.space.preparer.prepare_all([submission], self._find)
+            # `_find` takes the lock of the log, which a request may hold for long while the space is out of reach.
+            find = self._find if getattr(columns, "channel", None) else lambda _: info
+            prepared = self.space.preparer.prepare_all([submission], find)
             return self.space.live.publish(self._info, prepared, seconds)
         return self.space.publish_to([submission], self._find, delivery=delivery, sync_timeout=sync_timeout)
 

@@ -14,13 +14,19 @@
     inlet         a process as a sink: what it asks of sources and grants them, and where they stand
     flow_control  how full a queue is, and which sources it holds back
     outlet        a process as a source: who wants which channel, and the numbering of events
-    node          a process among its peers: reading, answers, the life and death of links
+    node          a process among its peers: its roles, its threads, its start and end
+    answers       tickets, and waiting for their answers
+    evidence      what entries and ports say about peers that are not heard
+    peers         the links of a process: facts for `liveness`, and its actions
+    reader        which thread reads the socket
+    outage        going on while the space is out of reach
     sockets       the listener of a process, and its link to one peer
     directory     the processes of a space, where they listen, and what they subscribe to
     counts        how many events a source has numbered, for sinks that get no answer or outlive it
     descriptors   the open files of the process
     wakeup        waiting without a lock
     tcp           `LiveTcp`: an address and CURVE keys
+    liveness      whether a peer lives: the states and times, without I/O
     messages      what travels
 
 Each imports only those below it. Loss is found in one way: a source numbers the events of each channel, and a

@@ -6,8 +6,10 @@ import json
 import os
 import shutil
 import socket
+import threading
 import time
 import uuid
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Annotated, Literal, TypeAlias
 
@@ -18,6 +20,7 @@ from pbio_spark.base.stored_formats import LIVE_ENTRY
 from pbio_spark.channels.commits.checked import parse, typed
 from pbio_spark.channels.concentrator.address import make_private, socket_path, sockets_folder
 from pbio_spark.channels.layout import LIVE, live_path, name_to_live
+from pbio_spark.channels.live.liveness import RENEWAL, SURVEY
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.storage.errors import translated
 
@@ -26,9 +29,6 @@ Role: TypeAlias = Literal["source", "sink"]
 ROLES: tuple[Role, ...] = ("sink", "source")
 MOST_CHANNELS = 500
 """How many an entry names; all releases read only its first 10,000 bytes."""
-RENEWAL = 60.0
-"""Seconds after which a process writes its entries again."""
-_FORGOTTEN = 10 * RENEWAL
 
 
 class Entry(Struct, frozen=True):
@@ -36,10 +36,11 @@ class Entry(Struct, frozen=True):
 
     Attributes:
         machine: the same for processes that share the folder of sockets.
-        tcp, key: its address and its public key, if it has asked for TCP.
+        tcp, key: the numeric address that peers dial, and its public key, if it has asked for TCP.
         protocol: see `PACED`.
         channels: those that it subscribes to, for sources that get no answer; None if it does not say.
         is_full: whether it has too few descriptors left for a peer that it has not chosen.
+        renewal: the seconds after which it writes the entry again.
     """
 
     machine: str
@@ -48,6 +49,12 @@ class Entry(Struct, frozen=True):
     protocol: int = 1
     channels: tuple[int, ...] | None = None
     is_full: bool = False
+    renewal: float = RENEWAL
+
+    @property
+    def host(self) -> str:
+        """The name of its machine or container."""
+        return self.machine.partition(" ")[0]
 
 
 class Directory:
@@ -56,14 +63,19 @@ class Directory:
     Attributes:
         id: of this process: its number, and a random part.
         machine: as in `Entry`.
+        entry: of this process.
     """
 
     def __init__(self, folder: Folder) -> None:
-        self._folder, self._sockets = folder, sockets_folder()
+        self.folder, self._sockets = folder, sockets_folder()
         self.id = f"{os.getpid()}-{uuid.uuid4().hex[:12]}"
         make_private(self._sockets, CODE)
         found = os.stat(self._sockets)
         self.machine = f"{socket.gethostname()} {found.st_uid} {found.st_dev} {found.st_ino}"
+        self.entry = Entry(self.machine)
+        self._roles: set[Role] = set()
+        self._entering = threading.Lock()
+        self._renewed = time.monotonic()
 
     def socket(self, process: str) -> str:
         """The path of the socket of a process of this machine."""
@@ -106,14 +118,24 @@ class Directory:
         return False
 
     def has_entered(self, process: str, role: Role) -> bool:
-        return self._folder.size(live_path(process, role)) is not None
+        return self.folder.size(live_path(process, role)) is not None
 
-    def is_forgotten(self, sink: str) -> bool:
-        """Whether a sink has not renewed its entry for long: it has died where nobody could see it."""
-        try:
-            return time.time() - self._folder.modified(live_path(sink, "sink")) > _FORGOTTEN
-        except FileNotFoundError:
-            return True
+    def list_others(self, role: Role) -> list[str]:
+        return [process for process in processes(self.folder, role) if process != self.id]
+
+    def written(self, process: str) -> float | None:
+        """When a process has last written its entry, by the clock of the store; None if it has none."""
+        for role in ROLES:
+            with suppress(FileNotFoundError):
+                return self.folder.modified(live_path(process, role))
+        return None
+
+    def now(self) -> float:
+        """The time by the clock of the store, as the entry of this process shows it: those of machines may be wrong."""
+        with self._entering:
+            elapsed = time.monotonic() - self._renewed
+            written = self.written(self.id)
+        return self.folder.now() if written is None else written + elapsed
 
     def channels_of(self, sink: str) -> frozenset[int] | None:
         """Those that a sink subscribes to; None if its entry does not say."""
@@ -123,29 +145,66 @@ class Directory:
             return None
         return frozenset() if entry is None else None if entry.channels is None else frozenset(entry.channels)
 
-    def enter(self, role: Role, entry: Entry) -> None:
-        self._folder.replace(live_path(self.id, role), json.dumps(LIVE_ENTRY.marked(structs.asdict(entry))).encode())
+    def enter(self, role: Role) -> None:
+        with self._entering:
+            self._roles.add(role)
+            self._write(self.entry)
+
+    def set_channels(self, list_channels: Callable[[], list[int]]) -> None:
+        """Name the channels that this process subscribes to in its entry."""
+        with self._entering:
+            channels = list_channels()
+            entry = structs.replace(self.entry, channels=tuple(channels) if len(channels) <= MOST_CHANNELS else None)
+            if entry != self.entry:
+                self._write(entry)
+
+    def set_full(self, is_full: bool) -> None:
+        with self._entering:
+            self._write(structs.replace(self.entry, is_full=is_full))
+
+    def renew(self) -> None:
+        """Write the entries again, if the next survey would be too late for that, or a peer has removed one."""
+        with self._entering:
+            is_due = time.monotonic() + SURVEY - self._renewed >= self.entry.renewal
+            if is_due or not all(self.has_entered(self.id, role) for role in self._roles):
+                self._write(self.entry)
+
+    def leave(self) -> None:
+        with self._entering:
+            self._roles.clear()
+            self.remove(self.id, with_files=False)
+
+    def _write(self, entry: Entry) -> None:
+        data = json.dumps(LIVE_ENTRY.marked(structs.asdict(entry))).encode()
+        for role in self._roles:
+            self.folder.replace(live_path(self.id, role), data)
+        self.entry = entry
+        self._renewed = time.monotonic()
 
     def read(self, process: str) -> Entry | None:
         """The entry of a process; None if it has none. Raises PBIO_BAD_LOG."""
         for path in (live_path(process, role) for role in ROLES if name_to_live(f"{process}.{role}")):
-            if (data := self._folder.read(path, 10_000)) is not None:
+            if (data := self.folder.read(path, 10_000)) is not None:
                 try:
                     return typed(parse(data, LIVE_ENTRY), Entry)
                 except PbioError as error:
-                    raise error.at(file=self._folder.path(path)) from None
+                    raise error.at(file=self.folder.path(path)) from None
         return None
 
-    def remove(self, process: str, *, with_files: bool, roles: tuple[Role, ...] = ROLES) -> None:
+    def remove(self, process: str, *, with_files: bool) -> None:
         """Remove the entries of a process; it enters again if it is still there."""
-        for role in roles:
+        for role in ROLES:
             with suppress(PbioError):
-                self._folder.remove(live_path(process, role))
-        for path in (self.socket(process), self.counts(process)) if with_files else ():
+                self.folder.remove(live_path(process, role))
+        if with_files:
+            self.remove_files(process)
+
+    def remove_files(self, process: str) -> None:
+        """Remove what a process of this machine has in the folder of sockets."""
+        for path in (self.socket(process), self.counts(process)):
             with suppress(OSError):
                 os.unlink(path)
-        if with_files:
-            shutil.rmtree(self.inbox("", process), ignore_errors=True)
+        shutil.rmtree(self.inbox("", process), ignore_errors=True)
 
     def refresh(self) -> None:
         """Keep the files of this process from looking forgotten: systems remove old ones from /tmp."""

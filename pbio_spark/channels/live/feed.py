@@ -227,7 +227,10 @@ class SocketFeed:
                 self._check_dropped()
                 if taken == self.queue.taken and time.monotonic() >= deadline:
                     return
-                self._is_dropped = self._consumer.history.channel(self._consumer.channel.id) is None
+                self._is_dropped = bool(self._node.guard.attempt(self._is_channel_gone))
+
+    def _is_channel_gone(self) -> bool:
+        return self._consumer.history.channel(self._consumer.channel.id) is None
 
     def _raise_error(self) -> None:
         if self._error is not None:

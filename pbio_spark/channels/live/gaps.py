@@ -60,7 +60,7 @@ class GapReporter:
             return
         size = "any later events" if gap.size is None else numbered(gap.size, "event")
         message = f"channel {self._consumer.channel.name}: lost {size} of process {gap.source[:40]!r}: {gap.reason}"
-        if self._consumer.options.fail_on_loss and may_raise and not self._node.is_expelled(gap.source):
+        if self._consumer.options.fail_on_loss and may_raise and not self._node.peers.is_expelled(gap.source):
             hint = "reading again continues after the gap; with on_gap= or fail_on_loss=False it is no error"
             raise PbioError("PBIO_EVENTS_GONE", message, file=self._consumer.folder.root, hint=hint)
         if may_raise:

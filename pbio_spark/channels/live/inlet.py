@@ -9,15 +9,18 @@ import sys
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Protocol
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.live.counts import read_counts, ring
 from pbio_spark.channels.live.directory import processes
 from pbio_spark.channels.live.flow_control import FlowControl
 from pbio_spark.channels.live.messages import OVERHEAD, Events, Grant, Hello, Message, Refusal, Starts, Want
 from pbio_spark.channels.live.node import LiveNode, node_of, note_change
 from pbio_spark.channels.live.outlet import Outlet
+from pbio_spark.channels.live.peers import UNREACHED
 from pbio_spark.channels.live.sockets import Link
 from pbio_spark.channels.live.tcp import LiveTcp
 from pbio_spark.channels.log.files import Folder
@@ -42,7 +45,7 @@ class Receipt:
             self._left, self._is_done = self._left - 1, self._is_done and is_done
             is_last = not self._left
         if is_last:
-            self._node.answer(self._ticket, self._process, self._is_done)
+            self._node.answers.give(self._ticket, self._process, self._is_done)
 
 
 class Recipient(Protocol):
@@ -64,6 +67,8 @@ class Recipient(Protocol):
     def refused(self, refusal: Refusal) -> None: ...
 
     def tick(self) -> None: ...
+
+    def renew_presence(self) -> None: ...
 
 
 @dataclass(slots=True)
@@ -88,11 +93,13 @@ class _Source:
 
     Attributes:
         link: None if it cannot be reached now.
+        is_unreached: whether it has not answered since it was lost.
         credits, numbers: by channel; `numbers` are its last positions, each with the serial that has asked for it.
         counts: those that were last read while it had no link.
     """
 
     link: Link | None = None
+    is_unreached: bool = False
     credits: dict[int, _Credit] = field(default_factory=dict)
     numbers: dict[int, tuple[int, int]] = field(default_factory=dict)
     counts: dict[int, int] = field(default_factory=dict)
@@ -120,7 +127,6 @@ class Inlet:
         with self._lock:
             self._starting.add(sink)
             sink.serial = serial = self._change(channel, (*self.sinks.get(channel, ()), sink))
-        self._node.advertise(lambda: list(self.sinks))
         self.survey()
         late = self._node.ping(self._links())
         with self._lock:
@@ -147,7 +153,11 @@ class Inlet:
         with self._lock:
             self._starting.discard(sink)
             self._change(channel, tuple(other for other in self.sinks.get(channel, ()) if other is not sink))
-        self._node.advertise(lambda: list(self.sinks), is_needed=False)
+        with suppress(PbioError):  # the next survey makes up for it
+            self._node.guard.attempt(self._name_channels)
+
+    def _name_channels(self) -> None:
+        self._directory.set_channels(lambda: list(self.sinks))
 
     def _positions(self, channel: int, serial: int) -> dict[str, int]:
         outlet = self._node.parts.get("source")
@@ -245,9 +255,10 @@ class Inlet:
 
     def receive(self, process: str, message: Message) -> None:
         match message:
-            case Hello() if (link := self._node.link(process)) is not None:
+            case Hello() if (link := self._node.peers.link(process)) is not None:
                 self.meet(link)
             case Starts(serial, numbers) if (source := self._sources.get(process)) is not None:
+                source.is_unreached = False
                 source.numbers |= {channel: (serial, number) for channel, number in numbers.items()}
             case Refusal(channel):
                 for sink in self.sinks.get(channel, ()):
@@ -256,20 +267,33 @@ class Inlet:
     # The life of sources
 
     def survey(self) -> list[Link]:
-        listed, links = self._node.listed("source"), []
+        self._name_channels()
+        listed, links = self._node.peers.listed("source"), []
         for process in listed:
             if process in self._sources and self._sources[process].link is not None:
                 continue
-            if (link := self._node.link(process)) is not None:
+            if (link := self._node.peers.link(process)) is not None:
                 self.meet(link)
                 links.append(link)
             else:
-                with self._lock:
-                    self._directory.share_counts(process, self._node.id)
-                    if self._directory.has_entered(process, "source"):  # else it has ended since it was listed
-                        self._sources.setdefault(process, _Source())
+                self._note_unlinked(process)
         self._read_inbox()
+        for sink in self._list_sinks():
+            sink.renew_presence()
         return links
+
+    def _list_sinks(self) -> list[Recipient]:
+        return [sink for sinks in list(self.sinks.values()) for sink in sinks]
+
+    def _note_unlinked(self, process: str) -> None:
+        self._directory.share_counts(process, self._node.id)
+        if not self._directory.has_entered(process, "source"):
+            return  # it has ended since it was listed
+        with self._lock:
+            self._sources.setdefault(process, _Source())
+            if self._node.peers.is_cut_off(process):
+                for sink in self._list_sinks():
+                    sink.lose(process, UNREACHED)
 
     def _read_inbox(self) -> None:
         """A source puts its counts there before its first event, even if this process does not respond."""
@@ -277,9 +301,13 @@ class Inlet:
             for process in self._directory.list_inbox():
                 self._sources.setdefault(process, _Source())
 
+    def resume(self, link: Link) -> None:
+        if link.id in self._sources:
+            self.meet(link)
+
     def meet(self, link: Link) -> None:
         with self._lock:
-            if not self._node.has_link(link):
+            if not self._node.peers.has_link(link):
                 return  # another thread has seen it end
             self._directory.share_counts(link.id, self._node.id)
             places = self._directory.counts(link.id), self._directory.inbox(link.id)
@@ -294,7 +322,7 @@ class Inlet:
     def _note_uncounted(self, process: str) -> None:
         """A source of release 0.10.0 that has begun without an answer has neither run code nor counted its events."""
         if any((read_counts(self._directory.inbox(process)) or {}).values()):
-            for sink in (sink for sinks in self.sinks.values() for sink in sinks):
+            for sink in self._list_sinks():
                 if sink.is_derived and sink not in self._starting:
                     sink.lose(process, "it had begun before it knew of the code")
 
@@ -305,7 +333,8 @@ class Inlet:
             counts, source = read_counts(self._directory.inbox(process)), self._sources.pop(process)
             self._directory.clear_inbox(process)
             if counts is None and reason:
-                self._sources[process] = _Source()  # it may return, and later subscriptions have no start for it
+                # It may return, and later subscriptions have no start for it.
+                self._sources[process] = _Source(is_unreached=True)
             for channel, sinks in self.sinks.items():
                 for sink in sinks:
                     if sink in self._starting:
@@ -313,7 +342,11 @@ class Inlet:
                     elif counts is not None:
                         sink.put(process, Events(channel, counts.get(channel, 0)), None, reason)
                     elif reason and source.link is not None:
-                        sink.lose(process, reason)
+                        # One that was there first, and has never answered, may have been dead all along.
+                        if source.numbers or sink.starts.get(process) != UNKNOWN:
+                            sink.lose(process, reason)
+                    elif source.is_unreached and not reason:  # it has left, and could not say how far it had come
+                        sink.lose(process, UNREACHED)
 
     def tick(self) -> None:
         with self._lock:
@@ -322,9 +355,8 @@ class Inlet:
                 if source.link is None and (counts := read_counts(self._directory.inbox(process))) is not None:
                     self._count_unlinked(process, source, counts)
                 self._grant_overdue(process, source)
-        for sinks in list(self.sinks.values()):
-            for sink in sinks:
-                sink.tick()
+        for sink in self._list_sinks():
+            sink.tick()
 
     def _grant_overdue(self, process: str, source: _Source) -> None:
         now = time.monotonic()
@@ -336,7 +368,7 @@ class Inlet:
         """Nothing is on its way from a source without a link, so all that it has counted is lost."""
         if self._directory.is_dead(process, is_local=True):
             self.lose(process, _UNLINKED)
-            self._directory.remove(process, with_files=True)
+            self._node.guard.attempt(lambda: self._directory.remove(process, with_files=True))
             return
         for channel, count in counts.items() - source.counts.items():
             for sink in self.sinks.get(channel, ()):
@@ -355,8 +387,8 @@ def announce(folder: Folder, space: str, tcp: LiveTcp | None) -> None:
         note_change()
         if not node.parts:
             node.part("sink", Inlet)  # only a process in the directory can be answered
-        listed = node.listed("source")
-        links = [link for process in listed if (link := node.link(process)) is not None]
+        listed = node.peers.listed("source")
+        links = [link for process in listed if (link := node.peers.link(process)) is not None]
         for process in set(listed) - ({link.id for link in links} - node.ping(links)):
             ring(node.directory.counts(process))
         del user

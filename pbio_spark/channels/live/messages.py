@@ -26,6 +26,8 @@ OVERHEAD = 300
 """About how many bytes a queued message takes beside its records; grants count them."""
 PACED = 2
 """The protocol in which sinks grant bytes. Release 0.10.0 has 1, and ends a link that brings a `Grant`."""
+HEARTBEAT_TICKET = 0
+"""That of a `Ping` which only asks for a sign of life. Every release answers it."""
 LONGEST_WAIT = 60.0
 """The most seconds for which a subscriber may hold a source back."""
 

@@ -5,14 +5,15 @@ from __future__ import annotations
 import math
 import threading
 import time
-from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.channels.live.answers import Awaited
 from pbio_spark.channels.live.counts import BELL, Counts
 from pbio_spark.channels.live.directory import CODE
+from pbio_spark.channels.live.liveness import State
 from pbio_spark.channels.live.messages import OVERHEAD, Events, Grant, Hello, Message, Refusal, Starts, Want, encode
-from pbio_spark.channels.live.node import SURVEY, Awaited, LiveNode
+from pbio_spark.channels.live.node import LiveNode
 from pbio_spark.channels.live.sockets import Link
 
 _SLACK = 0.5
@@ -82,8 +83,6 @@ class Outlet:
         """The sinks that have said all that they want."""
         self._unheard: dict[str, frozenset[int] | None] = {}
         """The others, with the channels of their entries; None for any. These are counted, though not sent."""
-        self._missed: dict[str, float] = {}
-        """Sinks that have gone out of reach, and until when they may enter the directory again."""
         self._rung: int | None = 0
         try:
             self._counts = Counts(self._path)
@@ -130,19 +129,24 @@ class Outlet:
         try:
             # Counted before the taps are looked at: a new sink gets at least the events from the count that it reads.
             route.count[0] += events.count
-            if taps := route.taps:
+            if events.ticket:
+                with self._lock:  # or a sink that is met just now would be neither sent the events nor missed
+                    taps, unserved = route.taps, self._unserved(events.channel)
+            else:
+                taps = route.taps
+            if taps:
                 data, size = encode(events), len(events.items) + OVERHEAD
                 for tap in taps:
                     if events.ticket:
-                        awaited.append(node.expect(events.ticket, tap.link.id))
+                        awaited.append(node.answers.expect(events.ticket, tap.link.id))
                     if not (tap.send(data, size) or self._send_later(tap, data, size)) and events.ticket:
-                        node.settle(awaited[-1], tap.seconds is None and not tap.link.is_down)
+                        node.answers.settle(awaited[-1], tap.seconds is None and not tap.link.is_down)
         finally:
             route.position = route.count[0]
         if events.ticket:
-            for sink in self._unserved(events.channel):
-                awaited.append(node.expect(events.ticket, sink))
-                node.settle(awaited[-1], False)
+            for sink in unserved:
+                awaited.append(node.answers.expect(events.ticket, sink))
+                node.answers.settle(awaited[-1], False)
 
     def _send_later(self, tap: Tap, data: bytes, size: int) -> bool:
         deadline = time.monotonic() + (tap.seconds or 0)
@@ -189,52 +193,72 @@ class Outlet:
                 rung, self._rung = self._bell[0], None  # other threads wait for this one
                 self._node.note_alert()
                 self._heard.clear()
-                self._node.ping(self._ask(self._node.listed("sink")))  # also one whose old wish has just come
+                links = self._node.guard.attempt(
+                    lambda: self._ask(is_all=True)
+                )  # also one whose old wish has just come
+                self._node.ping(links or ())
                 self._node.epoch += 1
                 self._rung = rung
 
     def survey(self) -> list[Link]:
-        return self._ask(set(self._node.listed("sink")) - self._heard)
+        return self._ask(is_all=False)
 
-    def _ask(self, sinks: Iterable[str]) -> list[Link]:
+    def _ask(self, *, is_all: bool) -> list[Link]:
+        """Ask the sinks in the directory what they want: all, or those that have not said it."""
         node, links = self._node, []
         unheard: dict[str, frozenset[int] | None] = {}
-        for sink in sinks:
+        listed = node.peers.listed("sink")
+        for sink in listed if is_all else set(listed) - self._heard:
             node.directory.share_counts(node.id, sink)
-            if (link := node.link(sink)) is not None:
-                self.meet(link)
+            if (link := node.peers.link(sink)) is not None:
+                self.resume(link)
                 links.append(link)
-            if link is not None or not node.directory.is_forgotten(sink):
+            if node.peers.may_live(sink):
                 unheard[sink] = node.directory.channels_of(sink)
         with self._lock:
-            self._missed = {sink: until for sink, until in self._missed.items() if until > time.monotonic()}
-            unheard = {sink: own for sink, own in self._unheard.items() if sink in self._missed} | unheard
+            # A sink that is out of reach counts even without an entry, which a peer may have removed by mistake.
+            unheard = {sink: own for sink, own in self._unheard.items() if self._is_missed(sink)} | unheard
             unheard = {sink: own for sink, own in unheard.items() if sink not in self._heard}
             if unheard != self._unheard:
                 self._unheard = unheard
                 node.epoch += 1
         return links
 
-    def meet(self, link: Link) -> None:
+    def _is_missed(self, sink: str) -> bool:
+        return self._node.peers.state(sink) is State.UNREACHABLE
+
+    def resume(self, link: Link) -> None:
         link.tell(Hello(not any(route.position for route in list(self._routes.values()))))
 
     def receive(self, process: str, message: Message) -> None:
         match message:
             case Grant(channel, limit) if (tap := self._taps.get(process, {}).get(channel)) is not None:
                 tap.limit = limit
-            case Want(serial, channels, is_all, limits) if (link := self._node.link(process)) is not None:
-                with self._lock:
-                    taps = self._taps.setdefault(process, {})
-                    for channel, seconds in ((dict.fromkeys(taps) if is_all else {}) | channels).items():
-                        tap = taps.setdefault(channel, Tap(link))
-                        tap.limit, tap.told = limits.get(channel, math.inf), -1
-                        self._switch(channel, tap, None if seconds is None else seconds + _SLACK)
-                    if is_all:
-                        self._heard.add(process)
-                        self._unheard.pop(process, None)
-                    self._node.epoch += 1
-                wanted = (channel for channel, seconds in channels.items() if seconds is not None)
-                link.tell(Starts(serial, {channel: self.count(channel) for channel in wanted}))
+            case Want():
+                self._take_wish(process, message)
+
+    def _take_wish(self, process: str, want: Want) -> None:
+        node = self._node
+        link = node.peers.link(process)
+        wanted = {channel for channel, seconds in want.channels.items() if seconds is not None}
+        with self._lock:
+            # Without the space, this source can dial no new sink and read no new code. The sink then gets no start,
+            # which is a gap, and `sync` misses it until the next survey.
+            unknown = wanted - self._routes.keys() if node.guard.is_out else set()
+            if unknown or (node.guard.is_out and wanted and link is None):
+                self._unheard[process] = None
+            if link is None or not node.peers.has_link(link):
+                return
+            taps = self._taps.setdefault(process, {})
+            for channel, seconds in ((dict.fromkeys(taps) if want.is_all else {}) | want.channels).items():
+                tap = taps.setdefault(channel, Tap(link))
+                tap.limit, tap.told = want.limits.get(channel, math.inf), -1
+                self._switch(channel, tap, None if seconds is None else seconds + _SLACK)
+            if want.is_all and not unknown:
+                self._heard.add(process)
+                self._unheard.pop(process, None)
+            node.epoch += 1
+        link.tell(Starts(want.serial, {channel: self.count(channel) for channel in wanted - unknown}))
 
     def _switch(self, channel: int, tap: Tap, seconds: float | None) -> None:
         route, tap.seconds = self.route(channel), seconds
@@ -248,8 +272,8 @@ class Outlet:
             wanted = self._unheard.pop(
                 process, frozenset(channel for channel in taps if taps[channel].seconds is not None)
             )
-            if reason and (process in self._missed or any(not tap.link.is_local for tap in taps.values())):
-                self._missed[process], self._unheard[process] = time.monotonic() + 3 * SURVEY, wanted
+            if self._is_missed(process):
+                self._unheard[process] = wanted
             for channel, tap in taps.items():
                 self._switch(channel, tap, None)
             self._node.epoch += 1

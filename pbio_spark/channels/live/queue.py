@@ -20,8 +20,9 @@ from pbio_spark.channels.live.deliveries import BadEvent
 from pbio_spark.channels.live.flow_control import FlowControl
 from pbio_spark.channels.live.gaps import Gap, GapReporter
 from pbio_spark.channels.live.inlet import UNKNOWN, Inlet, Receipt
+from pbio_spark.channels.live.liveness import PATIENCE
 from pbio_spark.channels.live.messages import OVERHEAD, Events, Refusal
-from pbio_spark.channels.live.node import PATIENCE, LiveNode
+from pbio_spark.channels.live.node import LiveNode
 from pbio_spark.channels.presence.watch import PRESENCE
 from pbio_spark.channels.subscribe.consumer import Consumer
 
@@ -91,6 +92,10 @@ class MessageQueue:
         self._ends: dict[str, int] | None = None
         self._marks: dict[str, Arrival] = {}
         """The last arrival of each source, if that is without events."""
+        self._vanished: set[str] = set()
+        """The sources of which nothing has come since a gap of unknown size."""
+        self._unsized: set[str] = set()
+        """The sources without a start, for which the reader has had such a gap."""
         self._loss = ""
         """What a source has given as the reason of the next gap."""
 
@@ -112,6 +117,8 @@ class MessageQueue:
             flow.wait_for_room(self._is_ending)
         size = len(events.items) + OVERHEAD
         with self._lock:
+            if self._vanished:
+                self._vanished.discard(source)
             is_taken = events.count and (flow.size < flow.capacity or flow.is_patient) and not self.is_closed
             if is_taken:
                 arrival = Arrival(source, events, receipt, size)
@@ -144,8 +151,10 @@ class MessageQueue:
 
     def lose(self, source: str, reason: str) -> None:
         with self._lock:
-            self._marks.pop(source, None)
-            self.arrivals.append(Arrival(source, None, reason=reason))
+            if source not in self._vanished:
+                self._vanished.add(source)
+                self._marks.pop(source, None)
+                self.arrivals.append(Arrival(source, None, reason=reason))
 
     def refused(self, refusal: Refusal) -> None:
         if refusal.status == LOST:
@@ -154,12 +163,15 @@ class MessageQueue:
             self._consumer.refusals.tell(refusal.source, refusal.status, refusal.reason)
 
     def tick(self) -> None:
-        """Hold no source back for too long, and keep `vacuum` from taking the code for that of a dead subscriber."""
+        """Hold no source back for too long."""
         with self._lock:
             debtors = list(self.flow.debts)
             self.flow.forgive_if_overdue()
         for source in debtors:
             self._inlet.grant(source, self._channel.id, is_prompt=True)
+
+    def renew_presence(self) -> None:
+        """Keep `vacuum` from taking the code for that of a dead subscriber."""
         if self._channel.is_temporary and time.monotonic() - self._stayed > PRESENCE.total_seconds() / 60:
             self._stayed = time.monotonic()
             self._consumer.renew_presence()
@@ -191,11 +203,15 @@ class MessageQueue:
         """Move past the first arrival, or only past the gap before its events. Returns the size of that gap."""
         source, events = first.source, first.events
         missed = None
-        if events is not None:
+        if events is None:
+            if self.starts.get(source) == UNKNOWN:
+                self._unsized.add(source)
+        else:
             start = self.starts.get(source, 0)
             if start == UNKNOWN:
-                self.starts[source] = events.number
-                return None
+                self.starts[source] = start = events.number
+                if source not in self._unsized:
+                    return None
             missed = events.number - start
             if missed > 0:
                 self.starts[source] = events.number
@@ -222,7 +238,7 @@ class MessageQueue:
     def expel(self, arrival: Arrival, error: PbioError) -> None:
         """End the link of a source whose records are malformed; its events are a gap."""
         assert arrival.events is not None
-        self._node.expel(arrival.source, reason := f"its records are malformed: {error.reason}")
+        self._node.peers.expel(arrival.source, reason := f"its records are malformed: {error.reason}")
         self.report(Gap(arrival.source, arrival.events.count, reason))
 
     # The end

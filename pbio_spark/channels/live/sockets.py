@@ -1,7 +1,10 @@
 """ZeroMQ sockets: a process receives everything through one `Receiver`, and sends to each peer through a `Link`.
 
 ZeroMQ's heartbeats stay off: libzmq aborts when one waits behind a full queue and its connection ends. A local peer
-that dies closes its sockets, and for TCP the system keeps watch.
+that dies closes its sockets, and for TCP the system keeps watch, by keep-alives at both ends of every connection.
+
+The connection for events has no `TCP_MAXRT`: Linux would also end it when a suspended subscriber's buffers are full,
+and the events in them would be lost. `Link.look` asks the system instead whether data goes unacknowledged.
 """
 
 from __future__ import annotations
@@ -18,12 +21,11 @@ from zmq.auth.thread import ThreadAuthenticator
 from zmq.utils.monitor import recv_monitor_message
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.channels.live.descriptors import seconds_unacknowledged
 from pbio_spark.channels.live.directory import CODE, Entry
+from pbio_spark.channels.live.liveness import PATIENCE, SILENCE
 from pbio_spark.channels.live.messages import LARGEST_MESSAGE, PACED, Message, encode
-from pbio_spark.channels.live.tcp import Keys
-
-SILENCE = 10.0
-"""After how many seconds without a sign of life a connection counts as broken."""
+from pbio_spark.channels.live.tcp import Keys, split_endpoint
 
 _QUEUED = 128
 """How many messages ZeroMQ holds for a connection at its end, and at its start if no grants limit the bytes."""
@@ -31,22 +33,31 @@ _QUEUED_GRANTED = 1 << 18
 _NOW, _IN, _MORE = int(zmq.NOBLOCK), int(zmq.POLLIN), zmq.RCVMORE
 _send: Any = zmq.backend.Socket.send
 """Without the checks of `zmq.Socket.send`, which double its time."""
+_MADE = int(zmq.EVENT_HANDSHAKE_SUCCEEDED)
 _REFUSED = zmq.EVENT_HANDSHAKE_FAILED_AUTH | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
-_WATCHED = zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED | zmq.EVENT_CLOSED | _REFUSED
+_WATCHED = zmq.EVENT_CONNECTED | _MADE | zmq.EVENT_DISCONNECTED | zmq.EVENT_CLOSED | _REFUSED
+
+
+def _keep_alive(socket: zmq.Socket[bytes]) -> None:
+    """Keep idle TCP connections known to firewalls, and end them after `SILENCE` without an answer."""
+    socket.tcp_keepalive = 1
+    socket.tcp_keepalive_idle = socket.tcp_keepalive_intvl = max(int(SILENCE / 5), 1)
+    socket.tcp_keepalive_cnt = 4
 
 
 class Receiver:
     """One thread at a time may call `receive`. Raises PBIO_LIVE.
 
     Attributes:
-        tcp: its address for other machines.
+        tcp: where it listens for other machines.
     """
 
     def __init__(self, path: str, endpoint: str | None, keys: Keys | None) -> None:
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         self.context.set(zmq.MAX_SOCKETS, self.context.get(zmq.SOCKET_LIMIT))
         self.tcp: str | None = None
-        self._keys, self._guard, self._patience = keys, None, -1.0
+        self._local = f"ipc://{path}"
+        self.keys, self._guard, self._patience = keys, None, -1.0
         self._socket = made = self.context.socket(zmq.ROUTER)
         made.linger, made.rcvhwm, made.maxmsgsize, made.router_handover = 0, _QUEUED, LARGEST_MESSAGE, 1
         self._recv, self._get = made.recv, made.get  # the attributes of a socket are slow to find
@@ -55,13 +66,14 @@ class Receiver:
         self._bell.linger, self._bell.sndhwm, self._bell.routing_id = 0, 1, b"b"
         self._bell.connect("inproc://bell")
         try:
-            made.bind(f"ipc://{path}")
+            made.bind(self._local)
             if keys is not None and endpoint is not None:
                 self._guard = ThreadAuthenticator(self.context)
                 self._guard.start()
                 self._guard.configure_curve_callback(credentials_provider=self)
                 made.curve_server, made.curve_publickey, made.curve_secretkey = True, keys.public, keys.secret
                 made.ipv6 = "[" in endpoint
+                _keep_alive(made)
                 made.bind(endpoint)
                 self.tcp = made.get_string(zmq.LAST_ENDPOINT)
         except zmq.ZMQError as error:
@@ -71,7 +83,16 @@ class Receiver:
 
     def callback(self, domain: str, key: bytes) -> bool:
         """Whether a peer with a public key may connect; ZeroMQ's authenticator asks."""
-        return self._keys is not None and key in self._keys.trusted
+        return self.keys is not None and key in self.keys.trusted
+
+    def address_for_peers(self, advertised: str | None) -> str | None:
+        if advertised is None or self.tcp is None:
+            return self.tcp
+        return advertised.replace("*", split_endpoint(self.tcp)[1])
+
+    def listens_at(self, endpoint: str) -> bool:
+        port = split_endpoint(endpoint)[1]
+        return endpoint == self._local or self.tcp in (endpoint, f"tcp://0.0.0.0:{port}", f"tcp://[::]:{port}")
 
     def receive(self, seconds: float) -> tuple[str, bytes | None] | None:
         """The ID of a process and its message, which is None if it has several frames; None if nothing comes in time.
@@ -114,49 +135,94 @@ class Receiver:
         self.context.destroy()  # also the socket of a link that Ctrl-C has left half made
 
 
+class _Monitor:
+    """What ZeroMQ reports of the connection of one socket.
+
+    Attributes:
+        last: the last event that has made or ended the connection, or an attempt at it; 0 before the first.
+        descriptor: of the connection.
+    """
+
+    def __init__(self, watched: zmq.Socket[bytes]) -> None:
+        self._watched = watched
+        self._socket = watched.get_monitor_socket(_WATCHED, f"inproc://monitor {id(self)} {time.time_ns()}")
+        self.last = self.descriptor = 0
+
+    def read(self) -> int:
+        """The events since the last call, as a mask."""
+        events = 0
+        while int(self._socket.get(zmq.EVENTS)) & _IN:
+            report = recv_monitor_message(self._socket)
+            if report["event"] == zmq.EVENT_CONNECTED:
+                self.descriptor = int(report["value"])
+            else:
+                self.last = int(report["event"])
+                events |= self.last
+        return events
+
+    def close(self) -> None:
+        self._watched.disable_monitor()
+        self._socket.close(0)
+
+
 class Link:
     """The way to one peer. All channels share one connection; answers have another, so that they pass a full one.
 
     Attributes:
         id: of the peer.
-        is_down: whether the connection has broken, and is not yet made again.
-        is_gone: whether nothing listens there any more.
+        slot: tells apart the links to one address, as to a dead process and to its successor on the same port. The
+            listener would let connections of the same name replace each other without end.
+        is_up: whether the connections stand.
+        is_down: whether one has broken or failed, and is not yet made again. A new link is neither up nor down.
+        has_failed: whether the last attempt to connect has failed, or events go unacknowledged.
         is_refused: whether the peer does not trust this process.
-        is_silent: whether it has not answered the last time, so that nobody waits for it.
         is_local: whether the peer is on this machine.
         is_paced: whether the peer knows grants.
-        has_spoken: whether a message of the peer has come.
         sending: the lock for `send`.
     """
 
     def __init__(
-        self, listener: Receiver, own: str, peer: str, address: str, entry: Entry, keys: tuple[Keys, bytes] | None
+        self,
+        listener: Receiver,
+        own: str,
+        peer: str,
+        address: str,
+        entry: Entry,
+        keys: tuple[Keys, bytes] | None,
+        slot: int = 0,
     ) -> None:
         """`keys` are those of this process and the public one of the peer, for TCP. Raises ZMQError."""
         self.id, self.address, self.is_local, self.is_paced = peer, address, keys is None, entry.protocol >= PACED
-        self.is_down = self.is_gone = self.is_refused = self.is_silent = self.has_spoken = False
+        self.slot = slot
+        self.is_up = self.is_down = self.has_failed = self.is_refused = self._has_broken = self._is_stalled = False
         self._context, self._own, self._keys = listener.context, own, keys
         self._asking, self.sending = threading.Lock(), threading.Lock()
         self._events: zmq.Socket[bytes] | None = None
-        self._control = control = self._socket("c", _QUEUED_GRANTED)
-        control.tcp_keepalive, control.tcp_maxrt = 1, int(SILENCE * 1000)
-        control.tcp_keepalive_idle = control.tcp_keepalive_intvl = max(int(SILENCE / 5), 1)
-        control.tcp_keepalive_cnt = 4
-        try:
-            self._monitor = self._control.get_monitor_socket(_WATCHED, f"inproc://monitor {id(self)} {time.time_ns()}")
-            self._control.connect(address)
-        except zmq.ZMQError:
-            self._control.close()
-            raise
+        self._monitors: list[_Monitor] = []
+        self._control = self._open(is_control=True)
 
-    def _socket(self, kind: str, most: int) -> zmq.Socket[bytes]:
-        made = self._context.socket(zmq.DEALER)
-        made.linger, made.sndhwm, made.rcvhwm, made.maxmsgsize = 0, most, 1, 1 << 10
-        made.routing_id, made.connect_timeout = (self._own + kind).encode(), int(SILENCE * 500)
+    def _open(self, *, is_control: bool) -> zmq.Socket[bytes]:
+        socket = self._context.socket(zmq.DEALER)
+        socket.linger, socket.rcvhwm, socket.maxmsgsize = 0, 1, 1 << 10
+        socket.sndhwm = _QUEUED_GRANTED if is_control or self.is_paced else _QUEUED
+        suffix = (ord("c" if is_control else "e") + 4 * self.slot) % 256  # every release ignores the last byte
+        socket.routing_id = self._own.encode() + bytes([suffix])
+        socket.handshake_ivl = 0  # a suspended peer shakes hands when it resumes
         if self._keys is not None:
-            own, made.curve_serverkey = self._keys
-            made.curve_publickey, made.curve_secretkey, made.ipv6 = own.public, own.secret, "[" in self.address
-        return made
+            own, socket.curve_serverkey = self._keys
+            socket.curve_publickey, socket.curve_secretkey, socket.ipv6 = own.public, own.secret, "[" in self.address
+            socket.connect_timeout = int(PATIENCE * 1000)
+            socket.reconnect_ivl_max = 1000
+            socket.tcp_maxrt = int(SILENCE * 1000) if is_control else 0
+            _keep_alive(socket)
+        try:
+            monitors = [_Monitor(socket)] if is_control or not self.is_local else []
+            socket.connect(self.address)
+        except zmq.ZMQError:
+            socket.close()
+            raise
+        self._monitors += monitors
+        return socket
 
     def tell(self, message: Message) -> None:
         """Send a message other than events; never waits."""
@@ -173,33 +239,41 @@ class Link:
     def _connect(self) -> zmq.Socket[bytes]:
         if self._control.closed:
             raise zmq.ZMQError(zmq.ENOTSOCK)
-        socket = self._socket("e", _QUEUED_GRANTED if self.is_paced else _QUEUED)
-        socket.connect(self.address)
-        self._events = socket
-        return socket
+        self._events = self._open(is_control=False)
+        return self._events
 
     @property
     def has_events(self) -> bool:
         """Whether events have been sent."""
         return self._events is not None
 
-    def look(self) -> bool:
-        """Note what has happened to the connection; returns whether it has been made again."""
-        was_down = self.is_down
+    def look(self) -> None:
+        """Note what has happened to the connections."""
         with self._asking:
-            while not self._monitor.closed and int(self._monitor.get(zmq.EVENTS)) & _IN:
-                event = recv_monitor_message(self._monitor)["event"]
-                self.is_down = event != zmq.EVENT_HANDSHAKE_SUCCEEDED
-                self.is_gone = self.is_down and (self.is_gone or event == zmq.EVENT_CLOSED)
-                self.is_refused = self.is_refused or bool(event & _REFUSED)
-                was_down = was_down or self.is_down
-        return was_down and not self.is_down
+            if self._control.closed:
+                return
+            for monitor in self._monitors:
+                if events := monitor.read():
+                    self._has_broken |= bool(events & zmq.EVENT_DISCONNECTED)
+                    self.is_refused |= bool(events & _REFUSED)
+            if not self.is_local and self._events is not None and self._monitors[-1].last == _MADE:
+                self._is_stalled |= seconds_unacknowledged(self._monitors[-1].descriptor) > SILENCE
+            last = [monitor.last for monitor in self._monitors]
+            self.has_failed = self._is_stalled or zmq.EVENT_CLOSED in last
+            self.is_down = self._is_stalled or not {0, _MADE}.issuperset(last)
+            self.is_up = last[0] == _MADE and not self.is_down
+
+    def take_break(self) -> bool:
+        """Whether `look` has seen a connection end since the last call."""
+        with self._asking:
+            has_broken, self._has_broken = self._has_broken, False
+        return has_broken
 
     def close(self, linger: float = 0) -> None:
         """Messages that wait have `linger` seconds to leave."""
-        self.is_down = True
         with self.sending, self._asking:
-            if not self._control.closed:
-                self._control.disable_monitor()
-            for socket in filter(None, (self._monitor, self._control, self._events)):
+            self.is_up, self.is_down = False, True
+            while self._monitors:
+                self._monitors.pop().close()
+            for socket in filter(None, (self._control, self._events)):
                 socket.close(int(linger * 1000))

@@ -34,6 +34,7 @@ from pbio_spark.channels.derive.ordered import Arrived, dequeue_in_order, derive
 from pbio_spark.channels.derive.services import ServiceCalls
 from pbio_spark.channels.derive.single import Fork, SingleStep, plan_fork
 from pbio_spark.channels.derive.timer import Period, PeriodTimer
+from pbio_spark.channels.live.answers import Awaited
 from pbio_spark.channels.live.backlog import MOST_BYTES, SourceBacklog
 from pbio_spark.channels.live.given import GivenFormat
 from pbio_spark.channels.live.inlet import Inlet, Recipient, announce
@@ -45,7 +46,7 @@ from pbio_spark.channels.live.messages import (
     check_size,
     prepared_to_messages,
 )
-from pbio_spark.channels.live.node import Awaited, LiveNode, node_of
+from pbio_spark.channels.live.node import LiveNode, node_of
 from pbio_spark.channels.live.outlet import Outlet, Route
 from pbio_spark.channels.live.tcp import LiveTcp
 from pbio_spark.channels.log.derived import ACCEPTED, Derived
@@ -132,6 +133,9 @@ class LiveSource:
     def _reset(self) -> None:
         """A forked child is a new source."""
         self._flows: dict[int, _Flow] = {}
+        self._known = State(self._space)
+        """The channels as they were last read. A request in an outage may hold the lock of the log for long."""
+        self._planning = threading.RLock()
         self._derived, self._control = Derived(), 0
         self._code: dict[int, tuple[object, object]] = {}
         """By ordered channel, its code and what that keeps."""
@@ -142,9 +146,9 @@ class LiveSource:
         """By derived channel, with the channel that it is derived from in the end; none stays empty."""
         self._is_pumping, self._pumping = False, threading.Lock()
 
-    def catch_up(self, info: ChannelInfo) -> None:
-        """Read the log, if another program has announced a change to channels. Raises PBIO_UNKNOWN_CHANNEL."""
-        self._flow(info)
+    def catch_up(self, info: ChannelInfo) -> ChannelInfo:
+        """A channel after all the changes that other programs have announced. Raises PBIO_UNKNOWN_CHANNEL."""
+        return self._flow(info).info
 
     def submit(
         self,
@@ -231,12 +235,12 @@ class LiveSource:
     def _send(self, route: Route, events: Events, sending: _Sending) -> None:
         node = self._node
         if sending.is_sync:
-            events.ticket = node.ticket()
+            events.ticket = node.answers.ticket()
         self._outlet.send(route, events, sending.awaited)
         inlet = node.parts.get("sink")
         if type(inlet) is Inlet and events.channel in inlet.sinks:
             if sending.is_sync:
-                sending.awaited.append(node.expect(events.ticket, node.id))
+                sending.awaited.append(node.answers.expect(events.ticket, node.id))
             sending.local += inlet.deliver(node.id, events)
 
     def _finish(self, sending: _Sending, seconds: float | None) -> None:
@@ -246,7 +250,7 @@ class LiveSource:
                 announce(self._folder, self._space, self._tcp)
         for sink in sending.local:
             sink.call_handlers()
-        if seconds is not None and (late := self._node.collect(sending.awaited, seconds)):
+        if seconds is not None and (late := self._node.answers.collect(sending.awaited, seconds)):
             error = NotDeliveredError(
                 "PBIO_NOT_DELIVERED",
                 f"the events are sent, but subscribers in the processes {', '.join(sorted(late)[:10])} have lost them, "
@@ -477,9 +481,7 @@ class LiveSource:
                         inlet.receive(self._node.id, refusal)
 
     def _run_periods(self, due: list[Period]) -> None:
-        with self._history.lock:
-            channels = self._history.state.channels
-            roots = [_root(channels, period[0]) for period in due]
+        roots = [_root(self._known.channels, period[0]) for period in due]
         for root, period in zip(roots, due, strict=True):
             if root is not None and (flow := self._flow(root)).state is not None and period[0] in flow.state.channels:
                 with flow.route.lock:
@@ -499,18 +501,29 @@ class LiveSource:
         if self._node.is_closed:  # as in a forked process
             self._join()
         self._outlet.catch_up()
-        with self._history.lock:
-            if self._epoch != (epoch := self._node.epoch):
-                self._forget_dropped(look(self._history, self._folder, self._space))
+        with self._planning:
+            epoch = self._node.epoch
+            if self._epoch != epoch or info.id not in self._known.channels:
+                known = self._node.guard.attempt(self._read_log)
+                if known is None:  # go on with what is known, if that is enough
+                    known = self._known if info.id in self._known.channels else self._read_log()
+                self._forget_dropped(known)
+                self._known = known
+            if self._epoch != epoch:
                 self._flows, self._refusals, self._epoch = {}, set(), epoch
-            now = self._history.state.named(info, self._folder.root)
-            flow = self._flows[info.id] = self._make_flow(now, self._history.state)
+            now = self._known.named(info, self._folder.root)
+            flow = self._flows[info.id] = self._make_flow(now, self._known)
         return flow
+
+    def _read_log(self) -> State:
+        with self._history.lock:
+            state = look(self._history, self._folder, self._space)
+            return self._known if state.version == self._known.version else state.copy_channels()
 
     def _sure_flow(self, info: ChannelInfo) -> _Flow:
         """For `sync`, which must know even of a subscriber that could not tell this source."""
         self._flow(info)
-        self._node.ping(self._outlet.survey())
+        self._node.ping(self._node.guard.attempt(self._outlet.survey) or ())
         return self._flow(info)
 
     def _forget_dropped(self, state: State) -> None:

@@ -113,6 +113,7 @@ class LiveSubscription(EagerSubscription):
 
     def tick(self) -> None:
         self._feed.queue.tick()
+        self._feed.queue.renew_presence()
 
 
 def live_options(

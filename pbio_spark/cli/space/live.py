@@ -28,6 +28,9 @@ class TcpOptions:
     port: Annotated[int, typer.Option(metavar="N", help="The port for --tcp; 0 takes a free one.")] = 0
     secret: Annotated[str | None, typer.Option("--key", metavar="FILE", help="The secret key for --tcp.")] = None
     trusted: Annotated[str | None, typer.Option(metavar="FOLDER", help="Public keys of others, for --tcp.")] = None
+    advertised: Annotated[
+        str | None, typer.Option(metavar="HOST:PORT", help="What others dial instead, such as a published port.")
+    ] = None
 
     def tcp(self) -> LiveTcp | None:
         """Raises BadParameter."""
@@ -37,7 +40,7 @@ class TcpOptions:
             return None
         if self.host is None or self.secret is None:
             raise typer.BadParameter("other machines need both --tcp and --key; `pbio space key` makes a key")
-        return LiveTcp(self.host, self.secret, self.trusted, self.port)
+        return LiveTcp(self.host, self.secret, self.trusted, self.port, self.advertised)
 
 
 @takes(TcpOptions)

@@ -143,8 +143,8 @@ def test_a_killed_subscriber_costs_the_others_nothing(space, live, peer, runtime
 def test_a_process_that_only_sets_parameters_is_answered(space, live, peer):
     high = space.derive_channel("high", live, filter="{ return input.n > param.least; }", parameters={"least": 0})
     operator = peer()
-    operator("late = []; collect = node.LiveNode.collect")
-    operator("node.LiveNode.collect = lambda *a: late.extend(found := collect(*a)) or found")
+    operator("late = []; collect = node.Answers.collect")
+    operator("node.Answers.collect = lambda *a: late.extend(found := collect(*a)) or found")
     with high.subscribe() as mine:
         live.submit(sample(1))
         assert operator("space.set_parameters('high', {'least': 2}) and late") == []
@@ -362,7 +362,7 @@ def test_sync_misses_a_subscriber_that_is_cut_off_but_not_one_that_has_died(spac
         peer(opening(f"10.99.0.{n}", key), ("ip", "netns", "exec", name), PBIO_RUNTIME_DIR=f"{runtime}{n}")
         for n, name in enumerate(names, 1)
     )
-    source("from pbio_spark.channels.live import outlet, sockets; sockets.SILENCE = 2.0; outlet.SURVEY = 0")
+    source("from pbio_spark.channels.live import liveness, sockets; sockets.SILENCE = 2.0; liveness.GRACE = 0")
     sink("node.SURVEY = 1e9; mine = live.subscribe(id, max_wait=0)")  # it cannot enter the directory again
     source("live.submit(sample(0)); node.PATIENCE = 0.1")
     cable("down")
@@ -407,7 +407,7 @@ import time
 from pbio_spark.channels.live.outlet import Outlet
 def delay(method, seconds):
     return lambda *arguments: time.sleep(seconds) or method(*arguments)
-Outlet.receive, node.LiveNode.listed = delay(Outlet.receive, 0.5), delay(node.LiveNode.listed, 0.6)
+Outlet.receive, node.Peers.listed = delay(Outlet.receive, 0.5), delay(node.Peers.listed, 0.6)
 """
 """The sink's first message, which wants nothing yet, arrives while the source lists the sinks."""
 
@@ -465,8 +465,9 @@ def test_a_recording_stores_the_events_that_are_on_their_way_when_it_is_closed(s
 
 def test_a_subscriber_without_descriptors_refuses_a_source_and_counts_its_events(live, peer):
     sink = peer()
-    sink("mine = live.subscribe(fail_on_loss=False); node.count_spare = lambda: 0")
-    sink("while not mine._feed._node._entry.is_full: pass")
+    sink("mine = live.subscribe(fail_on_loss=False)")
+    sink("from pbio_spark.channels.live import peers; peers.count_spare = lambda: 0")
+    sink("while not mine._feed._node.directory.entry.is_full: pass")
     for n in range(5):
         live.submit(sample(n))
     sink(ACCOUNT.format(5))
@@ -509,7 +510,7 @@ def test_a_source_that_ends_while_a_subscriber_meets_it_is_no_gap(live, peer, mo
 
     def late(inlet, link):
         source.end()
-        until(lambda: not inlet._node.has_link(link))
+        until(lambda: not inlet._node.peers.has_link(link))
         meet(inlet, link)
 
     monkeypatch.setattr(Inlet, "meet", late)

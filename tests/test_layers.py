@@ -211,7 +211,7 @@ def test_importing_is_light(module: str) -> None:
 @pytest.mark.parametrize("module", ["pyspark_pbio", "pyspark_bp5"])
 def test_what_spark_imports_to_find_us_is_light(module: str) -> None:
     """Spark starts a process that does so for every load."""
-    assert (HEAVY - {"pyspark"}) & loaded_by(module) == set()
+    assert {*HEAVY, "ecode.typed"} & loaded_by(module) <= {"pyspark"}
 
 
 def test_a_scan_and_a_write_of_files_load_only_the_core_and_no_compiler_of_ecode(tmp_path):
@@ -224,7 +224,19 @@ print(*sys.modules)
     loaded = subprocess.check_output([sys.executable, "-c", job], cwd=tmp_path, text=True).split()
     parts = {module.split(".")[1] for module in loaded if module.startswith("pbio_spark.")}
     assert parts == {"base", "storage", "formats", "wire", "engine", "tables"}
-    assert {"lark", "ecode.typed_to_numba"}.isdisjoint(loaded)
+    assert {"lark", "ecode.typed_to_numba", "fsspec", "networkx"}.isdisjoint(loaded)
+
+
+def test_evolving_common_units_and_writing_load_no_library_that_they_do_not_need(tmp_path):
+    job = """
+import sys, pbio_spark as pbio
+old, new = ({"r": {"t": {"type": "float64", "units": unit}}} for unit in ("degF", "degC"))
+with pbio.open_writer("rows.ffs", pbio.evolve(old, new, changes={})) as writer:
+    writer.write({"t": 20.0})
+print(*sys.modules)
+"""
+    loaded = subprocess.check_output([sys.executable, "-c", job], cwd=tmp_path, text=True).split()
+    assert {"pint", "networkx", "fsspec", "pandas", "numba", "pbio_spark.engine.reading.planner"} & {*loaded} == set()
 
 
 @pytest.mark.parametrize(("old", "new"), [*MOVED.items(), ("source.datasource", "spark.datasource")])

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
-from ecode.typed import Structs, ValueType
 from ecode.types import Array, Basic, Kind, Pointer, Ref, Struct, static_count
+
+if TYPE_CHECKING:
+    from ecode.typed import Structs, ValueType
 
 # Larger than any type that a program may use; sums of absurd extents stay finite.
 TOO_LARGE = 1 << 62

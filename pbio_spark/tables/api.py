@@ -30,7 +30,6 @@ from pbio_spark.storage.settings import with_options
 from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS, Scan, Table
 from pbio_spark.tables.column_notes import UntaggedTable
 from pbio_spark.tables.files.indexing import paths_to_formats
-from pbio_spark.tables.files.table import FileTable
 from pbio_spark.tables.options.from_python import options_of, options_to_strings
 from pbio_spark.tables.options.options import Options, Scope
 from pbio_spark.tables.options.parse import locations_of
@@ -102,6 +101,8 @@ def read_batches(
 
 def open_table(paths: Sequence[str], options: Options) -> Table:
     """The channels that options name, or else the files at the paths. Nothing is read yet."""
+    from pbio_spark.tables.files.table import FileTable  # which writes do not need
+
     make_table = load_plugin("ChannelTable") if options.reads_channels else FileTable
     table: Table = make_table(paths, options)
     if options.column_notes == "all":

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
@@ -20,7 +21,6 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.names import is_mentioned, renamed
 from pbio_spark.engine.reading.plan import CORRUPT_TYPE
-from pbio_spark.engine.reading.planner import ReadPlanner
 from pbio_spark.engine.reading.planning.own_transforms import list_linked_names
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.engine.reading.version_names import is_end
@@ -37,6 +37,10 @@ from pbio_spark.formats.versioning.varying import list_varying
 from pbio_spark.tables.options.options import Options, declared_formats
 from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
 from pbio_spark.wire.indexes.sidecar import FileIndex
+
+if TYPE_CHECKING:
+    from pbio_spark.engine.reading.catalogue import Catalogue
+    from pbio_spark.engine.reading.planner import ReadPlanner
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -152,8 +156,7 @@ def infer_schema(
             hint="check the path, and set recursiveFileLookup=true for files in subfolders; "
             "or name the columns with .schema(...)",
         )
-    request = ReadRequest(reader_types=options.reader_format, transforms=options.transforms)
-    planner = ReadPlanner(request, options_to_catalogue(options, (*described, *formats)))
+    planner = _make_planner(options, options_to_catalogue(options, (*described, *formats)))
     mentions = f"{' '.join(options.columns)} {options.predicate} {options.field_aliases}"
     is_needed = partial(is_mentioned, mentions) if options.columns else None
     union = planner.find_table_type(
@@ -164,6 +167,13 @@ def infer_schema(
     if not options.reader_format and any(form.record != formats[0].record for form in formats):
         union = _without_defaults(union)
     return renamed(record_to_arrow(union, presentation_of(options)), options.field_aliases)
+
+
+def _make_planner(options: Options, catalogue: Catalogue) -> ReadPlanner:
+    from pbio_spark.engine.reading.planner import ReadPlanner  # which tasks and most writes do not need
+
+    request = ReadRequest(reader_types=options.reader_format, transforms=options.transforms)
+    return ReadPlanner(request, catalogue)
 
 
 def tag_columns(
@@ -185,8 +195,7 @@ def tag_columns(
     known = KnownVersions(catalogue.with_stored() if options.reader_format else catalogue.formats)
     is_fixed = False
     if options.reader_format:
-        request = ReadRequest(reader_types=options.reader_format, transforms=options.transforms)
-        (wanted,) = ReadPlanner(request, catalogue).find_types(formats)
+        (wanted,) = _make_planner(options, catalogue).find_types(formats)
         is_fixed = _names_version(options, wanted.record.name)
         version = known.history.find_version(wanted.record)
         form = wanted.format or (None if version is None else known.formats_of(version)[0])

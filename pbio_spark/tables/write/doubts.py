@@ -8,7 +8,6 @@ from contextlib import suppress
 from morph.effects import Copy
 from morph.meanings.table import Certainty
 from morph.planning.columns import field_to_kind
-from morph.planning.planner import FormatPlanner
 from morph.planning.reader import ReaderSpec
 from morph.units import Path, record_to_fields, record_to_leaves
 from morph.versions import Version
@@ -63,6 +62,7 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> D
     known = KnownVersions((*target.described, form))
     if not known.has_steps:
         return None
+    from morph.planning.planner import FormatPlanner  # which a write without steps does not need
 
     def find_changed(paths: Sequence[Path], reader: ReaderSpec) -> Path | None:
         sources = FormatPlanner(known.history, reader).plan(form.id.hex()).plan.foreign if paths else {}

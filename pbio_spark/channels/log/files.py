@@ -170,6 +170,8 @@ class Folder:
     def modified(self, name: str) -> float:
         """When a file was written, in seconds since 1970 UTC. Raises FileNotFoundError."""
         with self._asking(name):
+            if self.is_local:
+                return os.stat(self.path(name)).st_mtime
             return FileVersion.of_info(requests_of(self._fs).head(self.path(name))).modified
 
     def now(self) -> float:

@@ -99,7 +99,10 @@ class Channel:
     @property
     def format(self) -> Format:
         """The format of the channel's current type. Raises PBIO_UNKNOWN_FORMAT if the space has lost it."""
-        return with_history(channel_format(self.info, self.space.formats), self.space.formats.get)
+        return self._format_of(self.info)
+
+    def _format_of(self, info: ChannelInfo) -> Format:
+        return with_history(channel_format(info, self.space.formats), self.space.formats.get)
 
     @property
     def status(self) -> str:
@@ -182,7 +185,7 @@ class Channel:
                     open whether they were published; it is safe to submit them again with the same producer and
                     sequence numbers.
         """
-        seconds = None
+        seconds = known = None
         if self.is_live:
             if delivery != "async" or sync_timeout is not SYNC_TIMEOUT:
                 seconds = seconds_to_wait(delivery, sync_timeout)
@@ -190,13 +193,13 @@ class Channel:
             is_sound = sequence is None or (type(sequence) is int and sequence in SEQUENCES and producer is not None)
             if is_one and is_sound and columns is _NO_COLUMNS:
                 return self.space.live.submit(self, events, producer, seconds, format, sequence, event_time)
-            info = self.space.live.catch_up(self._info)
+            known = self.space.live.catch_up(self._info)
         form = self._to_format(format, getattr(events, "schema", None))
-        rows = read_rows(events, lambda: form or self.format, self.name)
+        rows = read_rows(events, lambda: form or self._format_of(known or self.info), self.name)
         submission = Submission(self, rows, form, producer, sequence, event_time, columns)
-        if self.is_live:
+        if known is not None:
             # `_find` takes the lock of the log, which a request may hold for long while the space is out of reach.
-            find = self._find if getattr(columns, "channel", None) else lambda _: info
+            find = self._find if getattr(columns, "channel", None) else lambda _: known
             prepared = self.space.preparer.prepare_all([submission], find)
             return self.space.live.publish(self._info, prepared, seconds)
         return self.space.publish_to([submission], self._find, delivery=delivery, sync_timeout=sync_timeout)

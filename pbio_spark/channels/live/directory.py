@@ -169,10 +169,13 @@ class Directory:
             if is_due or not all(self.has_entered(self.id, role) for role in self._roles):
                 self._write(self.entry)
 
-    def leave(self) -> None:
+    def leave(self, kept: list[Role]) -> None:
+        """Write no more entries, and remove all but some."""
         with self._entering:
-            self._roles.clear()
-            self.remove(self.id, with_files=False)
+            roles, self._roles = self._roles, set()
+            for role in roles.difference(kept):
+                with suppress(PbioError):
+                    self.folder.remove(live_path(self.id, role))
 
     def _write(self, entry: Entry) -> None:
         data = json.dumps(LIVE_ENTRY.marked(structs.asdict(entry))).encode()

@@ -93,13 +93,11 @@ class _Source:
 
     Attributes:
         link: None if it cannot be reached now.
-        is_unreached: whether it has not answered since it was lost.
         credits, numbers: by channel; `numbers` are its last positions, each with the serial that has asked for it.
         counts: those that were last read while it had no link.
     """
 
     link: Link | None = None
-    is_unreached: bool = False
     credits: dict[int, _Credit] = field(default_factory=dict)
     numbers: dict[int, tuple[int, int]] = field(default_factory=dict)
     counts: dict[int, int] = field(default_factory=dict)
@@ -185,7 +183,7 @@ class Inlet:
         if (link := self._sources[process].link) is not None:
             waits = {channel: self._max_wait(channel) for channel in channels}
             limits = {channel: self._renew(process, channel) for channel in channels}
-            link.tell(Want(self._serial, waits, is_all, limits))
+            link.tell(Want(self._serial, waits, is_all, limits, process))
 
     def _links(self) -> list[Link]:
         return [source.link for source in list(self._sources.values()) if source.link is not None]
@@ -258,7 +256,6 @@ class Inlet:
             case Hello() if (link := self._node.peers.link(process)) is not None:
                 self.meet(link)
             case Starts(serial, numbers) if (source := self._sources.get(process)) is not None:
-                source.is_unreached = False
                 source.numbers |= {channel: (serial, number) for channel, number in numbers.items()}
             case Refusal(channel):
                 for sink in self.sinks.get(channel, ()):
@@ -334,7 +331,7 @@ class Inlet:
             self._directory.clear_inbox(process)
             if counts is None and reason:
                 # It may return, and later subscriptions have no start for it.
-                self._sources[process] = _Source(is_unreached=True)
+                self._sources[process] = _Source()
             for channel, sinks in self.sinks.items():
                 for sink in sinks:
                     if sink in self._starting:
@@ -343,10 +340,9 @@ class Inlet:
                         sink.put(process, Events(channel, counts.get(channel, 0)), None, reason)
                     elif reason and source.link is not None:
                         # One that was there first, and has never answered, may have been dead all along.
-                        if source.numbers or sink.starts.get(process) != UNKNOWN:
+                        has_run = source.numbers or sink.starts.get(process) != UNKNOWN
+                        if has_run:
                             sink.lose(process, reason)
-                    elif source.is_unreached and not reason:  # it has left, and could not say how far it had come
-                        sink.lose(process, UNREACHED)
 
     def tick(self) -> None:
         with self._lock:
@@ -374,6 +370,9 @@ class Inlet:
             for sink in self.sinks.get(channel, ()):
                 sink.put(process, Events(channel, count), None, _UNLINKED)
         source.counts = counts
+
+    def take_leave(self) -> bool:
+        return False
 
     def close(self) -> None:
         """Its inbox goes with the files of the process."""

@@ -52,6 +52,7 @@ NEW, UP, SILENT, BROKEN, UNREACHABLE, DEAD = State
 PATIENCE = 5.0  # for an answer, or for a connection
 SILENCE = 10.0  # without any message, or without an acknowledgement of TCP
 HEARTBEAT = 3.0  # without a message, before the peer is asked for one
+QUIET = 4.5  # without a message, after which the peer may have run out of patience with this process
 SURVEY = 5.0  # between two looks at the directory; a process with TCP renews its entry at each
 RENEWAL = 60.0  # between two renewals by other processes, and by all up to release 1.6.0
 GRACE = 6.0  # by which a renewal may be late
@@ -100,6 +101,10 @@ class Liveness:
         actions = [] if self._is_named else [Action.WARN]
         self._is_named = True
         return [*actions, Action.LOSE] if after is UNREACHABLE else actions
+
+    def is_in_touch(self, now: float) -> bool:
+        """Whether the peer is new or has just been heard, so that it cannot have subscribed unnoticed."""
+        return self.state in (NEW, UP) and now - self._entered < QUIET
 
     def take_heartbeat(self, now: float) -> bool:
         """Whether to ask the peer for a message now."""

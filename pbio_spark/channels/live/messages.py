@@ -105,12 +105,14 @@ class Want(_Message, tag=3):
         serial: grows with each wish of the sink.
         is_all: whether it wants no other channels.
         limits: by channel, as in `Grant`; without one, the source sends until the connection is full.
+        source: the process that is meant, since another may have taken over its address; empty up to release 1.6.0.
     """
 
     serial: Size
     channels: dict[Size, Annotated[float, Meta(ge=0, le=LONGEST_WAIT)] | None]
     is_all: bool = False
     limits: dict[Size, Size] = {}
+    source: _Text = ""
 
 
 class Starts(_Message, tag=4):

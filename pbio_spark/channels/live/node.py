@@ -76,6 +76,9 @@ class NodePart(Protocol):
 
     def tick(self) -> None: ...
 
+    def take_leave(self) -> bool:
+        """Send the last messages; returns whether the entry of this role must outlive the process."""
+
     def close(self) -> None: ...
 
 
@@ -257,6 +260,7 @@ class LiveNode:
 
     def _keep_surveying(self) -> None:
         due = time.monotonic() + SURVEY
+        failure = None
         while not self.stopping.is_set():
             has_rivals = self.peers.has_rivals.wait(min(_RECOUNT, due - time.monotonic()))
             self.peers.has_rivals.clear()
@@ -268,12 +272,15 @@ class LiveNode:
                     self.directory.refresh()
                     if self.guard.retry(self._survey):
                         self.epoch += 1
+                        failure = None
                 elif has_rivals:
                     self.guard.attempt(lambda: examine(self.peers, self.directory))
                 self.peers.note_room()
             except Exception as error:  # the thread must go on
                 self.epoch += 1
-                log.warning("%s: live channels: %s", self._folder.root, error)
+                if str(error) != failure:
+                    log.warning("%s: live channels: %s", self._folder.root, error)
+                failure = str(error)
 
     def _survey(self) -> None:
         """Find in the directory what a broken link has kept from this process."""
@@ -322,7 +329,8 @@ class LiveNode:
 
     def _leave(self) -> None:
         self._surveyor.join()
-        self.guard.attempt(self.directory.leave)
+        kept = [role for role, part in self.parts.items() if part.take_leave()]
+        self.guard.attempt(lambda: self.directory.leave(kept))
         with suppress(PbioError):
             self._flush(Bye, 3 * PATIENCE)
         for link in self.peers.links():

@@ -136,10 +136,14 @@ class Outlet:
                 taps = route.taps
             if taps:
                 data, size = encode(events), len(events.items) + OVERHEAD
+                since = 0.0  # all sinks are waited for at once, or the waits for dead ones would add up
                 for tap in taps:
                     if events.ticket:
                         awaited.append(node.answers.expect(events.ticket, tap.link.id))
-                    if not (tap.send(data, size) or self._send_later(tap, data, size)) and events.ticket:
+                    if tap.send(data, size):
+                        continue
+                    since = since or time.monotonic()
+                    if not self._send_later(tap, data, size, since) and events.ticket:
                         node.answers.settle(awaited[-1], tap.seconds is None and not tap.link.is_down)
         finally:
             route.position = route.count[0]
@@ -148,8 +152,8 @@ class Outlet:
                 awaited.append(node.answers.expect(events.ticket, sink))
                 node.answers.settle(awaited[-1], False)
 
-    def _send_later(self, tap: Tap, data: bytes, size: int) -> bool:
-        deadline = time.monotonic() + (tap.seconds or 0)
+    def _send_later(self, tap: Tap, data: bytes, size: int, since: float) -> bool:
+        deadline = since + (tap.seconds or 0)
         while not (tap.is_full or tap.link.is_down or tap.seconds is None):
             if tap.is_ready():
                 time.sleep(_POLL)
@@ -204,15 +208,19 @@ class Outlet:
         return self._ask(is_all=False)
 
     def _ask(self, *, is_all: bool) -> list[Link]:
-        """Ask the sinks in the directory what they want: all, or those that have not said it."""
+        """Ask the sinks in the directory what they want: all, or those that have not said it. Returns the links
+        whose answers are worth waiting for."""
         node, links = self._node, []
         unheard: dict[str, frozenset[int] | None] = {}
         listed = node.peers.listed("sink")
+        out_of_touch = node.peers.out_of_touch()
+        self._heard -= out_of_touch
         for sink in listed if is_all else set(listed) - self._heard:
             node.directory.share_counts(node.id, sink)
             if (link := node.peers.link(sink)) is not None:
                 self.resume(link)
-                links.append(link)
+                if is_all or sink not in out_of_touch:
+                    links.append(link)
             if node.peers.may_live(sink):
                 unheard[sink] = node.directory.channels_of(sink)
         with self._lock:
@@ -234,7 +242,7 @@ class Outlet:
         match message:
             case Grant(channel, limit) if (tap := self._taps.get(process, {}).get(channel)) is not None:
                 tap.limit = limit
-            case Want():
+            case Want(source=meant) if meant in ("", self._node.id):
                 self._take_wish(process, message)
 
     def _take_wish(self, process: str, want: Want) -> None:
@@ -277,6 +285,17 @@ class Outlet:
             for channel, tap in taps.items():
                 self._switch(channel, tap, None)
             self._node.epoch += 1
+
+    def take_leave(self) -> bool:
+        """Tell the sinks of other machines how many events they were not sent. If that does not reach them, they find
+        the entry of a source that is gone, which is a gap too."""
+        peers, is_owed = self._node.peers, False
+        remote = {link.id for link in peers.links() if not link.is_local and peers.state(link.id) is not State.NEW}
+        for channel, route in list(self._routes.items()):
+            for sink in remote.intersection(self._unserved(channel)) if route.position else ():
+                peers.tell(sink, Events(channel, route.position))
+                is_owed = True
+        return is_owed
 
     def close(self) -> None:
         self._counts.close()

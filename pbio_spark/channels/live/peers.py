@@ -108,6 +108,11 @@ class Peers:
     def state(self, process: str) -> State:
         return State.DEAD if (peer := self.known.get(process)) is None else peer.liveness.state
 
+    def out_of_touch(self) -> set[str]:
+        """The peers of other machines that may have said something which has not arrived."""
+        remote = (peer for peer in list(self.known.values()) if not peer.link.is_local)
+        return {peer.link.id for peer in remote if not peer.liveness.is_in_touch(self._now)}
+
     def may_answer(self, process: str) -> bool:
         """Whether it is worth waiting on for an answer."""
         if (peer := self.known.get(process)) is None:

@@ -1,0 +1,165 @@
+"""Live channels between machines, each of which is a folder of sockets and a port on loopback."""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import threading
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from pbio_spark import ChannelSpace, LiveTcp, NotDeliveredError, PbioError
+from pbio_spark.channels.live import node, outage
+from pbio_spark.channels.log.files import Folder
+from tests.channels.live.conftest import SAMPLE, numbers, sample
+from tests.channels.live.test_peers import entries, take, until
+
+
+@pytest.fixture
+def key(tmp_path):
+    return LiveTcp.create_key(tmp_path / "key")
+
+
+@pytest.fixture
+def machine(space, live, runtime, tmp_path, monkeypatch):
+    """Opens the channel as another machine; use it before opening the next."""
+    monkeypatch.setattr(node, "SURVEY", 0.2)
+    (keys := tmp_path / "keys").mkdir()
+    unused = [LiveTcp.create_key(keys / name) for name in "abc"]
+
+    def open_channel(root=space.root, **tcp):
+        monkeypatch.setenv("PBIO_RUNTIME_DIR", f"{runtime}{len(unused)}")
+        return ChannelSpace.open(root, tcp=LiveTcp("127.0.0.1", unused.pop(), keys, **tcp)).channel("live")
+
+    return open_channel
+
+
+def free_port():
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        return server.getsockname()[1]
+
+
+@pytest.fixture
+def closed():
+    """The settings of a process that advertises a port which refuses connections."""
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        yield {"port": free_port(), "advertised": f"127.0.0.1:{reserved.getsockname()[1]}"}
+
+
+def is_confirmed(channel):
+    try:
+        return channel.submit(sample(0), delivery="sync").events == 1
+    except NotDeliveredError:
+        return False
+
+
+def test_an_advertised_name_is_entered_as_a_number_with_the_port_that_was_chosen(space, machine):
+    with machine(advertised="localhost").subscribe() as mine:
+        (entry,) = Path(space.root, "_live").glob("[0-9]*.sink")
+        assert json.loads(entry.read_text())["tcp"].startswith("tcp://127.0.0.1:")
+        machine().submit(sample(1))
+        assert take(mine, 1) == [1]
+
+
+@pytest.mark.parametrize("advertised", ["", "0.0.0.0", "::1", "127.0.0.1:x", "127.0.0.1:70000", "127.0.0.1:7000", 7000])
+def test_what_no_peer_could_dial_is_not_advertised(machine, advertised):
+    with pytest.raises(PbioError) as raised:
+        machine(advertised=advertised).subscribe()
+    assert raised.value.code == "PBIO_BAD_OPTION"
+
+
+def test_a_subscriber_behind_a_closed_port_is_named_and_missed_and_harms_no_other(space, machine, closed, caplog):
+    with machine(**closed).subscribe(max_wait=0) as cut_off, machine().subscribe(max_wait=0) as healthy:
+        source = machine()
+        source.submit(sample(1))
+        assert take(healthy, 1) == [1]
+        healthy.close()
+        assert until(lambda: cut_off.gaps, cut_off) == []
+        assert not is_confirmed(source)
+        assert numbers(cut_off.events(1)) == []
+        assert ([gap.size for gap in cut_off.gaps], list(healthy.gaps)) == ([None], [])
+        (warning,) = [text for text in caplog.messages if f"at tcp://{closed['advertised']}" in text]
+        assert "loopback" in warning
+        assert ".source" in entries(space)
+
+
+def test_a_source_that_ends_before_its_subscriber_could_find_it_is_a_gap(machine, closed, monkeypatch):
+    monkeypatch.setattr(node, "SURVEY", 2.0)
+    with machine(**closed).subscribe(max_wait=0) as mine:
+        source = machine()
+        source.submit(sample(1))
+        source.space.live._node.close()
+        assert until(lambda: mine.gaps, mine) == []
+        assert [gap.size for gap in mine.gaps] == [None]
+
+
+def test_a_source_that_cannot_be_dialled_says_at_its_end_how_much_was_lost(machine, closed, monkeypatch):
+    with machine().subscribe(max_wait=0) as mine:
+        monkeypatch.setattr(node, "PATIENCE", 0.1)
+        source = machine(**closed)
+        source.submit([sample(1), sample(2)])
+        own = source.space.live._node
+        until(lambda: own.peers.is_cut_off(mine._feed._node.id) and own.peers.links()[0].is_up)
+        own.parts["source"].take_leave()
+        assert until(lambda: mine.lost, mine) == []
+        assert mine.lost == 2
+
+
+def test_sync_succeeds_after_a_subscriber_has_restarted_on_its_port(space, peer, key, runtime):
+    opening = f"tcp=pbio.LiveTcp('127.0.0.1', {key!r}, port={free_port()})"
+    killed, successor = (peer(opening, PBIO_RUNTIME_DIR=f"{runtime}{n}") for n in range(2))
+    killed("mine = live.subscribe()")
+    killed.process.kill()
+    killed.process.wait()
+    successor("mine = live.subscribe(id)")
+    successor.start("mine.run(None)")
+    assert is_confirmed(ChannelSpace.open(space.root, tcp=LiveTcp("127.0.0.1", key)).channel("live"))
+    assert entries(space) == [".sink", ".source"]
+
+
+def test_the_old_entries_of_a_dead_process_cost_neither_a_gap_nor_sync(space, machine, closed):
+    with machine().subscribe():
+        (entry,) = Path(space.root, "_live").glob("[0-9]*.sink")
+        dead = json.loads(entry.read_text()) | {"tcp": f"tcp://{closed['advertised']}"}
+    for name in "1-000000000000.source", "2-000000000000.sink":
+        entry.with_name(name).write_text(json.dumps(dead))
+        os.utime(entry.with_name(name), (entry.parent.stat().st_mtime - 60,) * 2)
+    channel = machine()
+    with channel.subscribe(id) as mine:
+        assert is_confirmed(channel)
+    assert not mine.gaps
+    assert not list(entry.parent.glob("*-000000000000.*"))
+
+
+def test_events_go_on_with_one_warning_for_each_peer_while_the_space_hangs(machine, tmp_path, monkeypatch, caplog):
+    root = f"memory://{tmp_path.name}"
+    ChannelSpace.create(root).create_channel("live", SAMPLE, live=True)
+    is_reachable, asking = threading.Event(), Folder._asking
+    with machine(root).subscribe() as mine:
+        source = machine(root)
+        source.submit(sample(0))
+        assert take(mine, 1) == [0]
+        monkeypatch.setattr(outage, "_UNANSWERED", 1.0)
+        monkeypatch.setattr(Folder, "_asking", lambda *given, **named: is_reachable.wait() and asking(*given, **named))
+        try:
+            node.note_change()  # so that a request hangs with the lock of the log
+            for events in sample(1), [sample(2)], pd.DataFrame([sample(3)]):
+                source.submit(events)
+            assert take(mine, 3) == [1, 2, 3]
+            assert numbers(mine.events(1.5)) == []
+            reader = threading.Thread(target=take, args=(mine, 1))
+            reader.start()
+            assert is_confirmed(source)
+            reader.join()
+            until(lambda: caplog.text.count("out of reach") >= 2)
+        finally:
+            is_reachable.set()
+        until(lambda: not source.space.live._node.guard.is_out)
+        assert caplog.text.count("out of reach") == 2
+        with machine(root).subscribe() as newcomer:
+            source.submit(sample(4))
+            assert take(newcomer, 1) == [4]

@@ -46,7 +46,7 @@ nav:
   - concepts.md
   - Reading and writing: [python.md, spark.md, streams.md, lakehouse.md, c-logs.md, bp5.md]
   - Changing records: [versions.md, changes.md]
-  - Events: [channels.md, code.md, kafka.md, gateways.md]
+  - Events: [channels.md, machines.md, code.md, kafka.md, gateways.md]
   - Production: [operating.md, hdfs.md, speed.md, upgrading.md, changelog.md]
   - Notebooks:
       - notebooks/01-evolving-formats.md

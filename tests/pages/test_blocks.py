@@ -27,6 +27,7 @@ RUN_BY = {
     "docs/internals/spec/log.md": {"pycon": HERE},
     "docs/kafka.md": {"python sh": "tests/connectors/kafka/test_page.py"},
     "docs/lakehouse.md": {"python": "tests/lakehouse/in_spark.py tests/lakehouse/test_without_spark.py"},
+    "docs/machines.md": {"python sh": "tests/pages/test_live.py"},
     "docs/operating.md": {
         "pycon": "tests/spark/files/test_compression.py",
         "python": "tests/spark/test_session.py tests/storage/test_stores.py",

@@ -287,10 +287,12 @@ class Inlet:
         if not self._directory.has_entered(process, "source"):
             return  # it has ended since it was listed
         with self._lock:
+            is_new = process not in self._sources
             self._sources.setdefault(process, _Source())
             if self._node.peers.is_cut_off(process):
                 for sink in self._list_sinks():
-                    sink.lose(process, UNREACHED)
+                    if is_new or sink.starts.get(process) == UNKNOWN:  # the others have had their gap from `lose`
+                        sink.lose(process, UNREACHED)
 
     def _read_inbox(self) -> None:
         """A source puts its counts there before its first event, even if this process does not respond."""

@@ -1,7 +1,7 @@
 """Whether a peer lives: a state machine without I/O. `peers` feeds it facts and the time, and carries out its actions.
 
 Silence alone costs a peer nothing, since a suspended process reads on when it resumes. A broken connection costs it
-events, but `sync` still misses it. Only death ends that. A partition, from the first message to the first after it:
+events, but `sync` still misses it. Only death ends that. A partition, from the first answer to the first after it:
 
 >>> peer = Liveness(now=0)
 >>> for now, fact in (0, Fact.HEARD), (10, Fact.TIMEOUT), (12, Fact.BROKE), (17, Fact.FAILED), (60, Fact.HEARD):
@@ -30,7 +30,7 @@ class State(Enum):
 
 
 class Fact(Enum):
-    HEARD = auto()  # A message of the peer has come, and the connections to it stand.
+    HEARD = auto()  # It has answered, and the connections to it stand. Other messages prove only one direction.
     OVERDUE = auto()  # A caller has waited for its answer in vain.
     BROKE = auto()  # A connection has ended, so messages may be lost.
     FAILED = auto()  # A connection cannot be made, or carries nothing.
@@ -50,9 +50,9 @@ NEW, UP, SILENT, BROKEN, UNREACHABLE, DEAD = State
 
 # All times are in seconds.
 PATIENCE = 5.0  # for an answer, or for a connection
-SILENCE = 10.0  # without any message, or without an acknowledgement of TCP
-HEARTBEAT = 3.0  # without a message, before the peer is asked for one
-QUIET = 4.5  # without a message, after which the peer may have run out of patience with this process
+SILENCE = 10.0  # without an answer, or without an acknowledgement of TCP
+HEARTBEAT = 3.0  # without an answer, before the peer is asked for one
+QUIET = 4.5  # without an answer, after which the peer may have run out of patience with this process
 SURVEY = 5.0  # between two looks at the directory; a process with TCP renews its entry at each
 RENEWAL = 60.0  # between two renewals by other processes, and by all up to release 1.6.0
 GRACE = 6.0  # by which a renewal may be late
@@ -77,7 +77,8 @@ class Liveness:
 
     def __init__(self, now: float) -> None:
         self.state = NEW
-        self._entered = self._asked = now
+        self._entered = now
+        self._asked = -inf
         self._is_named = False
 
     def note(self, fact: Fact, now: float) -> list[Action]:
@@ -107,7 +108,7 @@ class Liveness:
         return self.state in (NEW, UP) and now - self._entered < QUIET
 
     def take_heartbeat(self, now: float) -> bool:
-        """Whether to ask the peer for a message now."""
+        """Whether to ask the peer for an answer now."""
         is_due = now - self._asked >= HEARTBEAT
         if is_due:
             self._asked = now
@@ -146,5 +147,5 @@ def judge(evidence: Evidence) -> Fact | None:
     is_absent = evidence.is_vacant or not evidence.is_listed or evidence.age > FORGOTTEN
     if evidence.is_replaced or (has_lapsed and is_absent and not evidence.is_connected):
         return Fact.DIED
-    # The first renewal of a process that has just resumed may be faster than its first message.
+    # The first renewal of a process that has just resumed may be faster than its first answer.
     return Fact.RUNS if evidence.renewals > 1 else None

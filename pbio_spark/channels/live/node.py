@@ -202,7 +202,7 @@ class LiveNode:
 
     def _take_control(self, process: str, message: Message) -> None:
         if type(message) is not Bye:
-            self.peers.hear(process)
+            self.peers.hear(process, is_answer=type(message) is Answer)
         match message:
             case Answer(ticket, is_done):
                 self.answers.settle((ticket, process), is_done)

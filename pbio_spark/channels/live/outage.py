@@ -57,7 +57,7 @@ class OutageGuard:
                 return work()
             result = self._start(work)
             while not wait([result], _SLOW).done:
-                check = self._start(lambda: read_id(self._folder))
+                check: Future[Any] = self._start(lambda: read_id(self._folder))
                 if not wait([result, check], _UNANSWERED, "FIRST_COMPLETED").done:
                     raise PbioError("PBIO_FILE_SYSTEM", "it does not answer")
             return result.result()
@@ -71,9 +71,9 @@ class OutageGuard:
                 self.is_out = True
             return None
 
-    def _start(self, work: Callable[[], Any]) -> Future[Any]:
+    def _start(self, work: Callable[[], T]) -> Future[T]:
         """In a daemon thread: the exit of the process would wait for that of a pool."""
-        result: Future[Any] = Future()
+        result: Future[T] = Future()
 
         def run() -> None:
             self._running.add(result)

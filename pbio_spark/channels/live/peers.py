@@ -39,7 +39,7 @@ class Peer:
 
     Attributes:
         has_spoken: whether any message of it has come.
-        has_news: whether one has come that is not yet a fact, since the link is not up.
+        has_answered: whether an answer has come that is not yet a fact, since the link is not up.
         was_up: whether messages have ever passed both ways.
         is_same_connection: whether no connection has ended since they last did.
         written, renewals: since then, the last time that was seen on its entry, and how often that has changed.
@@ -49,7 +49,7 @@ class Peer:
     link: Link
     liveness: Liveness
     has_spoken: bool = False
-    has_news: bool = False
+    has_answered: bool = False
     was_up: bool = False
     is_same_connection: bool = False
     written: float | None = None
@@ -204,10 +204,11 @@ class Peers:
 
     # Facts
 
-    def hear(self, process: str) -> None:
+    def hear(self, process: str, *, is_answer: bool) -> None:
         """Note a message other than events."""
         if (peer := self._find(process, has_spoken=True)) is not None:
-            peer.has_spoken = peer.has_news = True
+            peer.has_spoken = True
+            peer.has_answered |= is_answer
             if peer.liveness.state is not State.UP:  # otherwise the next tick is soon enough
                 self._look(peer)
 
@@ -229,25 +230,26 @@ class Peers:
             elif (end := self._find_end(peer)) is None:
                 self._reader.draining.pop(process, None)
                 self.note(peer, Fact.TIMEOUT)
-                if peer.link.is_up and peer.liveness.take_heartbeat(self._now):
-                    peer.link.tell(Ping(HEARTBEAT_TICKET))
             elif self._reader.has_drained(process, len(self.known)):  # what it has sent comes before the gap
                 self.note(peer, end)
 
     def _look(self, peer: Peer) -> None:
+        """Note what has happened to the link of a peer, and send a heartbeat if one is due."""
         with self._lock:
             link = peer.link
             link.look()
             if link.take_break():
-                peer.has_news = peer.is_same_connection = False
+                peer.has_answered = peer.is_same_connection = False
                 self.note(peer, Fact.BROKE)
-            if peer.has_news and link.is_up:
+            if peer.has_answered and link.is_up:
                 is_first = not peer.was_up
                 peer.was_up = peer.is_same_connection = True
-                peer.has_news, peer.written, peer.renewals = False, None, 0
+                peer.has_answered, peer.written, peer.renewals = False, None, 0
                 self.note(peer, Fact.HEARD)
                 if is_first:
                     self._find_rivals(link.id, link.address)
+            if (link.is_up or peer.liveness.state is State.NEW) and peer.liveness.take_heartbeat(self._now):
+                link.tell(Ping(HEARTBEAT_TICKET))
 
     def _find_end(self, peer: Peer) -> Fact | None:
         if not peer.link.has_failed:
@@ -289,7 +291,7 @@ class Peers:
         """A new link drops the messages that wait, which the next process at that address must not get."""
         process = peer.link.id
         peer.link.close()
-        peer.has_news = peer.is_same_connection = False
+        peer.has_answered = peer.is_same_connection = False
         try:
             peer.link = self._connect(process, peer.entry)
         except zmq.ZMQError:  # the next survey tries again

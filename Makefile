@@ -1,6 +1,6 @@
 # `make demo` and `make test` need nothing but Python 3.11 to 3.14 and make; the rest they set up by themselves.
 .DEFAULT_GOAL := help
-.PHONY: help demo check test test-more durations coverage test-oldest test-against test-sparks test-lakehouse test-cluster test-arm lock fixtures kills soak lint bench profile docs notebooks clean
+.PHONY: help demo check test test-more durations coverage test-oldest test-against test-sparks test-lakehouse test-cluster test-hosts test-arm lock fixtures kills soak lint bench profile docs notebooks clean
 MAKEFLAGS += --no-print-directory
 
 VENV := .venv
@@ -77,6 +77,12 @@ test-cluster:  ## Ship the wheel to YARN and run jobs on HDFS, also with Kerbero
 	@scripts/install-for-tests.sh $(BIN)/python mvn kinit || true
 	@$(MAKE) --silent $(READY)
 	@$(SPARK) $(BIN)/python -m pytest tests/hadoop/cluster.py -k "$(ONLY)"
+
+test-hosts:  ## Run channels between three hosts with faults; needs Linux and root; SEEDS="1 2", ONLY=drawn picks tests
+	@scripts/install-for-tests.sh $(BIN)/python ip nft unshare || true
+	@scripts/isolated.sh true
+	@$(MAKE) --silent $(READY)
+	@PBIO_SEEDS="$(SEEDS)" scripts/isolated.sh $(BIN)/python -m pytest -sv --tb=short --no-showlocals tests/hosts/scenarios.py -k "$(ONLY)"
 
 test-arm: $(READY)  ## Run the README's examples without Spark on emulated ARM Linux; needs micromamba or conda
 	@$(BIN)/python -m tests.platforms.arm

@@ -19,6 +19,9 @@ look_up() {
     python*-venv) what="the venv module of ${1%-venv}" choices="apt-get:$1" ;;
     mvn) what="Maven, for the tests' Kafka broker and HDFS" choices="apt-get:maven dnf:maven apk:maven brew:maven" ;;
     kinit) what="kinit, for the tests of Kerberos" choices="apt-get:krb5-user dnf:krb5-workstation apk:krb5" ;;
+    ip) what="iproute2, for the test hosts" choices="apt-get:iproute2 dnf:iproute apk:iproute2" ;;
+    nft) what="nftables, for the firewalls of the test hosts" choices="apt-get:nftables dnf:nftables apk:nftables" ;;
+    unshare) what="util-linux, for the test hosts" choices="apt-get:util-linux dnf:util-linux apk:util-linux" ;;
     npm) what="npm, for the tests' emulator of Azure" choices="apt-get:npm dnf:npm apk:npm brew:node" ;;
     go) what="Go, for the tests' emulator of GCS" choices="apt-get:golang-go dnf:golang apk:go brew:go" ;;
     g++) what="gcc, for the tests' C programs" choices="apt-get:g++ dnf:gcc-c++ apk:g++ brew:gcc" ;;

@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache, reduce
-from typing import TypeAlias, cast
+from typing import TYPE_CHECKING, TypeAlias, cast
 from weakref import WeakKeyDictionary
 
 import ecode
@@ -30,12 +30,14 @@ from ecode.defaults import copied_default, shown_default
 from ecode.in_a_row import EACH
 from ecode.types import Default, Field, Record
 from morph import linear
-from morph.analysis.assignments import Write, program_to_writes
-from morph.analysis.dependences import Dependences, find_dependences, slots_to_sources
 from morph.analysis.slots import list_declared_empty, list_fields, list_prefixes, slot_to_path
 from morph.comparison.convertible import shape
 from morph.linear import Operations
 from morph.units import Path
+
+if TYPE_CHECKING:
+    from morph.analysis.assignments import Write
+    from morph.analysis.dependences import Dependences
 
 
 @dataclass(frozen=True, slots=True)
@@ -149,6 +151,8 @@ def program_to_value_effects(program: ecode.Program) -> Effects:
 
     `if (present(new.x)) old.x = 2 * new.x; else old.x = 1 / 0;` is linear here, and computed for `programs_to_effects`.
     """
+    from morph.analysis.assignments import program_to_writes
+
     effects = programs_to_effects([program])
     if not any(isinstance(effect, Computed) for effect in effects.values()):
         return effects
@@ -242,6 +246,8 @@ _DEPENDENCES: WeakKeyDictionary[ecode.Program, Dependences] = WeakKeyDictionary(
 
 def program_to_dependences(program: ecode.Program) -> Dependences:
     """Raises MORPH_TOO_COMPLEX."""
+    from morph.analysis.dependences import find_dependences
+
     if program not in _DEPENDENCES:
         source, target = parameter_type(program, ecode.Mode.IN), parameter_type(program, ecode.Mode.OUT)
         _DEPENDENCES[program] = find_dependences(program.checked, source, target)
@@ -254,6 +260,8 @@ def list_changed(program: ecode.Program) -> Sequence[Path]:
 
 
 def _program_to_step(program: ecode.Program) -> _Step:
+    from morph.analysis.assignments import program_to_writes
+
     if (step := _STEPS.get(program)) is None:
         analysis = _Analysis(program, program_to_writes(program.checked))
         step = _STEPS[program] = _Step(analysis.effects, analysis.inputs, analysis.outputs, analysis.parts)
@@ -412,6 +420,8 @@ class _Analysis:
         return [write for depth in range(len(path) + 1) for write in self._writes.get(path[:depth], ())]
 
     def _computed(self, path: Path, assigned: Copy | Linear | None = None) -> Computed:
+        from morph.analysis.dependences import slots_to_sources
+
         dependence, exact = program_to_dependences(self._program).fields[path], self._find_exact(path)
         of_parts = (source for part in self.parts.get(path, ()) for source in self.effects[part].sources)
         strict = frozenset(slot_to_path(slot) for slot in dependence.strict if slot[-1] != EACH)
@@ -420,6 +430,8 @@ class _Analysis:
 
     @cached_property
     def _writes_by_bits(self) -> dict[Path, list[Write]]:
+        from morph.analysis.assignments import program_to_writes
+
         return _group(program_to_writes(self._program.checked, by_bits=True))
 
     def _find_exact(self, path: Path) -> Path | None:

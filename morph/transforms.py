@@ -37,10 +37,6 @@ from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
 from morph.shortform.expressions import NotExpressibleError
-from morph.shortform.inner_units import convert_inner_units
-from morph.shortform.inverse import invert_transform
-from morph.shortform.read_upgrades import mend_upgrade
-from morph.shortform.shared_counts import mend_written
 from morph.shortform.writer import STEP_LIMITS, ProgramDraft
 from morph.twins import count_nullable, to_nullable_twin, with_masks, without_nulls
 from morph.units import Path
@@ -210,6 +206,9 @@ def _add_braces(text: str) -> str:
 
 @lru_cache(maxsize=1 << 9)
 def _mend_program(program: ecode.Program, upgrade: Upgrade, *, is_own: bool) -> ecode.Program:
+    from morph.shortform.inner_units import convert_inner_units
+    from morph.shortform.shared_counts import mend_written
+
     given_up = [tuple(name.split(".")) for name, text in upgrade if text is None]
     new, old = parameter_type(program, ecode.Mode.IN), parameter_type(program, ecode.Mode.OUT)
     with suppress(MorphError):  # the analysis of its effects reports it
@@ -231,6 +230,9 @@ def _invert(
     lacking: tuple[Path, ...],
 ) -> ecode.Program:
     """A stream has a new graph whenever a format appears, and needs the same inverses again."""
+    from morph.shortform.inverse import invert_transform
+    from morph.shortform.read_upgrades import mend_upgrade
+
     entries, target = mend_upgrade(written, stored, dict(complete_upgrade(written, upgrade)), target)
     return invert_transform(written, source, target, entries, lacking)
 

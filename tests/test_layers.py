@@ -218,6 +218,7 @@ def test_a_scan_and_a_write_of_files_load_only_the_core_and_no_compiler_of_ecode
     job = """
 import sys, pyarrow, pbio_spark as pbio
 pbio.write(pyarrow.table({"n": [1]}), "rows", formatStore="formats")
+assert {"ecode.typed", "ecode.syntax.tree", "pbio_spark.engine.reading.planner"}.isdisjoint(sys.modules)
 assert pbio.scan("rows", formatStore="formats", readerFormat="latest").to_arrow().to_pylist() == [{"n": 1}]
 print(*sys.modules)
 """

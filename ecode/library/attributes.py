@@ -9,7 +9,6 @@ from typing import Any
 
 from ecode.environment import Charge, Function
 from ecode.errors import TrapKind
-from ecode.interpreter.memory import Trapped
 from ecode.types import FLOAT32, FLOAT64, INT32, INT64, STRING, Basic
 
 _KINDS: dict[str, tuple[str, Basic]] = {
@@ -24,15 +23,21 @@ LIST_BYTES, ENTRY_BYTES = 16, 48
 AttributeList = dict[bytes, tuple[str, Any]]
 
 
+def _null_trap() -> Exception:
+    from ecode.interpreter.memory import Trapped  # The library's signatures are also needed where no program runs.
+
+    return Trapped(TrapKind.INDEX_OUT_OF_RANGE)
+
+
 def _list(handle: AttributeList | None) -> AttributeList:
     if handle is None:
-        raise Trapped(TrapKind.INDEX_OUT_OF_RANGE)
+        raise _null_trap()
     return handle
 
 
 def _name(name: bytes | None) -> bytes:
     if name is None:
-        raise Trapped(TrapKind.INDEX_OUT_OF_RANGE)
+        raise _null_trap()
     return bytes(name)
 
 

@@ -7,10 +7,12 @@ pointer is the value that it points to, or None.
 from __future__ import annotations
 
 from math import prod
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from ecode.typed import Structs, ValueType
 from ecode.types import Array, Basic, Kind, Ref, item_type
+
+if TYPE_CHECKING:
+    from ecode.typed import Structs, ValueType
 
 
 def zero(type_: ValueType, structs: Structs) -> object:

@@ -26,19 +26,21 @@ from enum import IntEnum, auto
 from fractions import Fraction
 from functools import lru_cache
 from itertools import groupby, takewhile
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ecode import Mode, Program
+from ecode import Mode
 from ecode.types import Field, Record
 from morph.analysis.samples import Values, count_elements, find_range, is_amount, is_text, list_samples
 from morph.effects import effect_at, parameter_type, programs_to_effects
-from morph.meanings.descents import Descent, find_last_digit
 from morph.meanings.links import MAX_ROUNDING, is_dropped
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import Scale
 from morph.shortform.numbers import count_decimals, notes_to_scale
 from morph.transforms import Route, TransformGraph
 from morph.units import Path, record_to_leaves
+
+if TYPE_CHECKING:
+    from ecode import Program
 
 _ROUNDS = 4
 """How often each sample is tried if the steps read further fields, each time with other values in these."""
@@ -124,6 +126,8 @@ class _Trial:
     """Compares one field of the oldest version for the samples of two ends."""
 
     def __init__(self, first: _End, second: _End, compared: Path) -> None:
+        from morph.meanings.descents import Descent
+
         self._first = first
         self._second = second
         self._compared = compared
@@ -218,6 +222,8 @@ class _Trial:
 
         Equal spreads count once, since a number that has been rounded is not moved by the same rounding again.
         """
+        from morph.meanings.descents import find_last_digit
+
         if not is_amount(self._result):
             return 0
         size = abs(float(expected))

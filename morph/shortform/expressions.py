@@ -18,7 +18,6 @@ from ecode import library
 from ecode.limits import Limits
 from ecode.suggest import did_you_mean
 from ecode.syntax.lexer import Lexeme, Lexer, Unreadable
-from ecode.syntax.mentions import fields_named
 from ecode.types import Field, Record, Struct, references
 from morph.places import is_identifier, member
 from morph.units import Path
@@ -231,6 +230,8 @@ def _read_path(tokens: list[Lexeme], start: int, record: Record, prefix: str) ->
 
 def _read_member(tokens: list[Lexeme], start: int) -> tuple[str, int] | None:
     """The name in `.x`, `->x` or `["x"]`, and the number of the token after it."""
+    from ecode.syntax.mentions import fields_named
+
     match [token.kind for token in tokens[start : start + 3]]:
         case ["." | "->", "MEMBER", *_]:
             return tokens[start + 1].text, start + 2

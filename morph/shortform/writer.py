@@ -16,11 +16,10 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import count
-from typing import TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
-from ecode import Limits, Program
+from ecode import Limits
 from ecode.syntax.lexer import Lexer
-from ecode.syntax_to_typed.record_types import qualify_struct
 from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, references
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.comparison.convertible import shape
@@ -42,6 +41,9 @@ from morph.shortform.numbers import (
 )
 from morph.twins import to_nullable_twin
 from morph.units import Path
+
+if TYPE_CHECKING:
+    from ecode import Program
 
 STEP_LIMITS = Limits(nesting=200)
 """Those of transforms. A draft takes three levels of E-code for each level of structures, of which a table has 60."""
@@ -410,6 +412,8 @@ class ProgramDraft:
         return _guard([text], lines, target.nulling)
 
     def _fill_inner(self, target: Spot, source: Spot | None, scope: _Scope) -> list[str]:
+        from ecode.syntax_to_typed.record_types import qualify_struct
+
         if not self._by_name and target.path in self._above:
             source = None
         if not isinstance(target.type, Pointer):

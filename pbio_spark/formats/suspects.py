@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import TYPE_CHECKING
 
-from morph.suspects.find import Suspect
 from pbio_spark.base.doubts import Doubt
+
+if TYPE_CHECKING:
+    from morph.suspects.find import Suspect
 
 
 def suspects_to_doubts(suspects: Iterable[Suspect], context: str = "") -> list[Doubt]:

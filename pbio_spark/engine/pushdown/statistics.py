@@ -7,14 +7,16 @@ from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import reduce
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
 
-from ecode.analysis.bounds import Bound
 from ecode.types import Kind
 from pbio_spark.engine.pushdown.predicates import AllOf, Condition, Path, Predicate, all_of, compared
+
+if TYPE_CHECKING:
+    from ecode.analysis.bounds import Bound
 
 Bools: TypeAlias = npt.NDArray[np.bool_]
 

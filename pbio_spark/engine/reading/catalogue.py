@@ -24,7 +24,6 @@ from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.version_names import find_called, find_end, find_numbered, is_end, show_versions
 from pbio_spark.formats import Format
-from pbio_spark.formats.evolve import with_transforms
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
 from pbio_spark.formats.history import prior_ids, with_histories, with_history
 from pbio_spark.formats.layout import record_to_format
@@ -247,6 +246,8 @@ def resolve_label(type_: T, store: FormatStore) -> T | Format:
 
 def _find_unmasked_id(form: Format) -> str | None:
     """The ID that a writer named, if `nulls=mask` has stored this variant in place of that format."""
+    from pbio_spark.formats.evolve import with_transforms
+
     with suppress(PbioError):
         unmasked = record_to_format(without_nulls(form.record), form.machine or "native")
         return with_transforms(unmasked, form.transforms, form.history).id.hex()

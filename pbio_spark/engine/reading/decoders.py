@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, TypeAlias
 
-from ecode.outcome import Statics
 from morph import Rejection
 from pbio_spark.engine.columns import AnyDecoder, Plan, SharedPlans
 from pbio_spark.engine.pushdown.predicates import TRUE
@@ -15,6 +14,7 @@ from pbio_spark.engine.reading.walking.sweep import Lane
 from pbio_spark.formats import Format
 
 if TYPE_CHECKING:
+    from ecode.outcome import Statics
     from pbio_spark.engine.columns import AnyConverter
     from pbio_spark.engine.reading.value_check import CheckedColumn
 

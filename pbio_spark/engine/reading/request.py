@@ -12,7 +12,6 @@ import ecode
 from ecode.types import Default, Record
 from morph import PAPER, Policy, Transform
 from morph.planning.reader import Pin, ReaderSpec
-from morph.suspects.find import Concern
 from morph.units import NO_UNITS, Units
 from pbio_spark.base.doubts import Doubt, Strict
 from pbio_spark.engine.pushdown.pruning import Pushdown
@@ -22,6 +21,7 @@ from pbio_spark.formats.arrow.schema import DEFAULT, Presentation, record_to_arr
 from pbio_spark.formats.transform_text import TransformText
 
 if TYPE_CHECKING:
+    from morph.suspects.find import Concern
     from pbio_spark.engine.reading.catalogue import ReaderType
 
 PARAMETERS = "param"

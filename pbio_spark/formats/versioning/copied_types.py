@@ -14,7 +14,6 @@ from morph import MorphError, compile_transform
 from morph.effects import Unwritten, programs_to_effects
 from morph.grafts import Donor, graft
 from morph.planning.columns import field_to_kind
-from morph.shortform.fills import parse_fills
 from morph.shortform.writer import Fill, ProgramDraft, Take
 from morph.twins import with_null_elements, with_null_values
 from morph.units import Path, record_to_fields, units_differ
@@ -50,6 +49,8 @@ def _tidy_hidden(struct: Struct) -> Struct:
 
 
 def _find_donors(record: Record, parent: Record, text: TransformText) -> Iterator[tuple[Path, Donor]]:
+    from morph.shortform.fills import parse_fills
+
     if text.changes is None or (shown := read_as(parent)) is None:
         return
     try:

@@ -3,6 +3,7 @@
 It says which version a format is, whether a field has changed its meaning between two versions, and how a new format
 inherits the steps of its version:
 
+>>> from pbio_spark.formats.evolve import evolve
 >>> v1, v2 = {"load": {"n": "int32"}}, {"load": {"m": "int32"}}
 >>> evolved, bare = evolve(v1, v2, changes={"n": "m"}), Format.of(v2, "sparc")
 >>> KnownVersions([evolved]).inherit(bare, evolved).history == evolved.history
@@ -27,7 +28,6 @@ from morph.transforms import Route, record_to_meaning
 from morph.units import Path, record_to_leaves, units_differ
 from morph.versions import Version
 from pbio_spark.base.errors import PbioError
-from pbio_spark.formats.evolve import evolve, with_base, with_transforms
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
 from pbio_spark.formats.history import base_id, prior_ids, with_history
@@ -112,6 +112,8 @@ class KnownVersions:
 
     def inherit(self, bare: Format, model: Format) -> Format:
         """A format without transforms as the version of another, which has the same type but for machine and nulls."""
+        from pbio_spark.formats.evolve import evolve, with_base, with_transforms
+
         carriers, meaning = self.find_carriers(model), record_to_meaning(bare.record)
         fitting = [carrier for carrier in carriers if record_to_meaning(carrier.record) == meaning]
         if carriers and (base := self.by_id.get(base_id((fitting or carriers)[0]) or b"")):
@@ -223,6 +225,8 @@ class KnownVersions:
 
 def _rename_format(form: Format, name: str, renamed: Mapping[bytes, Format], *, may_skip_steps: bool) -> Format:
     """Its steps lead to the renamed formats. Raises KeyError if one is missing, and what a program raises."""
+    from pbio_spark.formats.evolve import with_base, with_transforms
+
     record = with_name(form.record, name)
     steps = []
     for step in form.transforms:

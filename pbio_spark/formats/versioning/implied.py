@@ -25,7 +25,6 @@ from morph.units import record_to_leaves
 from morph.versions import IMPLIED, Version, record_to_shape
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.evolve import with_implied_step
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.versioning.schema_names import are_aliases, has_type, make_alias
@@ -83,6 +82,8 @@ def _is_new_type(root: Format, earlier: Sequence[Format]) -> bool:
 @lru_cache(maxsize=1024)
 def imply_step(old: Format, new: Format) -> Format | None:
     """A copy of a format without history, with a step that takes its fields to another by name; None if none can."""
+    from pbio_spark.formats.evolve import with_implied_step
+
     with suppress(PbioError, MorphError):
         return replace(with_implied_step(new, replace(old, history=())), history=())
     return None

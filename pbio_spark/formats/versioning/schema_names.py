@@ -22,7 +22,6 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import NOTE_KEYS, notes_to_metadata
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.spellings import DEFAULT_NAME, type_to_format, with_name
 
@@ -74,6 +73,8 @@ def has_type(form: Format, channel_type: Format) -> bool:
 
 def name_as_channel(form: Format, channel_type: Format) -> Format:
     """A later version of a channel's type. If `evolve` has made it of schemas, an idle step returns to `event`."""
+    from pbio_spark.formats.evolve import evolve
+
     if form.history and (form.name, channel_type.name) == (DEFAULT_NAME, EVENT_NAME):
         return evolve(form, _as_event(form), changes={})
     return form

@@ -21,7 +21,6 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.names import is_mentioned, renamed
 from pbio_spark.engine.reading.plan import CORRUPT_TYPE
-from pbio_spark.engine.reading.planning.own_transforms import list_linked_names
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.engine.reading.version_names import is_end
 from pbio_spark.formats import Format
@@ -75,6 +74,8 @@ def wanted_formats(file_indexes: Sequence[FileIndex], options: Options) -> list[
     if not wanted and counts and (names or ids) and has_all:
         raise no_such_format(options, counts)
     described = (form for file_index in file_indexes for form in file_index.formats)
+    from pbio_spark.engine.reading.planning.own_transforms import list_linked_names
+
     own = list_linked_names(options.transforms, wanted)
     if not (names or ids or options.reader_format or are_one_history((form.name for form in wanted), described, own)):
         at_least = "" if all(file_index.is_whole for file_index in file_indexes) else "at least "

@@ -21,7 +21,6 @@ import pyarrow as pa
 
 from ecode.types import Field, Record, Struct
 from morph import MorphError
-from morph.evolution.complete import write_program
 from morph.planning.columns import field_to_kind
 from morph.shortform.numbers import is_moment_and_number
 from morph.twins import with_null_elements, with_null_values
@@ -32,7 +31,6 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls
-from pbio_spark.formats.evolve import evolve, with_base
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.formats.versioning.copied_types import keep_copied_types
@@ -84,6 +82,8 @@ class Placement:
         record = keep_copied_types(record, self.steps, nulls)
         form = record_to_format(record, machine)
         for parent, text in self.steps:
+            from pbio_spark.formats.evolve import evolve
+
             form = evolve(parent, form, text.ecode, changes=text.changes, upgrade=text.upgrade, strict=self.strict)
         if self.model is None:
             return form
@@ -110,6 +110,9 @@ class Placement:
 
 def extend(form: Format, base: Format) -> Format:
     """A format as an extension of another. If no program can copy its fields, it stays as it is: they match by name."""
+    from morph.evolution.complete import write_program
+    from pbio_spark.formats.evolve import with_base
+
     own, fields = record_to_fields(form.record), record_to_fields(base.record)
     empty = (path for path in fields if VOID in (fields[path].notes.logical, own.get(path, fields[path]).notes.logical))
     try:

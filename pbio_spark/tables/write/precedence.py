@@ -50,7 +50,6 @@ from pbio_spark.tables.write.doubts import (
 )
 from pbio_spark.tables.write.losses import find_loss
 from pbio_spark.tables.write.placement import Placement, is_same_type, with_masks
-from pbio_spark.tables.write.steps import place_steps
 from pbio_spark.tables.write.target import WriteMode, WriteTarget, several_there
 from pbio_spark.tables.write.write_format import find_exact_format, find_label
 
@@ -212,6 +211,8 @@ class _Write:
         options, known, schema = self._options, self._given, self._schema
         if not any(form.name == name for form in known.formats):
             known = KnownVersions((*known.formats, *self._meet(name, ()).known.formats))
+        from pbio_spark.tables.write.steps import place_steps
+
         try:
             placement = place_steps(options, Candidates(schema, name, known, {}), self._target.described, self._gaps)
         except PbioError as error:
@@ -229,6 +230,8 @@ class _Write:
             # A table with a record name of its own names its parent as the sender does.
             known = KnownVersions((*self._given.formats, *self._brought.formats))
         columns = Candidates(self._schema, name, known, {})
+        from pbio_spark.tables.write.steps import place_steps
+
         placement = place_steps(self._options, columns, self._target.described, self._gaps)
         if change := find_disturbance(self._to_format(placement), self._target):
             reason = f"the target does not have the parent of the step, and with its history {change}"

@@ -106,7 +106,7 @@ def _find_beginning(circle: list[Key], awaited: dict[Key, list[Key]], facts: For
     implied = {step.source for step in facts.graph.transforms if step.ecode.endswith(IMPLIED)}
     starts = [key for key in circle if not facts.parents[key] and implied.isdisjoint(awaited[key])]
     waits = _to_graph(awaited)
-    ancestry = waits | {start: [] for start in starts}  # The edges lead from a child to its parent.
+    ancestry: dict[Key, list[Key]] = waits | {start: [] for start in starts}  # from each child to its parents
     return next((start for start in starts if start in list_reachable(ancestry, waits[start])), None)
 
 

@@ -160,7 +160,7 @@ def _with_numbers(options: Mapping[str, Any], header: CHeader) -> dict[str, Any]
         constants = {tag: number for tag, number in find_constants(given, header).items() if number >= 0}
         tags = options["c_struct"] = {}
         for tag, name in given.items():
-            number = evaluate(constants.get(tag, tag))
+            number = constants[tag] if tag in constants else evaluate(tag)
             if isinstance(number, str):
                 hint = "give a number, a constant of the header, or as many letters as the member in cTag has bytes"
                 _refuse(f"option 'cStruct' has the unknown tag {tag!r}", hint)

@@ -1,4 +1,4 @@
-"""`Answers`: the tickets of a process, and waiting until its peers have answered them."""
+"""`PendingAnswers`: the tickets of a process, and waiting until its peers have answered them."""
 
 from __future__ import annotations
 
@@ -8,16 +8,16 @@ from typing import TypeAlias
 
 from pbio_spark.channels.live.messages import Answer
 from pbio_spark.channels.live.peers import Peers
-from pbio_spark.channels.live.reader import SLICE, Reader
+from pbio_spark.channels.live.reader import SLICE, SocketReader
 
 Awaited: TypeAlias = tuple[int, str]
 """A ticket, and the process that must answer it."""
 
 
-class Answers:
+class PendingAnswers:
     """Threads may share one."""
 
-    def __init__(self, own: str, reader: Reader, peers: Peers) -> None:
+    def __init__(self, own: str, reader: SocketReader, peers: Peers) -> None:
         self._own, self._reader, self._peers = own, reader, peers
         self._tickets = count(1)
         self._answers: dict[Awaited, bool | None] = {}

@@ -6,16 +6,16 @@ This takes requests and a probe, so it never runs on the path of events.
 from __future__ import annotations
 
 from pbio_spark.channels.live.directory import Directory
-from pbio_spark.channels.live.liveness import SURVEY, Evidence, State, judge
-from pbio_spark.channels.live.peers import Peer, Peers
+from pbio_spark.channels.live.liveness import SURVEY, Evidence, PeerState, judge
+from pbio_spark.channels.live.peers import LivePeer, Peers
 from pbio_spark.channels.live.tcp import find_closed_ports
 
 
 def examine(peers: Peers, directory: Directory) -> None:
     """Find out which of these peers are dead, and which run on."""
     remote = [peer for peer in list(peers.known.values()) if not peer.link.is_local]
-    holders = {peer.link.address: peer for peer in remote if peer.liveness.state is State.UP}
-    unheard = [peer for peer in remote if peer.liveness.state is not State.UP]
+    holders = {peer.link.address: peer for peer in remote if peer.liveness.state is PeerState.UP}
+    unheard = [peer for peer in remote if peer.liveness.state is not PeerState.UP]
     if not unheard:
         return
     closed = find_closed_ports({peer.link.address for peer in unheard if peer.link.has_failed})
@@ -36,11 +36,11 @@ def examine(peers: Peers, directory: Directory) -> None:
             is_vacant=peer.link.address in vacant,
             is_replaced=_is_successor(holders.get(peer.link.address), peer, found or 0, directory),
         )
-        if (fact := judge(evidence)) is not None and peer.liveness.state is not State.UP:
+        if (fact := judge(evidence)) is not None and peer.liveness.state is not PeerState.UP:
             peers.note(peer, fact)
 
 
-def _is_successor(holder: Peer | None, peer: Peer, written: float, directory: Directory) -> bool:
+def _is_successor(holder: LivePeer | None, peer: LivePeer, written: float, directory: Directory) -> bool:
     """Containers of two hosts can have one private address, so the address alone does not tell."""
     if holder is None or holder.entry.host != peer.entry.host:
         return False

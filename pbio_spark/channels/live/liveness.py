@@ -20,7 +20,7 @@ from math import inf
 from typing import NamedTuple
 
 
-class State(Enum):
+class PeerState(Enum):
     NEW = auto()  # It has been dialled.
     UP = auto()  # Messages pass both ways.
     SILENT = auto()  # It is sent its events, but nobody waits for it to join in.
@@ -46,7 +46,7 @@ class Action(Enum):
     BURY = auto()  # As LOSE; also remove its entry, and forget it.
 
 
-NEW, UP, SILENT, BROKEN, UNREACHABLE, DEAD = State
+NEW, UP, SILENT, BROKEN, UNREACHABLE, DEAD = PeerState
 
 # All times are in seconds.
 PATIENCE = 5.0  # for an answer, or for a connection
@@ -59,7 +59,7 @@ GRACE = 6.0  # by which a renewal may be late
 FORGOTTEN = 600.0  # without a renewal, after which a peer that nobody can ask is dead
 
 # fmt: off
-TABLE: dict[State, tuple[float, tuple[State | None, ...]]] = {
+TABLE: dict[PeerState, tuple[float, tuple[PeerState | None, ...]]] = {
     # state       lasts      HEARD OVERDUE BROKE   FAILED       RUNS         DIED  TIMEOUT
     NEW:         (PATIENCE, (UP,   SILENT, BROKEN, UNREACHABLE, None,        DEAD, SILENT)),
     UP:          (SILENCE,  (UP,   SILENT, BROKEN, UNREACHABLE, None,        DEAD, SILENT)),

@@ -20,11 +20,11 @@ from ecode.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.channels import lifetime
-from pbio_spark.channels.live.answers import Answers
+from pbio_spark.channels.live.answers import PendingAnswers
 from pbio_spark.channels.live.descriptors import MORE_FILES, PER_LINK, count_spare, disown_sockets
 from pbio_spark.channels.live.directory import Directory, Entry, Role
 from pbio_spark.channels.live.evidence import examine
-from pbio_spark.channels.live.liveness import PATIENCE, RENEWAL, SURVEY, State
+from pbio_spark.channels.live.liveness import PATIENCE, RENEWAL, SURVEY, PeerState
 from pbio_spark.channels.live.messages import (
     HEARTBEAT_TICKET,
     PACED,
@@ -40,7 +40,7 @@ from pbio_spark.channels.live.messages import (
 )
 from pbio_spark.channels.live.outage import OutageGuard
 from pbio_spark.channels.live.peers import Peers
-from pbio_spark.channels.live.reader import Reader
+from pbio_spark.channels.live.reader import SocketReader
 from pbio_spark.channels.live.sockets import Link, Receiver
 from pbio_spark.channels.live.tcp import LiveTcp, advertised_endpoint
 from pbio_spark.channels.log.files import Folder
@@ -111,10 +111,10 @@ class LiveNode:
         directory.entry = Entry(directory.machine, address, key, PACED, (), renewal=RENEWAL if tcp is None else SURVEY)
 
         self.guard = OutageGuard(folder)
-        self._reader = Reader(self._listener, self._take)
+        self._reader = SocketReader(self._listener, self._take)
         self.wait, self.wake = self._reader.wait, self._reader.wake
         self.peers = Peers(directory, self.guard, self._reader, self._resume, self._lose)
-        self.answers = Answers(self.id, self._reader, self.peers)
+        self.answers = PendingAnswers(self.id, self._reader, self.peers)
 
         self.on_events: Callable[[str, Events], bool] = lambda process, events: False
         self.parts: dict[Role, NodePart] = {}
@@ -157,7 +157,7 @@ class LiveNode:
         """Wait until peers have had all that they were told; sources then follow the current log. Returns those that
         have not answered."""
         ticket, links = self.answers.ticket(), list(links)
-        late = {link.id for link in links if link.is_down or self.peers.state(link.id) is State.SILENT}
+        late = {link.id for link in links if link.is_down or self.peers.state(link.id) is PeerState.SILENT}
         awaited = [self.answers.expect(ticket, link.id) for link in links if link.id not in late]
         for link in links:
             link.tell(Ping(ticket))

@@ -11,7 +11,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.live.answers import Awaited
 from pbio_spark.channels.live.counts import BELL, Counts
 from pbio_spark.channels.live.directory import CODE
-from pbio_spark.channels.live.liveness import State
+from pbio_spark.channels.live.liveness import PeerState
 from pbio_spark.channels.live.messages import OVERHEAD, Events, Grant, Hello, Message, Refusal, Starts, Want, encode
 from pbio_spark.channels.live.node import LiveNode
 from pbio_spark.channels.live.sockets import Link
@@ -233,7 +233,7 @@ class Outlet:
         return links
 
     def _is_missed(self, sink: str) -> bool:
-        return self._node.peers.state(sink) is State.UNREACHABLE
+        return self._node.peers.state(sink) is PeerState.UNREACHABLE
 
     def resume(self, link: Link) -> None:
         link.tell(Hello(not any(route.position for route in list(self._routes.values()))))
@@ -290,7 +290,7 @@ class Outlet:
         """Tell the sinks of other machines how many events they were not sent. If that does not reach them, they find
         the entry of a source that is gone, which is a gap too."""
         peers, is_owed = self._node.peers, False
-        remote = {link.id for link in peers.links() if not link.is_local and peers.state(link.id) is not State.NEW}
+        remote = {link.id for link in peers.links() if not link.is_local and peers.state(link.id) is not PeerState.NEW}
         for channel, route in list(self._routes.items()):
             for sink in remote.intersection(self._unserved(channel)) if route.position else ():
                 peers.tell(sink, Events(channel, route.position))

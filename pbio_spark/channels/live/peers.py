@@ -16,10 +16,10 @@ from ecode.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.live.descriptors import MORE_FILES, PER_LINK, count_spare
 from pbio_spark.channels.live.directory import Directory, Entry, Role
-from pbio_spark.channels.live.liveness import FORGOTTEN, Action, Fact, Liveness, State
+from pbio_spark.channels.live.liveness import FORGOTTEN, Action, Fact, Liveness, PeerState
 from pbio_spark.channels.live.messages import HEARTBEAT_TICKET, Bye, Message, Ping
 from pbio_spark.channels.live.outage import OutageGuard
-from pbio_spark.channels.live.reader import Reader
+from pbio_spark.channels.live.reader import SocketReader
 from pbio_spark.channels.live.sockets import Link
 from pbio_spark.channels.live.tcp import explain_unreached
 
@@ -34,7 +34,7 @@ _TCP = "open the space with tcp=LiveTcp(host, key) in both processes, with keys 
 
 
 @dataclass(slots=True, eq=False)
-class Peer:
+class LivePeer:
     """Another process that has been dialled.
 
     Attributes:
@@ -69,7 +69,7 @@ class Peers:
         self,
         directory: Directory,
         guard: OutageGuard,
-        reader: Reader,
+        reader: SocketReader,
         on_meet: Callable[[Link], None],
         on_loss: Callable[[str, str], None],
     ) -> None:
@@ -77,7 +77,7 @@ class Peers:
         self._on_meet, self._on_loss = on_meet, on_loss
         self._root = directory.folder.root
         self._lock = threading.RLock()
-        self.known: dict[str, Peer] = {}
+        self.known: dict[str, LivePeer] = {}
         self.shunned: dict[str, None] = {}
         self.has_rivals = threading.Event()
         self._expelled = deque[str](maxlen=_MOST_REMEMBERED)
@@ -97,7 +97,7 @@ class Peers:
     def link(self, process: str) -> Link | None:
         """The link to a process, which is dialled if it is new; None if it cannot be reached."""
         peer = self._find(process)
-        return None if peer is None or peer.liveness.state is State.UNREACHABLE else peer.link
+        return None if peer is None or peer.liveness.state is PeerState.UNREACHABLE else peer.link
 
     def links(self) -> list[Link]:
         return [peer.link for peer in list(self.known.values())]
@@ -105,8 +105,8 @@ class Peers:
     def has_link(self, link: Link) -> bool:
         return (peer := self.known.get(link.id)) is not None and peer.link is link
 
-    def state(self, process: str) -> State:
-        return State.DEAD if (peer := self.known.get(process)) is None else peer.liveness.state
+    def state(self, process: str) -> PeerState:
+        return PeerState.DEAD if (peer := self.known.get(process)) is None else peer.liveness.state
 
     def out_of_touch(self) -> set[str]:
         """The peers of other machines that may have said something which has not arrived."""
@@ -118,7 +118,7 @@ class Peers:
         if (peer := self.known.get(process)) is None:
             return process == self._directory.id
         peer.link.look()
-        return not (peer.link.is_refused or peer.liveness.state is State.UNREACHABLE or self._find_end(peer))
+        return not (peer.link.is_refused or peer.liveness.state is PeerState.UNREACHABLE or self._find_end(peer))
 
     def may_live(self, process: str) -> bool:
         """Whether a process in the directory counts; for one that cannot be dialled, only its entry can tell."""
@@ -130,7 +130,7 @@ class Peers:
     def is_cut_off(self, process: str) -> bool:
         """Whether a peer cannot be reached, and has been seen to run all the same."""
         peer = self.known.get(process)
-        return peer is not None and peer.liveness.state is State.UNREACHABLE and peer.renewals > 0
+        return peer is not None and peer.liveness.state is PeerState.UNREACHABLE and peer.renewals > 0
 
     def is_expelled(self, process: str) -> bool:
         """Whether a process has lately lost its link, which must cost no subscriber an error."""
@@ -138,7 +138,7 @@ class Peers:
 
     # Dialling
 
-    def _find(self, process: str, *, has_spoken: bool = False) -> Peer | None:
+    def _find(self, process: str, *, has_spoken: bool = False) -> LivePeer | None:
         if process in self.known or process in self.shunned or process == self._directory.id or self._reader.is_closed:
             return self.known.get(process)
         try:
@@ -163,7 +163,7 @@ class Peers:
         else:
             with self._lock:
                 if not (process in self.known or process in self.shunned or self._reader.is_closed):
-                    self.known[process] = Peer(entry, self._connect(process, entry), Liveness(self._now))
+                    self.known[process] = LivePeer(entry, self._connect(process, entry), Liveness(self._now))
 
     def _connect(self, process: str, entry: Entry) -> Link:
         listener, own = self._reader.listener, self._directory.id
@@ -199,7 +199,7 @@ class Peers:
     def tell(self, process: str, message: Message) -> None:
         """Send a message even to a peer that counts as unreachable, if it can pass: that is how both find back."""
         peer = self._find(process)
-        if peer is not None and (peer.link.is_up or peer.liveness.state is not State.UNREACHABLE):
+        if peer is not None and (peer.link.is_up or peer.liveness.state is not PeerState.UNREACHABLE):
             peer.link.tell(message)
 
     # Facts
@@ -209,7 +209,7 @@ class Peers:
         if (peer := self._find(process, has_spoken=True)) is not None:
             peer.has_spoken = True
             peer.has_answered |= is_answer
-            if peer.liveness.state is not State.UP:  # otherwise the next tick is soon enough
+            if peer.liveness.state is not PeerState.UP:  # otherwise the next tick is soon enough
                 self._look(peer)
 
     def miss(self, process: str) -> None:
@@ -233,7 +233,7 @@ class Peers:
             elif self._reader.has_drained(process, len(self.known)):  # what it has sent comes before the gap
                 self.note(peer, end)
 
-    def _look(self, peer: Peer) -> None:
+    def _look(self, peer: LivePeer) -> None:
         """Note what has happened to the link of a peer, and send a heartbeat if one is due."""
         with self._lock:
             link = peer.link
@@ -248,10 +248,10 @@ class Peers:
                 self.note(peer, Fact.HEARD)
                 if is_first:
                     self._find_rivals(link.id, link.address)
-            if (link.is_up or peer.liveness.state is State.NEW) and peer.liveness.take_heartbeat(self._now):
+            if (link.is_up or peer.liveness.state is PeerState.NEW) and peer.liveness.take_heartbeat(self._now):
                 link.tell(Ping(HEARTBEAT_TICKET))
 
-    def _find_end(self, peer: Peer) -> Fact | None:
+    def _find_end(self, peer: LivePeer) -> Fact | None:
         if not peer.link.has_failed:
             return None
         if not peer.link.is_local:
@@ -260,7 +260,7 @@ class Peers:
 
     # Actions
 
-    def note(self, peer: Peer, fact: Fact) -> None:
+    def note(self, peer: LivePeer, fact: Fact) -> None:
         """Give a fact to the state machine of a peer, and do what follows."""
         process = peer.link.id
         if fact is Fact.DIED:  # without the lock, and first, or a survey would dial it again
@@ -279,7 +279,7 @@ class Peers:
                     case Action.BURY:
                         self._forget(process, "it has died")
 
-    def _explain(self, peer: Peer) -> str:
+    def _explain(self, peer: LivePeer) -> str:
         link = peer.link
         if link.is_local:
             return "of this machine does not answer; it may be suspended"
@@ -287,7 +287,7 @@ class Peers:
         reason = explain_unreached(link.address, own, is_connected=link.is_up, was_up=peer.was_up)
         return f"of {peer.entry.host[:80]!r} {reason}"
 
-    def _redial(self, peer: Peer) -> None:
+    def _redial(self, peer: LivePeer) -> None:
         """A new link drops the messages that wait, which the next process at that address must not get."""
         process = peer.link.id
         peer.link.close()
@@ -323,7 +323,7 @@ class Peers:
         self._reader.draining.pop(process, None)
         self._on_loss(process, reason)
         if peer is not None:
-            peer.link.close(0 if peer.link.is_down or peer.liveness.state is State.DEAD else 1)
+            peer.link.close(0 if peer.link.is_down or peer.liveness.state is PeerState.DEAD else 1)
 
     def close(self) -> None:
         with self._lock:

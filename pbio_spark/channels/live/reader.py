@@ -1,4 +1,4 @@
-"""`Reader`: which thread reads the socket of a process.
+"""`SocketReader`: which thread reads the socket of a process.
 
 A thread that waits for events or answers reads the socket itself, which saves a third of a round trip. While none does,
 the node's own thread reads. Locks are held only in `with`, so that Ctrl-C leaks none, and no socket is waited for with
@@ -23,7 +23,7 @@ _BURST, _BEHIND = 64, 1000
 """A reader that is `_BEHIND` by so many microseconds takes a `_BURST` of messages."""
 
 
-class Reader:
+class SocketReader:
     """Gives each message and its sender to `take`, which returns the message if more may be read ahead.
 
     Attributes:

@@ -7,7 +7,7 @@ import re
 
 import pytest
 
-from pbio_spark.channels.live.liveness import SURVEY, Action, Evidence, Fact, Liveness, State, judge
+from pbio_spark.channels.live.liveness import SURVEY, Action, Evidence, Fact, Liveness, PeerState, judge
 from tests.selection import LONG
 
 SEEDS = range(200 if LONG else 5)
@@ -43,7 +43,7 @@ def test_a_partition_is_one_loss_and_every_break_is_mended(seed):
         assert losses == 1 if fact is Fact.FAILED else losses <= 1
         assert Action.BURY not in actions
         if fact is Fact.HEARD:
-            assert (peer.state, actions) == (State.UP, [Action.MEET] if losses or is_broken else [])
+            assert (peer.state, actions) == (PeerState.UP, [Action.MEET] if losses or is_broken else [])
             losses, is_broken = 0, False
 
 

@@ -143,8 +143,8 @@ def test_a_killed_subscriber_costs_the_others_nothing(space, live, peer, runtime
 def test_a_process_that_only_sets_parameters_is_answered(space, live, peer):
     high = space.derive_channel("high", live, filter="{ return input.n > param.least; }", parameters={"least": 0})
     operator = peer()
-    operator("late = []; collect = node.Answers.collect")
-    operator("node.Answers.collect = lambda *a: late.extend(found := collect(*a)) or found")
+    operator("late = []; collect = node.PendingAnswers.collect")
+    operator("node.PendingAnswers.collect = lambda *a: late.extend(found := collect(*a)) or found")
     with high.subscribe() as mine:
         live.submit(sample(1))
         assert operator("space.set_parameters('high', {'least': 2}) and late") == []

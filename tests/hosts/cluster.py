@@ -44,14 +44,14 @@ class Cluster:
         storage = {"endpoint_url": f"http://{SWITCH.address}:{PORT}", "key": "dummy", "secret": "dummy"}
         self._space = {"root": "s3://bucket/space", "storage": storage}
 
-    def start(self, host: Host, /, **tcp: object) -> None:
+    def start(self, host: Host, /, port: int = PORT, **tcp: object) -> None:
         """Start a host's peer with some arguments of `LiveTcp`, and wait until it has subscribed."""
         others = [other.name for other in HOSTS if other != host]
-        settings = {**self._space, "tcp": {"host": host.address, "port": PORT, **tcp}, "others": others}
+        settings = {**self._space, "tcp": {"host": host.address, "port": port, **tcp}, "others": others}
         output = self._folder / "starting"
         with output.open("ab") as file:
             self._processes[host] = self._launch(host, "peer.py", json.dumps(settings), stdout=file)
-        journal = self.running[host] = Journal(host, self._processes[host].pid)
+        journal = self.running[host] = Journal(host, self._processes[host].pid, port)
         output.rename(self._folder / f"{journal}.jsonl")
         self.journals.append(journal)
         assert not self.outwait(lambda: [f"{journal} has not started"] if journal.ready == math.inf else [])

@@ -33,6 +33,7 @@ class Entry:
 class Journal:
     host: Host
     pid: int
+    port: int
     entries: list[Entry] = field(default_factory=list, repr=False)
     killed: float = math.inf
 

@@ -15,6 +15,8 @@ from tests.hosts.network import HOSTS, Host
 WARNING_TIME = 15.0
 STALL = 4.0
 """An event that takes so many seconds between healthy hosts has been held up, even on a busy machine."""
+DEATH_TIME = 17.0
+"""For so many seconds `sync` fails for a killed subscriber, unless it restarts on its port."""
 
 
 def find_silent_losses(journals: list[Journal], until: float) -> Iterator[str]:
@@ -65,23 +67,33 @@ def find_false_confirmations(journals: list[Journal], until: float) -> Iterator[
             yield f"{flow}: sync has confirmed the events {early}, which had not arrived"
 
 
-def find_harm(journals: list[Journal], healthy: tuple[Host, ...], since: float, until: float) -> Iterator[str]:
+def find_harm(
+    journals: list[Journal], healthy: tuple[Host, ...], since: float, until: float, stall: float = STALL
+) -> Iterator[str]:
     """Between healthy hosts, no event of a period is lost, refused or held up."""
     for flow in list_flows([journal for journal in journals if journal.host in healthy]):
         end = min(until, flow.source.killed - STALL, flow.subscriber.killed - STALL)
-        if harmed := _list_harmed(flow, since, end):
+        if harmed := _list_harmed(flow, since, end, stall, _find_end_of_refusals(journals, flow.subscriber)):
             yield f"{flow}: the events {harmed} were lost, refused or held up between healthy hosts"
 
 
-def _list_harmed(flow: Flow, since: float, until: float) -> list[int]:
+def _find_end_of_refusals(journals: list[Journal], subscriber: Journal) -> float:
+    """Until when `sync` may fail because of the processes that ran on a subscriber's host before it."""
+    earlier = [journal for journal in journals if journal.host == subscriber.host and journal.killed < subscriber.ready]
+    unreplaced = [journal for journal in earlier if journal.port == 0 or journal.port != subscriber.port]
+    return max((journal.killed + DEATH_TIME for journal in unreplaced), default=0.0)
+
+
+def _list_harmed(flow: Flow, since: float, until: float, stall: float, end_of_refusals: float) -> list[int]:
     arrivals = flow.arrivals
     first_arrival = min(arrivals.values(), default=math.inf)
     harmed = []
     for submit in flow.submits:
         arrival = arrivals.get(submit.number, math.inf)
         # Both processes compile code for their first event, so only later ones can be late.
-        is_late = submit.began > first_arrival and max(arrival, submit.time) > submit.began + STALL
-        if since < submit.began < until and (submit.text or arrival == math.inf or is_late):
+        is_late = submit.began > first_arrival and max(arrival, submit.time) > submit.began + stall
+        is_refused = submit.text and submit.began > end_of_refusals
+        if since < submit.began < until and (is_refused or arrival == math.inf or is_late):
             harmed.append(submit.number)
     return harmed
 

@@ -54,6 +54,7 @@ def check_recovery(cluster: Cluster, *breaches: str, healthy: tuple[Host, ...] =
     found += rule.find_false_confirmations(journals, now)
     found += rule.find_harm(journals, healthy, since, now)
     if found:
+        print(*found, sep="\n")  # pytest reports only when all tests have run
         pytest.fail("\n".join(found), pytrace=False)
     kinds = [entry.kind for journal in journals for entry in journal.entries]
     totals = ", ".join(f"{kinds.count(kind)} {kind}s" for kind in ("event", "gap", "warning"))
@@ -186,4 +187,7 @@ def test_live_events_flow_while_the_bucket_is_out_of_reach(cluster: Cluster) -> 
     check_recovery(cluster)
     with lose_packets(SWITCH, list(HOSTS)):
         cluster.watch(30)
-    check_recovery(cluster, healthy=HOSTS)
+    healed = time.monotonic()
+    check_recovery(cluster)
+    # The source and the subscriber may each wait 4 s for the bucket, before they go on without it.
+    assert not list(rule.find_harm(cluster.journals, HOSTS, 0.0, healed, stall=rule.STALL + 8))

@@ -223,6 +223,19 @@ def test_a_write_of_another_machine_is_cancelled_after_an_hour(tmp_path, monkeyp
     assert (list(tmp_path.glob("other=*/*")), folder.read()) == ([], [*OLD, 30, 31])
 
 
+@pytest.mark.parametrize("hours", [2, 50])
+def test_a_fast_clock_ends_no_write_of_another_machine(tmp_path, monkeypatch, hours):
+    kill_before_receipt(folder := Folder(tmp_path), NEW, "static", "other")
+    commit_staged = folder.stage([31])
+    ahead = time.time() + hours * 3600
+    monkeypatch.setattr(socket, "gethostname", lambda: "elsewhere")
+    monkeypatch.setattr(time, "time", lambda: ahead)
+    folder.write([30])
+    assert len(list(tmp_path.glob("other=*/*.ffs"))) == 2
+    assert commit_staged() is None
+    assert folder.read() == [*OLD, 30, 31]
+
+
 def kill_after_receipt(folder, *, has_digests=True):
     run = folder.stage(NEW, "static")
     with at_step(1, kill, ["remove"]), pytest.raises(Killed):

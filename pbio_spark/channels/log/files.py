@@ -15,9 +15,10 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TypeAlias, TypeVar, cast
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_storage_options
-from pbio_spark.channels.layout import FOLDERS, gone_path, is_own, is_temporary, new_temporary_path
+from pbio_spark.channels.layout import FOLDERS, LOG, gone_path, is_own, is_temporary, new_temporary_path
 from pbio_spark.storage.atomic import CREATING_STORES, create_file, may_create, replace_file, sync_folder
 from pbio_spark.storage.buckets import requests_of
+from pbio_spark.storage.clock import is_recent
 from pbio_spark.storage.errors import definite, translated
 from pbio_spark.storage.files import list_names, make_folder, open_file, open_remote, read_file, remove_files
 from pbio_spark.storage.listing import find_entry, space_above
@@ -183,6 +184,10 @@ class Folder:
             return self.modified(name)
         finally:
             self.remove(name)
+
+    def is_recent(self, name: str, seconds: float) -> bool:
+        """Whether the store's clock shows that a file is younger than some seconds; False if it cannot tell."""
+        return is_recent(self._fs, self.path(name), seconds, self.path(LOG))
 
     def is_given_up(self, data_path: str) -> bool:
         """Whether a vacuum on a full disk has removed a data file of expired events, which the log may still keep.

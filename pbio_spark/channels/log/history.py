@@ -44,9 +44,6 @@ CHECKPOINT_EVERY = 100
 AHEAD = 86_400_000_000
 """How many microseconds a clock may be ahead before commits reject its time."""
 
-_APART = 60_000_000
-"""How many microseconds a clock may be ahead before its times no longer expire events."""
-
 _DOUBLINGS = 4
 """How often the pause between attempts, initially as long as an attempt took, is doubled."""
 _LONGEST_PAUSE = 1.0
@@ -205,31 +202,19 @@ class CommitHistory(LogReader):
 
     def first_since(self, time: int, first: int) -> int:
         """The first version from `first` on that was published at a time or later."""
-        return first + bisect_left(range(first, self.catch_up().version + 1), time, key=self._published)
+        return first + bisect_left(range(first, self.catch_up().version + 1), time, key=self.published_at)
 
-    def age_ends(self, time: int, first: int, now: int) -> int:
-        """`first_since` for expiry: a commit far ahead of `now` counts as old as its file.
-
-        After a writer with a fast clock, all later commits have its time.
-        """
-
-        def aged(version: int) -> int:
-            published = self._published(version)
-            return self._log.modified(version) if published - now > AHEAD else published
-
-        return first + bisect_left(range(first, self.catch_up().version + 1), time, key=aged)
-
-    def _published(self, version: int) -> int:
+    def published_at(self, version: int) -> int:
         """The time of a commit, or of the next one that has not been cut."""
         return self.across_cuts(lambda: self.entry(self.next_kept(version)) or bad(f"commit {version} is missing")).time
 
-    def certain_now(self) -> int:
-        """The time by this machine's clock, or by the log's clock if this machine's is ahead.
+    def store_time(self) -> int:
+        """The present time by the store's clock. Asking writes a temporary file."""
+        return self._log.now()
 
-        In microseconds since 1970 UTC. It may be slow.
-        """
-        now, there = time.time_ns() // 1000, self._log.now()
-        return there if now - there > _APART else now
+    def stored_at(self, version: int) -> int:
+        """When the file that now has a commit was written, by the store's clock."""
+        return self.across_cuts(lambda: self._log.modified(version))
 
     def located(self, version: int, path: str) -> tuple[str, int] | None:
         """Where a commit's data file is, by the known commits: its new path, and the shift of its items in bytes."""

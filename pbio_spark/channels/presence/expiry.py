@@ -8,7 +8,7 @@ fast clock takes the log with it for good. So expiry takes two checks, with real
    direction, by half the time after which the subscriber expires, it notes that the subscriber is missing, and since
    when.
 2. If such a note has existed for the other half, and the subscriber has not been seen since, the subscriber has
-expired.
+   expired. The store's clock must agree, since the two checks may come from different machines.
 
 A subscriber that is present records that several times in that half (`subscribers.acknowledge`). A note refers to the
 last record, and the next record makes it void, whatever the clocks show. A clock that was once ahead does not keep a
@@ -37,7 +37,7 @@ def expired(folder: Folder, subscribers: Iterable[Subscriber], now: int, *, note
 
     Args:
         now: by the caller's clock, in microseconds since 1970 UTC.
-        note: whether to write notes about missing subscribers.
+        note: whether it may write, to note missing subscribers and to ask for the store's time.
     """
     gone = []
     for subscriber in subscribers:
@@ -49,7 +49,9 @@ def expired(folder: Folder, subscribers: Iterable[Subscriber], now: int, *, note
             if note:
                 _note(folder, subscriber, now)
         elif now - since >= half:
-            gone.append(subscriber)
+            path = missing_path(subscriber.channel, subscriber.name)
+            if not (note and folder.is_recent(path, half / 1e6)):
+                gone.append(subscriber)
     return gone
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import time
 from functools import partial
 
+from pbio_spark.channels.layout import subscriber_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.presence.returning import read_positions
@@ -31,7 +32,11 @@ def find_successor(folder: Folder, history: CommitHistory, subscriber: Subscribe
     latest = max(positions, key=partial(find_start, folder), default=subscriber)
     # After `replace` has left shared code, one subscription reads both channels in turn.
     is_same = subscriber.channel in (latest.channel, latest.after) or subscriber.after == latest.channel
-    return None if is_same else latest
+    if is_same:
+        return None
+    # A subscriber whose clock is behind only seems silent.
+    is_heard = has_process is None and folder.is_recent(subscriber_path(subscriber.channel, subscriber.name), SILENCE)
+    return None if is_heard else latest
 
 
 def _is_silent(history: CommitHistory, subscriber: Subscriber) -> bool:

@@ -25,7 +25,7 @@ from pbio_spark.channels.upkeep.usage import FileUsage, is_alive
 
 
 def commit_cut(history: CommitHistory, usage: FileUsage, until: int) -> None:
-    """Ask for a cut after the last commit; it also forgets the compactions that were unneeded at a time."""
+    """Ask for a cut after the last commit; it also forgets the compactions that were unneeded at a version."""
     since = usage.unneeded_since()
     ended = {version for version, compaction in usage.compactions.items() if since[compaction.file.path] <= until}
 
@@ -37,8 +37,8 @@ def commit_cut(history: CommitHistory, usage: FileUsage, until: int) -> None:
 
 
 def make_base(history: CommitHistory, folder: Folder, usage: FileUsage, until: int) -> None:
-    """Write the base of the last cut that was asked for up to a time, if the log does not have it or a later one."""
-    cut = max((version for version, time in usage.cuts.items() if time <= until), default=0)
+    """Write the base of the last cut that was asked for up to a version, if the log does not have it or a later one."""
+    cut = max((version for version in usage.cuts if version <= until), default=0)
 
     def text_of(version: int) -> bytes:
         return history.text(version) or bad(f"commit {version} is missing")

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import bad
-from pbio_spark.channels.commits.commit_json import json_to_commit
 from pbio_spark.channels.layout import LOG, commit_path, fold_path, name_to_commit
 from pbio_spark.channels.log import folds
 from pbio_spark.channels.log.files import Folder
@@ -68,7 +67,7 @@ def _blocks(cut: int, asked: int, end: int) -> Iterator[tuple[int, int]]:
 
 
 def folded_files(history: CommitHistory, folder: Folder, until: int) -> list[str]:
-    """The files of folded commits that were published up to a time, and of folds inside larger folds, in the order in
+    """The files of folded commits up to a version, and of folds inside larger folds, in the order in
     which they may be removed.
 
     Raises PBIO_BAD_LOG if a fold is damaged.
@@ -83,7 +82,7 @@ def folded_files(history: CommitHistory, folder: Folder, until: int) -> list[str
             needless.append(fold_path(first, last - first + 1))
             continue
         fold = Folds(folder).read(first, last - first + 1) if first <= done + 1 else None
-        if fold is None or json_to_commit(fold.written[-1], last).time > until:
+        if fold is None or last > until:
             break
         history.check_fold(fold)
         needless += map(commit_path, commits[bisect_right(commits, done) : bisect_right(commits, last)])

@@ -39,6 +39,7 @@ from pbio_spark.channels.presence.expiry import expired
 from pbio_spark.channels.presence.retired import orphaned_files, retire
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.presence.watch import release
+from pbio_spark.channels.upkeep.ages import CommitAges
 from pbio_spark.channels.upkeep.compaction import shed_expired
 from pbio_spark.channels.upkeep.cutting import commit_cut, cut_files, lock_out, make_base
 from pbio_spark.channels.upkeep.folding import folded_files, make_folds
@@ -149,9 +150,11 @@ class _Vacuum:
         marked = list(filter(None, (gone_to_data_path(f"{DATA}/{name}") for name in folder.names(DATA))))
         given_up = set(filter(folder.is_given_up, marked))
         usage.catch_up()
+        ages = CommitAges(history, folder, usage)
         with self._if_room():
+            ages.compare_clocks()
             known = history.snapshot()
-            trims = _find_trims(history, known, everyone, gone, usage.ends_of(given_up))
+            trims = _find_trims(history, ages, known, everyone, gone, usage.ends_of(given_up))
             self._trim(known, trims, usage.freed_by(trims) if may_give_up else [])
         usage.catch_up()
         with self._if_room():
@@ -161,9 +164,9 @@ class _Vacuum:
         if self._cut:
             usage.catch_up()
             with self._if_room():
-                commit_cut(history, usage, times.now() - self._linger)
-        until = times.now() - self._linger
-        self._remove_unneeded(grace, until)
+                commit_cut(history, usage, ages.last_aged(self._linger))
+        until = ages.last_aged(self._linger)
+        self._remove_unneeded(ages, grace, until)
         with self._if_room():
             make_base(history, folder, usage, until)
         with self._if_room():
@@ -206,14 +209,16 @@ class _Vacuum:
             self._history.commit(trim)
         self._trimmed += names
 
-    def _remove_unneeded(self, grace: float, until: int) -> None:
-        """Remove the files that were unneeded at a time, and those that no commit names after `grace`."""
+    def _remove_unneeded(self, ages: CommitAges, grace: float, until: int) -> None:
+        """Remove the files that were unneeded at a version, and those that no commit names after `grace`."""
         folder = self._folder
         # The listing at the start of the round lacks the marks that the round has added.
         paths = [f"{sub}/{name}" for sub in (DATA, LOG) for name in folder.names(sub)]
         self._usage.catch_up()
         since = self._usage.unneeded_since()
         old = [path for path in paths if path in since and since[path] <= until]
+        witnesses = ages.find_witnesses(old)
+        old = [path for path in old if path not in witnesses]
         old += [path for path in paths if is_checkpoint_path(path)][:-_CHECKPOINTS]
         unnamed = [path for path in paths if is_named_by_commits(path) and path not in since]
         unnamed += [f"{sub}/{name}" for sub in FOLDERS for name in folder.names(sub, temporary=True)]
@@ -245,6 +250,7 @@ def _replaced(history: CommitHistory, folder: Folder, usage: FileUsage, until: i
 
 def _find_trims(
     history: CommitHistory,
+    ages: CommitAges,
     known: State,
     everyone: Sequence[Subscriber],
     gone: Sequence[Subscriber],
@@ -255,8 +261,6 @@ def _find_trims(
     Args:
         given_up: by channel, the version after its last events whose file is gone, so that no `keep` can hold them.
     """
-    # A fast clock would expire young events.
-    now = history.certain_now() if any(isinstance(info.keep, int) for info in known.channels.values()) else 0
     named: dict[int, list[Subscriber]] = {}
     for subscriber in everyone:
         if subscriber.channel in known.channels and not subscriber.is_anonymous:
@@ -265,7 +269,7 @@ def _find_trims(
     for info in known.channels.values():
         owner, before = known.owner_of(info.id), info.first
         if isinstance(owner.keep, int):
-            before = history.age_ends(now - owner.keep, info.first, now)
+            before = ages.first_kept(owner.keep, info.first)
         elif owner.keep == "subscribed" and owner.id in named:
             before = _first_unread(info, named[owner.id], gone)
         before = max(before, given_up.get(info.id, 0))

@@ -14,11 +14,11 @@ from pbio_spark.channels.log.state import State
 
 
 class Relocation(NamedTuple):
-    """A file was merged into the one at `path`, with a shift in bytes, at a time."""
+    """A file was merged into the one at `path`, with a shift in bytes, by the commit of a version."""
 
     path: str
     shift: int
-    time: int
+    version: int
 
 
 @dataclass(slots=True)
@@ -49,14 +49,14 @@ class Committed:
 
 
 class FileUsage:
-    """The files of a space, according to its log. Times are microseconds since 1970 UTC.
+    """The files of a space, according to its log.
 
     Attributes:
         state: the channels after the last commit that was read.
         data: the data files that were published, by path, in the order of the log.
         compactions: by version.
         attachments: the version of each file without which a commit cannot be read.
-        cuts: the time of each commit `cut`, by version.
+        cuts: the versions of the commits `cut`.
     """
 
     def __init__(self, history: CommitHistory) -> None:
@@ -65,10 +65,10 @@ class FileUsage:
         self.data: dict[str, Committed] = {}
         self.compactions: dict[int, Compact] = {}
         self.attachments: dict[str, int] = {}
-        self.cuts: dict[int, int] = {}
+        self.cuts: list[int] = []
         self._numbers: dict[str, Committed] = {}
         self._expiries: dict[int, list[tuple[int, int]]] = {}
-        """By channel, the versions before which its events ceased to be kept, and when; ascending."""
+        """By channel, the versions before which its events ceased to be kept, and by which commit; ascending."""
         self._next = 1
         self.catch_up()
 
@@ -87,16 +87,16 @@ class FileUsage:
         match change := entry.change:
             case Trim() | Trims():
                 for trim in change.channels if isinstance(change, Trims) else [change]:
-                    self._expiries.setdefault(trim.channel, []).append((trim.before, entry.time))
+                    self._expiries.setdefault(trim.channel, []).append((trim.before, version))
             case Drop(channel):
-                self._expiries.setdefault(channel, []).append((version, entry.time))
+                self._expiries.setdefault(channel, []).append((version, version))
             case Cut():
-                self.cuts[version] = entry.time
+                self.cuts.append(version)
             case Compact():
                 self.compactions[version] = change
                 for path, shift in change.parts:
                     if path in self.data:
-                        self.data[path].moves.append(Relocation(change.file.path, shift, entry.time))
+                        self.data[path].moves.append(Relocation(change.file.path, shift, version))
             case Data():
                 rows = self._history.all_groups(change).rows
                 files = [Committed(version, file, set()) for file in change.files]
@@ -135,13 +135,13 @@ class FileUsage:
         return ends
 
     def unneeded_since(self) -> dict[str, float]:
-        """For each file that a commit names, since when no new reader needs it; infinite if one does."""
+        """For each file that a commit names, the version from which no new reader needs it; infinite if one does."""
         since = dict.fromkeys(self.attachments, float("inf"))
         since |= {compaction.file.path: 0 for compaction in self.compactions.values()}
         for committed in (*self.data.values(), *self._numbers.values()):
             path, expired = committed.file.path, self._expired_at(committed)
             for move in committed.moves:
-                since[path] = max(since.get(path, 0), min(move.time, expired))
+                since[path] = max(since.get(path, 0), min(move.version, expired))
                 path = move.path
             since[path] = max(since.get(path, 0), expired)
         return since
@@ -149,12 +149,12 @@ class FileUsage:
     def _expired_at(self, committed: Committed) -> float:
         if is_alive(committed.channels, committed.version, self.state):
             return float("inf")
-        times = [0]
+        versions = [0]
         for channel in committed.channels:
             expiries = self._expiries.get(channel, [])
             index = bisect_right(expiries, committed.version, key=lambda expiry: expiry[0])
-            times += [time for _, time in expiries[index : index + 1]]
-        return max(times)
+            versions += [version for _, version in expiries[index : index + 1]]
+        return max(versions)
 
 
 def is_alive(channels: Iterable[int], version: int, state: State) -> bool:

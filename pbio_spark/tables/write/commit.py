@@ -20,8 +20,9 @@ from pathlib import PurePosixPath
 from typing import TYPE_CHECKING
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.storage.atomic import create_file, may_create
-from pbio_spark.storage.buckets import requests_of
+from pbio_spark.storage.atomic import create_file, may_create, replace_file
+from pbio_spark.storage.buckets import bucket_of, requests_of
+from pbio_spark.storage.clock import is_recent
 from pbio_spark.storage.errors import UNKNOWN, definite, if_permitted, translated, uncertain
 from pbio_spark.storage.files import make_folder, remove_files, remove_folder, write_hint
 from pbio_spark.storage.listing import FolderTree, find_entry, find_file, map_requests
@@ -98,7 +99,7 @@ def end_writes(fs: AbstractFileSystem, stagings: Iterable[str]) -> list[Unfinish
             write = read_write(fs, staging)
             is_gone = bool(write and host and write.intent.host == host) or _is_abandoned(fs, staging)
             if write and write.receipt is None and not is_gone:
-                if time.time() < write.intent.began + STALLED:
+                if not _is_stalled(fs, write):
                     pending.append(write)
                     continue
                 write = _cancel(fs, write)
@@ -147,7 +148,8 @@ def _commit(fs: AbstractFileSystem, staging: str, receipt: WriteReceipt) -> None
 
     def is_cancelled() -> bool:
         if (is_created := _create(fs, path, data)) is None:
-            write_hint(fs, path, data)
+            store = write_hint if bucket_of(fs) is None else replace_file
+            store(fs, path, data)
         try:
             write = read_write(fs, staging) if is_created is False else None  # a repeated request finds its own
         except PbioError as error:
@@ -219,9 +221,18 @@ def _mark_success(fs: AbstractFileSystem, root: str) -> None:
     requests_of(fs).write(f"{root}/{SUCCESS}", b"")  # mounted buckets refuse `touch`
 
 
+def _is_stalled(fs: AbstractFileSystem, write: UnfinishedWrite) -> bool:
+    if time.time() < write.intent.began + STALLED:
+        return False
+    return not is_recent(fs, f"{write.staging}/{INTENT}", STALLED, write.staging.rpartition("/")[0])
+
+
 def _is_abandoned(fs: AbstractFileSystem, staging: str) -> bool:
     entries = filter(None, FolderTree(fs).files_below(staging) or (find_entry(fs, staging),))
-    return 0 < max((entry.version.modified for entry in entries), default=0) < time.time() - ABANDONED
+    newest = max(entries, key=lambda entry: entry.version.modified, default=None)
+    if newest is None or not 0 < newest.version.modified < time.time() - ABANDONED:
+        return False
+    return not is_recent(fs, newest.path, ABANDONED, staging.rpartition("/")[0])
 
 
 def _sync(fs: AbstractFileSystem, root: str, paths: Iterable[str]) -> None:

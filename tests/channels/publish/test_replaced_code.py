@@ -11,6 +11,7 @@ import pytest
 from pbio_spark import Modulator
 from pbio_spark.channels.presence import running
 from pbio_spark.channels.publish.delivery import NotDeliveredError
+from tests.channels.clock import stamp_files
 from tests.channels.spaces import COUNT
 
 OLD, NEW, NOTHING = (Modulator(filter=f"{{ return input.n > {least}; }}") for least in (1, 2, 99))
@@ -82,6 +83,16 @@ def test_a_killed_process_runs_no_code(counts):
     assert is_delivered(counts)
 
 
+def test_without_a_lock_a_fast_clock_does_not_take_code_for_given_up(counts, monkeypatch):
+    monkeypatch.setattr(running, "MAX_LOCKS", 0)
+    pager(counts, OLD).close()
+    pager(counts, NOTHING).close()
+    assert not is_delivered(counts)
+    ahead = time.time_ns() + 3600 * 10**9
+    monkeypatch.setattr(time, "time_ns", lambda: ahead)
+    assert not is_delivered(counts)
+
+
 @pytest.mark.parametrize("cause", ["earlier release", "too many subscriptions"])
 def test_without_a_lock_replaced_code_is_awaited_until_an_event_has_waited_long(counts, monkeypatch, cause):
     pager(counts, OLD).close()
@@ -91,6 +102,7 @@ def test_without_a_lock_replaced_code_is_awaited_until_an_event_has_waited_long(
         monkeypatch.setattr(running, "MAX_LOCKS", 0)
         pager(counts, OLD).close()
     pager(counts, NOTHING).close()
+    stamp_files(monkeypatch)
     clock = time.time_ns
     for minutes, delivered in [(1, False), (2, True)]:
         monkeypatch.setattr(time, "time_ns", lambda minutes=minutes: clock() + minutes * 60 * 10**9)

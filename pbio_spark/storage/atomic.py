@@ -47,7 +47,7 @@ def create_file(fs: AbstractFileSystem, path: str, pieces: Sequence[Any]) -> boo
     """
     if is_local(fs):
         return _write_local(path, pieces, _link)
-    with translated(path, is_sent=True):
+    with _sending(fs, path, is_new=True):
         return requests_of(fs).create(path, b"".join(pieces))
 
 
@@ -56,8 +56,38 @@ def replace_file(fs: AbstractFileSystem, path: str, data: bytes) -> None:
     if is_local(fs):
         _write_local(path, [data], os.replace)
         return
-    with translated(path, is_sent=True):
+    with _sending(fs, path, is_new=False):
         requests_of(fs).write(path, data)
+
+
+@contextmanager
+def _sending(fs: AbstractFileSystem, path: str, *, is_new: bool) -> Iterator[None]:
+    """Translate the errors of a write to a store.
+
+    Libraries repeat a request whose reply is lost. If the store refuses the repetition, as when a token has expired
+    meanwhile, the first request may still have written the file.
+    """
+    sends: list[str] | None = []
+    try:
+        with translated(path, is_sent=True), requests_of(fs).watching_sends(path) as sends:
+            yield
+    except PbioError as error:
+        if error.code not in ("PBIO_NO_PERMISSION", "PBIO_NO_ROOM"):
+            raise
+        may_be_written = (is_new and _may_exist(fs, path)) if sends is None else len(sends) > 1
+        if not may_be_written:
+            raise
+        cause = error.__cause__ or error
+        raise uncertain(path, cause) from cause
+
+
+def _may_exist(fs: AbstractFileSystem, path: str) -> bool:
+    try:
+        with suppress(PbioError), translated(path):
+            requests_of(fs).head(path)
+    except FileNotFoundError:
+        return False
+    return True
 
 
 def _write_local(path: str, pieces: Sequence[Any], name: Callable[[str, str], None]) -> bool:

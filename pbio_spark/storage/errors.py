@@ -157,12 +157,16 @@ def into_what_is_there(path: str) -> Iterator[None]:
         raise PbioError("PBIO_PATH_NOT_FOUND", f"cannot write there: {_said(error)}", file=path, hint=hint) from None
 
 
-def uncertain(path: str, error: Exception) -> PbioError:
+def uncertain(path: str, error: BaseException) -> PbioError:
     """The error for a write that failed but may have happened."""
     said = f"the file may or may not have been written: {_said(error)}"
-    hint = "try again: existing files are found"
-    more = _failure_hint(error)
-    return PbioError(UNKNOWN, said, file=path, hint=hint if more is None else f"{hint}; if it fails again, {more}")
+    return PbioError(UNKNOWN, said, file=path, hint=with_remedy("try again: existing files are found", error))
+
+
+def with_remedy(hint: str, cause: BaseException | None) -> str:
+    """A hint to repeat a write, and what to do about the exception that has interrupted it."""
+    remedy = cause and (_refusal("", cause) or _failure("", cause)).hint
+    return f"{hint}; if it fails again, {remedy}" if remedy else hint
 
 
 @contextmanager

@@ -31,6 +31,8 @@ class Request:
     token: str | None
     is_exclusive: bool = False
     is_cut: bool = False
+    late_answer: tuple[int, str] | None = None
+    """It replaces the reply after the request has been carried out."""
     sent: int = 0
 
 
@@ -66,6 +68,9 @@ class Watched:
         self.requests.append(request)
         if (own := self.answer(request)) is not None:
             environ["wsgi.input"].read(int(environ.get("CONTENT_LENGTH") or 0))
+        elif (own := request.late_answer) is not None:
+            list(self._moto(environ, lambda *_: None))
+        if own is not None:
             start_response(f"{own[0]} No", [("Content-Type", "application/xml")])
             return [b"" if request.kind == "HEAD" else f"<Error><Code>{own[1]}</Code><Message/></Error>".encode()]
         body = list(self._moto(environ, start_response))

@@ -31,7 +31,7 @@ from pbio_spark.channels.layout import (
 from pbio_spark.channels.log.base import LogBase, Remnant, read_base, read_remnant
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.folds import Fold, Folds, names_to_spans
-from pbio_spark.storage.errors import UNKNOWN
+from pbio_spark.storage.errors import UNKNOWN, with_remedy
 
 T = TypeVar("T")
 
@@ -102,7 +102,7 @@ class FolderLog:
             UNKNOWN,
             f"unknown whether commit {version} was made: {cause or 'its file is gone'}",
             file=self._folder.path(name),
-            hint=SAFE_TO_RETRY,
+            hint=with_remedy(SAFE_TO_RETRY, cause),
         ) from cause
 
     def read(self, version: int) -> bytes | None:

@@ -17,6 +17,7 @@ from pbio_spark.channels.presence.expiry import expired
 from pbio_spark.channels.presence.replaced import find_successor
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.storage.backoff import Backoff
+from pbio_spark.storage.errors import PASSING
 
 SYNC_TIMEOUT = 60.0
 """Seconds."""
@@ -67,13 +68,20 @@ def wait_for_subscribers(
     Raises:
         NotDeliveredError: PBIO_NOT_DELIVERED, with the subscribers that are late, and their positions.
     """
-    ends = _ends(history, channels, version)
-    paths: Iterable[str] = subscribers.files(folder, ends)
-    for _ in Backoff(_PAUSE, _LONGEST_PAUSE[folder.is_local]).attempts(seconds):
-        paths = late = _late(folder, history, paths, ends)
-        if not late:
-            return
-    raise _not_delivered(history, version, seconds, late)
+    try:
+        ends = _ends(history, channels, version)
+        paths: Iterable[str] = subscribers.files(folder, ends)
+        for _ in Backoff(_PAUSE, _LONGEST_PAUSE[folder.is_local]).attempts(seconds):
+            paths = late = _late(folder, history, paths, ends)
+            if not late:
+                return
+    except PbioError as error:
+        if error.code not in PASSING:
+            raise
+        # Its own code would say that nothing was published.
+        raise _not_delivered(version, f"their subscribers cannot be checked: {error.reason}") from error
+    names = _describe_late(history, late)
+    raise _not_delivered(version, f"after {seconds:g} s these subscribers have not acknowledged them: {names}")
 
 
 def _late(
@@ -140,9 +148,7 @@ def _ends_of(history: CommitHistory, version: int) -> dict[int, Position]:
     return {group.channel: group.end_in(version) for group in history.groups(entry.change)}
 
 
-def _not_delivered(
-    history: CommitHistory, version: int | None, seconds: float, late: Mapping[str, Subscriber | PbioError]
-) -> NotDeliveredError:
+def _describe_late(history: CommitHistory, late: Mapping[str, Subscriber | PbioError]) -> str:
     shown = []
     for path, one in sorted(late.items()):
         if isinstance(one, PbioError):
@@ -154,10 +160,14 @@ def _not_delivered(
             )
     shown = list(dict.fromkeys(shown))  # a successor also stands in for the code that it has replaced
     more = f", and {len(shown) - _MOST_NAMES} more" if len(shown) > _MOST_NAMES else ""
+    return "; ".join(shown[:_MOST_NAMES]) + more
+
+
+def _not_delivered(version: int | None, obstacle: str) -> NotDeliveredError:
+    outcome = "had been published before" if version is None else f"are published in commit {version}"
     error = NotDeliveredError(
         "PBIO_NOT_DELIVERED",
-        f"the events {'had been published before' if version is None else f'are published in commit {version}'}, but "
-        f"after {seconds:g} s these subscribers have not acknowledged them: {'; '.join(shown[:_MOST_NAMES])}{more}",
+        f"the events {outcome}, but {obstacle}",
         hint="submitting them again with the same sequence numbers or transaction is safe, and waits again",
     )
     error.version = version

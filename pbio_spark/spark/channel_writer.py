@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import product
 
@@ -57,6 +58,7 @@ from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.storage.locations import arguments_of
+from pbio_spark.storage.sharing import check_shared
 from pbio_spark.tables.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.tables.query.request import options_to_catalogue
 from pbio_spark.tables.write.numbers import doubt_latest
@@ -151,11 +153,13 @@ class _Writer:
                 file=self.root,
                 hint="write again: nothing was published",
             )
-        _check_shared(space, packed)
+        if space.folder.is_local:
+            check_shared(space.folder.path(output.file.path) for output in packed)
         published = replace(space.publisher, deriver=self._tasks.deriver).publish(
             packed, transaction, fail_on_loss=self._fail_on_loss, is_gapless=True
         )
-        self._warn_of_refusals(space, published.version)
+        with suppress(PbioError):  # an error would say that nothing was published
+            self._warn_of_refusals(space, published.version)
         if published.known and not published.events:
             # A retried batch ends here, too; but a producer that restarts at 0 would mistake this for success.
             reason = "the transaction, or the sequence numbers of the producers, are not above the last ones"
@@ -230,18 +234,6 @@ class ChannelStreamWriter(_Writer, DataSourceStreamArrowWriter):
 
     def abort(self, messages: Sequence[WriterCommitMessage | None], batch_id: int) -> None:
         self._discard(messages)
-
-
-def _check_shared(space: ChannelSpace, packed: Iterable[Packed]) -> None:
-    """Raise PBIO_PATH_NOT_FOUND if a task wrote to a disk of its own: a commit of that file would stop readers."""
-    for output in packed if space.folder.is_local else ():
-        if space.folder.size(output.file.path) is None:
-            raise PbioError(
-                "PBIO_PATH_NOT_FOUND",
-                "the driver does not see a file that a task wrote, so nothing was published",
-                file=space.folder.path(output.file.path),
-                hint="mount the space under the same path on the driver and all executors, or keep it in a bucket",
-            )
 
 
 def _packed(messages: Iterable[WriterCommitMessage | None]) -> list[Packed]:

@@ -15,11 +15,15 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, TypeVar
 
+from pyspark import TaskContext
+
 from ecode.tracebacks import CodedError, raised_at, wants_all_frames
+from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.compat import in_worker
 from pbio_spark.spark.gc_freeze import settle
 from pbio_spark.spark.hadoop import checking_default
 from pbio_spark.spark.late_strict import deferring_doubts
+from pbio_spark.storage.sharing import suggest_sharing
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -47,6 +51,8 @@ def reason_first() -> Iterator[None]:
     try:
         yield
     except CodedError as error:
+        if isinstance(error, PbioError) and TaskContext.get() is not None:
+            suggest_sharing(error)
         if in_worker() and not wants_all_frames():
             log.debug("%s", error, exc_info=True)
             os.environ["SPARK_HIDE_TRACEBACK"] = "1"

@@ -24,6 +24,8 @@ upload     an object as a file to write
 growing    a file on a disk as one writer sees it
 files      opening, moving and removing
 atomic     files that appear whole: exclusive creation, and replacement
+clock      the age of a file by its file system's clock
+sharing    the errors for a local path that driver and executors do not share
 pickling   faster pickles of the descriptions of files
 backoff    waiting between attempts
 """

@@ -34,6 +34,7 @@ from pbio_spark.storage.files import remove_folder
 from pbio_spark.storage.listing import find_entry, space_above
 from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.storage.pool import REQUESTS, submit
+from pbio_spark.storage.sharing import check_shared
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.files.splits import gather
@@ -234,6 +235,8 @@ class WriteJob:
     def _commit(self, fs: AbstractFileSystem, root: str, outputs: Sequence[TaskOutput]) -> None:
         written = [file for output in outputs for file in output.files]
         refuse_spaces(fs, root, written)
+        if is_local(fs):
+            check_shared(f"{root}/{self.staging}/{file.path}" for file in written)
         written = written or [self.write_empty()]
         if not self.overwrite:
             commit_files(fs, f"{root}/{self.staging}", written, frozenset(), dict)

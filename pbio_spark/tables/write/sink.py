@@ -32,6 +32,7 @@ from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, opened_in, remove_files, remove_folder
 from pbio_spark.storage.listing import FolderTree, PathEntry, find_file, map_requests
 from pbio_spark.storage.locations import full_path, is_local, like, locate
+from pbio_spark.storage.sharing import check_shared
 from pbio_spark.tables.files.unfinished import list_marks, list_stagings
 from pbio_spark.tables.write.commit import end_writes
 from pbio_spark.tables.write.job import RowOrigin, WriteJob, refuse_spaces
@@ -221,11 +222,8 @@ def _refuse_other_batch(
 def _create(fs: AbstractFileSystem, root: str, name: str, receipt: BatchReceipt) -> bool:
     """Store a receipt; False if the batch has one. From then on the batch counts as written."""
     refuse_spaces(fs, root, receipt.files)
-    for file in receipt.files if is_local(fs) else ():
-        if find_file(fs, staged := f"{root}/{STREAMS}/{receipt.staging}/{file.path}") is None:
-            reason = "the driver does not see a file that a task wrote, so the batch was not written"
-            hint = "mount the folder under the same path on the driver and all executors, or write to a bucket"
-            raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=staged, hint=hint)
+    if is_local(fs):
+        check_shared(f"{root}/{STREAMS}/{receipt.staging}/{file.path}" for file in receipt.files)
     files = [(file.path, file.records, file.sidecar and file_index_to_json(file.sidecar)) for file in receipt.files]
     stored = RECEIPT.marked({"staging": receipt.staging, "name": receipt.name, "shape": receipt.shape, "files": files})
     make_folder(fs, f"{root}/{STREAMS}")

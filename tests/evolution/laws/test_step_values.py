@@ -86,6 +86,30 @@ def test_a_float_that_no_decimal_holds_gets_the_default(folder):
     assert read_x(folder, new) == [Decimal("1.50"), Decimal(5)]
 
 
+@pytest.mark.parametrize(
+    "types",
+    [
+        ["float64", "decimal(4,2)"],
+        ["float64", {"type": "decimal(4,2)", "default": -5}],
+        ["*float64", "*decimal(4,2)"],
+        ["float32", "decimal(4,2)", "decimal(8,3)"],
+    ],
+    ids=str,
+)
+def test_a_float_that_no_decimal_holds_gets_the_default_of_the_read(folder, types):
+    new = typed(types[0])
+    folder.send([{"id": 1, "x": x} for x in (1.5, nan, 1e9)], new)
+    for type_ in types[1:]:
+        new = pbio.evolve(new, typed(type_), changes={})
+    assert read_x(folder, new, defaults={"x": 7}) == [Decimal("1.5"), 7, 7]
+
+
+def test_an_upgrade_keeps_the_half_of_a_rounding_if_it_names_the_old_record(folder):
+    new = pbio.evolve(typed("int32"), typed("float64"), changes={"x": "floor(x + 0.5)"}, upgrade={"x": "old.x - 0.5"})
+    folder.send([{"id": 1, "x": 3}], typed("int32"))
+    assert read_x(folder, new) == [2.5]
+
+
 def with_map(values, units=None, **others):
     field = pa.field("x", pa.map_(pa.string(), values), metadata=units and {"units": units})
     return pa.schema([("id", pa.int32()), field, *others.items()])

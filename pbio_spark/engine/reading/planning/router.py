@@ -34,6 +34,7 @@ from ecode.caching import cached_property
 from ecode.types import Default, Record, Struct, references
 from morph import Key, Problem, Rejection, Transform
 from morph.chains.record_route import NamedProgram
+from morph.chains.unfit_decimals import default_unfit_decimals
 from morph.chains.unknown_names import default_unknown_names
 from morph.effects import Unwritten, effect_to_assignment
 from morph.grafts import Donor, graft
@@ -133,6 +134,8 @@ class Router:
             self._programs[case] = compile_reader_programs(request, wanted, self.aliases, self.defaults, inherited)
         programs = self._programs[case]
         programs.check_state(format_, request)
+        if programs.seen is not None:
+            route = default_unfit_decimals(route, programs.seen)
         shows_wanted_type = route.target is not None and programs.transform is None
         return replace(
             route if wanted is None else default_unknown_names(route, wanted),

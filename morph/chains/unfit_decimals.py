@@ -1,0 +1,76 @@
+"""Lets a reader's default stand for the floats that no decimal holds, such as NaN.
+
+The inverse of a copy from a decimal to a float (see `shortform.read_upgrades`) knows only the default of the format:
+
+    to.x = !(fabs(round(from.x * 100.0)) < 1e4) ? 500 : round(from.x * 100.0);      the format's default is 5
+    to.x = !(fabs(round(from.x * 100.0)) < 1e4) ? 700 : round(from.x * 100.0);      for a reader whose default is 7
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from decimal import Decimal
+
+import ecode
+from ecode.defaults import stored_default
+from ecode.types import Default, Field, Record
+from morph.chains.record_route import NamedProgram, RecordRoute
+from morph.comparison.convertible import DECIMAL
+from morph.effects import parameter_type
+from morph.shortform.recovered_fills import find_converted
+from morph.shortform.writer import STEP_LIMITS
+from morph.transforms import Route, Transform
+from morph.units import Path, record_to_leaves
+
+_MISFIT = r"!\(fabs\(round\(.*\)\) < 1e\d+\)"
+
+
+def default_unfit_decimals(route: RecordRoute, seen: Record) -> RecordRoute:
+    """Return the route with programs that use the defaults of the decimals in the type that a reader sees."""
+    if route.plan is None or not route.steps:
+        return route
+    programs = dict(route.steps)
+    for path, field in record_to_leaves(seen).items():
+        if field.notes.default is not None and (field.notes.logical or "").startswith(DECIMAL):
+            _mend_steps(programs, route.plan.select([path]).steps, path, field)
+    return replace(route, steps=programs, transforms=tuple(programs[step] for step in route.plan.route))
+
+
+def _mend_steps(programs: dict[Transform, NamedProgram], steps: Route, path: Path, column: Field) -> None:
+    """Follow a decimal back through the steps that copy it, and mend the one that makes it from a float."""
+    for step in reversed(steps):
+        name, program = programs[step]
+        source, target = (parameter_type(program, mode) for mode in (ecode.Mode.IN, ecode.Mode.OUT))
+        field = record_to_leaves(target).get(path)
+        if field is None or field.notes.units != column.notes.units:
+            return
+        if (digits := _to_digits(column.notes.default, field)) is None:
+            return
+        if step.is_derived and (text := _replace_fallback(program.source, path, digits)) != program.source:
+            programs[step] = NamedProgram(name, ecode.compile(text, program.params, None, limits=STEP_LIMITS))
+            return
+        if (origin := find_converted(program, path, source, target)) is None:
+            return
+        path = origin
+
+
+def _to_digits(amount: Default, field: Field) -> int | None:
+    """Return the integer that a field stores for an amount; None unless it is a decimal that holds it exactly."""
+    decimal = re.fullmatch(r"decimal\((\d+),(\d+)\)", field.notes.logical or "")
+    if decimal is None or stored_default(field, amount) is None:
+        return None
+    precision, scale = map(int, decimal.groups())
+    digits = Decimal(str(amount)).scaleb(scale)
+    return int(digits) if digits == int(digits) and abs(digits) < 10**precision else None
+
+
+def _replace_fallback(source: str, path: Path, digits: int) -> str:
+    """Put some digits in the place of the number or the null that a program gives a field if its float does not fit."""
+    target = r"[*(]*to" + "".join(rf"(?:\[\w+\]|\))*(?:\.|->){re.escape(name)}" for name in path) + r"\)*"
+    if_it_fits = rf"if \(!\({_MISFIT}\)\)"
+    pointed_to = rf"[^\n]*;\s+{target} = &"
+    # The program has a default, marks a null, or leaves a pointer null.
+    source = re.sub(rf"({target} = {_MISFIT} \? )-?\d+", rf"\g<1>{digits}", source)
+    source = re.sub(rf"({if_it_fits} ({target}) = .*;\s+else )unset\(.*\);", rf"\1\2 = {digits};", source)
+    return re.sub(rf"if \(!\(({_MISFIT})\)\) (\{{\s+\S+ = )(?={pointed_to})", rf"\2\1 ? {digits} : ", source)

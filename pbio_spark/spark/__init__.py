@@ -18,5 +18,6 @@ bp5              the data source "bp5", for ADIOS2's BP5 folders
 arrow            Spark's schemas -> Arrow's
 dispatch         hands rows to the reader that they match best
 gc_freeze        avoids additional garbage collection in Spark's workers
+worker_site      what Spark's Python processes run at their start
 errors           errors whose text begins with the reason, even through Spark
 """

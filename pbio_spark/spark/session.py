@@ -6,6 +6,7 @@ import logging
 import os
 import shutil
 import sys
+from collections.abc import MutableMapping
 from pathlib import Path
 from typing import Any
 from weakref import WeakKeyDictionary
@@ -30,6 +31,8 @@ LIMIT, NO_LIMIT = "spark.sql.execution.arrow.maxBytesPerBatch", str(2**31 - 1)
 
 REDACTED, _STORAGE = "spark.sql.redaction.options.regex", r"(?i)^(option\.)?storage(\.|$)"
 """The options whose values Spark hides from its plans."""
+
+_WORKER_SITE = str(Path(__file__).absolute().with_name("worker_site"))
 
 log = logging.getLogger("pbio_spark.source")
 _registered = WeakKeyDictionary[SparkSession, bool]()
@@ -84,7 +87,9 @@ def register(spark: SparkSession) -> bool:
         raise PbioError("PBIO_BAD_OPTION", reason, hint="register(SparkSession.builder.getOrCreate())")
     if ".connect." not in type(spark).__module__:
         _add_sources(spark)
-        _share_kernel_cache(spark)
+        for variables in _list_environments(spark):
+            _share_kernel_cache(spark, variables)
+            _add_worker_site(variables)
     if _STORAGE not in (redacted := spark.conf.get(REDACTED)):
         spark.conf.set(REDACTED, f"{redacted}|{_STORAGE}")
     if (strict := resolve_strict(None)) and spark.conf.get(STRICT_SETTING, None) is None:
@@ -135,20 +140,29 @@ def _add_sources(spark: SparkSession) -> None:
             known.registerDataSource(source.name(), in_jvm(_wrap_function(spark.sparkContext, source)))
 
 
-def _share_kernel_cache(spark: SparkSession) -> None:
+def _list_environments(spark: SparkSession) -> list[MutableMapping[str, str]]:
+    """For each source, the variables with which Spark starts its Python processes."""
+    known = spark._jsparkSession.sessionState().dataSourceManager()
+    return [known.lookupDataSource(name).dataSourceCls().envVars() for name in ("pbio", "bp5")]
+
+
+def _share_kernel_cache(spark: SparkSession, variables: MutableMapping[str, str]) -> None:
     """Give planning processes the kernel cache of the executors, unless the driver has one of its own.
 
     Spark starts the processes of a source that it has found by itself without the variables of `spark.executorEnv`.
     """
     folder = spark.sparkContext.environment.get(CACHE_VARIABLE)
-    is_shared = folder is not None and spark._jvm.java.lang.System.getenv(CACHE_VARIABLE) is None
-    known = spark._jsparkSession.sessionState().dataSourceManager()
-    for name in ("pbio", "bp5"):
-        variables = known.lookupDataSource(name).dataSourceCls().envVars()
-        if is_shared:
-            variables[CACHE_VARIABLE] = folder
-        else:
-            variables.pop(CACHE_VARIABLE, None)  # An earlier session of this JVM may have set it.
+    if folder is not None and spark._jvm.java.lang.System.getenv(CACHE_VARIABLE) is None:
+        variables[CACHE_VARIABLE] = folder
+    else:
+        variables.pop(CACHE_VARIABLE, None)  # An earlier session of this JVM may have set it.
+
+
+def _add_worker_site(variables: MutableMapping[str, str]) -> None:
+    """Have the processes run our `sitecustomize`. An executor that lacks this path ignores it."""
+    path = variables.get("PYTHONPATH") or ""
+    if _WORKER_SITE not in path.split(os.pathsep):
+        variables["PYTHONPATH"] = os.pathsep.join(filter(None, (_WORKER_SITE, path)))
 
 
 def _add_jar(spark: SparkSession) -> bool:

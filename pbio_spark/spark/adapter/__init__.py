@@ -11,5 +11,6 @@ file_columns  `_metadata` and `input_file_name()`
 micro_batch   the columns and filters that the JVM sends for each batch of a stream
 errands       work that the planner of a stream hands to executors
 metrics       what a task has read, written and left out, for the JVM
+early_end     ends a scan when its task has enough rows
 notices       says once that the adapter is missing or outdated
 """

@@ -24,8 +24,8 @@ from pbio_spark.spark.compat import TESTED, VERSION
 
 SERVICE = "META-INF/services/org.apache.spark.sql.sources.DataSourceRegister"
 
-_FOR_TESTED = ("Columnar", "ColumnarVector", "StreamPushdown", "StreamPart")
-"""The classes that rely on how Spark keeps batches and counts a stream's rows. The adapter works without them."""
+_FOR_TESTED = ("Columnar", "ColumnarVector", "StreamPushdown", "StreamPart", "WorkerKeeper", "WorkerLease")
+"""The classes that rely on how Spark keeps batches and workers, and counts a stream's rows. They are optional."""
 
 _LOADER = """
 public class Loader extends ClassLoader {

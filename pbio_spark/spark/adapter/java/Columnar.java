@@ -30,12 +30,10 @@ import scala.jdk.javaapi.CollectionConverters;
  */
 public final class Columnar implements PartitionReaderFactory {
     private final PartitionReaderFactory rows;
-    private final boolean isLimited;
 
     /** Fails on the driver if this Spark's classes differ from those expected. */
-    public Columnar(PartitionReaderFactory rows, boolean isLimited) throws Exception {
+    public Columnar(PartitionReaderFactory rows) throws Exception {
         this.rows = rows;
-        this.isLimited = isLimited;
         runner();
         Executors.sendJar();
     }
@@ -50,7 +48,7 @@ public final class Columnar implements PartitionReaderFactory {
         TaskContext task = TaskContext.get();
         try {
             int width = ((StructType) part("outputSchema")).size();
-            return new Reader(runner().compute(input, task.partitionId(), task), width, isLimited);
+            return new Reader(runner().compute(input, task.partitionId(), task), width);
         } catch (ReflectiveOperationException error) {
             throw new IllegalStateException(error);
         }
@@ -93,13 +91,11 @@ public final class Columnar implements PartitionReaderFactory {
     static class Reader implements PartitionReader {
         private final Iterator batches;
         private final int width;
-        private final boolean isLimited;
         private ColumnarBatch batch;
 
-        Reader(Iterator batches, int width, boolean isLimited) {
+        Reader(Iterator batches, int width) {
             this.batches = batches;
             this.width = width;
-            this.isLimited = isLimited;
         }
 
         public boolean next() {
@@ -115,13 +111,6 @@ public final class Columnar implements PartitionReaderFactory {
 
         public Object get() { return batch; }
 
-        /** A worker whose output is not read to the end is killed, and the next task would wait for a new one. */
-        public void close() {
-            try {
-                if (isLimited) batches.hasNext();
-            } catch (Exception ignored) {
-                // The rows that were wanted have been read.
-            }
-        }
+        public void close() {}
     }
 }

@@ -44,6 +44,7 @@ final class CountedWrite implements Write {
     /** Wraps the factory of a batch, or that of a stream. */
     static final class Writers implements DataWriterFactory, StreamingDataWriterFactory {
         private final Object factory;
+        private final Runnable keeper = Workers.keep();
 
         Writers(Object factory) {
             this.factory = factory;
@@ -51,13 +52,18 @@ final class CountedWrite implements Write {
         }
 
         public DataWriter createWriter(int partition, long task) {
-            TaskCounts.expect("write", null, partition);
+            begin(partition);
             return ((DataWriterFactory) factory).createWriter(partition, task);
         }
 
         public DataWriter createWriter(int partition, long task, long epoch) {
-            TaskCounts.expect("write", null, partition);
+            begin(partition);
             return ((StreamingDataWriterFactory) factory).createWriter(partition, task, epoch);
+        }
+
+        private void begin(int partition) {
+            Workers.keepOnExecutor(keeper);
+            TaskCounts.expect("write", null, partition);
         }
     }
 }

@@ -81,7 +81,7 @@ abstract class NamedStream implements MicroBatchStream {
 
     /** Spark's readers of rows, as readers of batches that report what they leave out. */
     PartitionReaderFactory wrap(PartitionReaderFactory rows) {
-        return new CountedRead(RelayScan.toColumnar(rows, false), ofTasks);
+        return new CountedRead(RelayScan.toColumnar(rows), ofTasks);
     }
 
     public void commit(Offset end) { stream.commit(end); }

@@ -49,6 +49,7 @@ public abstract class Relay implements TableProvider, DataSourceRegister, Creata
     public StructType inferSchema(CaseInsensitiveStringMap options) {
         inferring = new PythonSource(shortName());
         if (!Settings.isOn()) return inferring.provider.inferSchema(options);
+        Workers.keep();
         if (Caller.isCatalog()) options = new CaseInsensitiveStringMap(RelayTable.mark(RelayTable.optionsOf(options)));
         inferredWith = new HashMap(options);
         return inferring.provider.inferSchema(Settings.forReading(new HashMap(), options));
@@ -59,6 +60,7 @@ public abstract class Relay implements TableProvider, DataSourceRegister, Creata
             PythonSource source = inferring == null ? new PythonSource(shortName()) : inferring;
             return source.provider.getTable(schema, partitioning, properties);
         }
+        Workers.keep();
         if (Caller.isCatalog()) {
             RelayTable stored = new StoredTable(shortName(), schema, partitioning, properties);
             if (Caller.dropsTableUnseen()) Statements.refuse(shortName(), "SaveAsV1TableCommand");

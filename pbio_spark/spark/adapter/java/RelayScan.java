@@ -132,14 +132,14 @@ final class RelayScan implements SupportsPushDownRequiredColumns, SupportsPushDo
     public PartitionReaderFactory createReaderFactory() {
         PartitionReaderFactory rows = plan().rows;
         if (namesFiles) return new CountedRead(new FileNames(rows), null);
-        return new CountedRead(toColumnar(rows, limit >= 0), null);
+        return new CountedRead(toColumnar(rows), null);
     }
 
     /** Readers of batches instead of rows, if the session and this Spark allow them. */
-    static PartitionReaderFactory toColumnar(PartitionReaderFactory rows, boolean isLimited) {
+    static PartitionReaderFactory toColumnar(PartitionReaderFactory rows) {
         if (!Settings.isSet("columnar")) return rows;
         try {
-            Object[] arguments = {rows, Boolean.valueOf(isLimited)};
+            Object[] arguments = {rows};
             Class columnar = Class.forName("pbio_spark.Columnar");
             return (PartitionReaderFactory) columnar.getConstructors()[0].newInstance(arguments);
         } catch (Throwable error) {
@@ -218,6 +218,7 @@ final class RelayScan implements SupportsPushDownRequiredColumns, SupportsPushDo
 
     public MicroBatchStream toMicroBatchStream(String checkpoint) {
         isStream = true;
+        Workers.keep();
         Scan scan = source.table(sent()).newScanBuilder(options).build();
         return NamedStream.of(scan.toMicroBatchStream(checkpoint), table.name, options);
     }

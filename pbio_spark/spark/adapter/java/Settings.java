@@ -8,6 +8,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import org.apache.hadoop.conf.Configuration;
 import org.apache.hadoop.security.UserGroupInformation;
+import org.apache.spark.network.util.JavaUtils;
 import org.apache.spark.sql.SparkSession;
 import org.apache.spark.sql.catalyst.util.DateTimeUtils;
 import org.apache.spark.sql.internal.SQLConf;
@@ -26,6 +27,7 @@ final class Settings {
         + "|^hadoop\\.(rpc\\.protection|security\\.(authentication|key\\.provider\\.path|token\\.service\\.use_ip))"
         + "|^spark\\.sql\\.(files\\.|sources\\.partitionColumnTypeInference|streaming\\.schemaInference)"
         + "|^spark\\.pbio\\.strict$";
+    private static final String KEEP_WORKERS = "spark.pbio.adapter.keepWorkers";
     private static final Set WARNED = Collections.synchronizedSet(new HashSet());
 
     static void warnOnce(String message) {
@@ -34,6 +36,19 @@ final class Settings {
 
     static boolean isSet(String name) {
         return !"false".equalsIgnoreCase(SQLConf.get().getConfString("spark.pbio.adapter." + name, "true"));
+    }
+
+    /** How long idle Python workers are kept after their last use. */
+    static long keepSeconds(SQLConf conf) {
+        String time = conf.getConfString(KEEP_WORKERS, "30min");
+        try {
+            long seconds = JavaUtils.timeStringAsSec(time);
+            if (seconds >= 0) return seconds;
+        } catch (NumberFormatException reportedBelow) {
+            // Its message does not name the setting.
+        }
+        throw new IllegalArgumentException("[PBIO_BAD_OPTION] " + KEEP_WORKERS + " must be a time, not '" + time
+            + "'\n  hint: give one such as 90s, 30min or 2h; or 0, to leave idle workers to Spark");
     }
 
     static boolean fitsSpark() { return org.apache.spark.package$.MODULE$.SPARK_VERSION().startsWith(SPARK + "."); }

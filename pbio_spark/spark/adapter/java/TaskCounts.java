@@ -2,6 +2,8 @@ package pbio_spark;
 
 import java.io.File;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.StandardOpenOption;
 import java.util.Map;
 import org.apache.hadoop.fs.FileSystem;
 import org.apache.spark.TaskContext;
@@ -21,17 +23,24 @@ final class TaskCounts implements TaskCompletionListener {
         this.partition = partition;
     }
 
-    /** Call it before Python starts to "read" or to "write". Unless it is null, `leftOut` gets all other counts. */
-    static void expect(String side, CollectionAccumulator leftOut, int partition) {
+    /**
+     * Call it before Python starts to "read" or to "write". Unless it is null, `leftOut` gets all other counts.
+     * It returns null if the file cannot be made.
+     */
+    static TaskCounts expect(String side, CollectionAccumulator leftOut, int partition) {
         TaskCounts counts;
         try {
             counts = new TaskCounts(leftOut, partition);
         } catch (IOException error) {
-            return;  // no task fails for its metrics
+            return null;  // no task fails for its metrics
         }
         TaskContext.get().getLocalProperties().setProperty("pbio.counts." + side, counts.file.getAbsolutePath());
         TaskContext.get().addTaskCompletionListener((TaskCompletionListener) counts);
+        return counts;
     }
+
+    /** Tells Python that the task needs no more rows. A space does no harm to counts that are written meanwhile. */
+    void sayEnough() throws IOException { Files.write(file.toPath(), new byte[] {(byte) ' '}, StandardOpenOption.APPEND); }
 
     public void onTaskCompletion(TaskContext task) {
         try {

@@ -6,6 +6,7 @@ import logging
 import math
 import threading
 import time
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache
@@ -227,10 +228,15 @@ class SocketFeed:
                 self._check_dropped()
                 if taken == self.queue.taken and time.monotonic() >= deadline:
                     return
-                self._is_dropped = bool(self._node.guard.attempt(self._is_channel_gone))
+                if self._consumer.folder.is_local:
+                    self._node.guard.attempt(self.follow_log)
+                else:  # a request would hold up the next event
+                    self._node.followers.add(weakref.ref(self))
 
-    def _is_channel_gone(self) -> bool:
-        return self._consumer.history.channel(self._consumer.channel.id) is None
+    def follow_log(self) -> None:
+        """Implements `LogFollower`, for one look at whether the channel has been dropped."""
+        self._node.followers.discard(weakref.ref(self))
+        self._is_dropped = self._consumer.history.channel(self._consumer.channel.id) is None
 
     def _raise_error(self) -> None:
         if self._error is not None:

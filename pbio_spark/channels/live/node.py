@@ -82,6 +82,11 @@ class NodePart(Protocol):
     def close(self) -> None: ...
 
 
+class LogFollower(Protocol):
+    def follow_log(self) -> None:
+        """Read the log for changes that nobody could announce, so that no event has to."""
+
+
 P = TypeVar("P", bound=NodePart)
 
 
@@ -94,6 +99,7 @@ class LiveNode:
         parts: by role.
         alert_until: up to when its thread has not missed a turn; 0 once it has, until the source has caught up.
         on_events: takes the events of other processes, and says whether more may be read ahead.
+        followers: those for whom it reads the log at each survey.
         users, uses: those who need it, and how many there have been.
         stopping: is set when it begins to leave.
     """
@@ -119,6 +125,9 @@ class LiveNode:
         self.on_events: Callable[[str, Events], bool] = lambda process, events: False
         self.parts: dict[Role, NodePart] = {}
         self.users: weakref.WeakSet[object] = weakref.WeakSet()
+        self.followers: set[weakref.ref[LogFollower]] = set()
+        self._followed = 0
+        """The epoch at which they have last read the log."""
         self.uses, self._flush_at = 0, 0.0
         self.note_alert()
         self._joined: set[Role] = set()
@@ -271,10 +280,11 @@ class LiveNode:
                     due = time.monotonic() + SURVEY
                     self.directory.refresh()
                     if self.guard.retry(self._survey):
-                        self.epoch += 1
                         failure = None
                 elif has_rivals:
                     self.guard.attempt(lambda: examine(self.peers, self.directory))
+                elif self._followed != self.epoch and not self._folder.is_local:
+                    self.guard.attempt(self._follow_log)
                 self.peers.note_room()
             except Exception as error:  # the thread must go on
                 self.epoch += 1
@@ -284,13 +294,24 @@ class LiveNode:
 
     def _survey(self) -> None:
         """Find in the directory what a broken link has kept from this process."""
-        if read_id(self._folder) == self._space and not self.stopping.is_set():
+        if read_id(self._folder) != self._space:
+            self.epoch += 1  # so that the next event raises the error
+        elif not self.stopping.is_set():
             try:
                 self.directory.renew()
             finally:  # on a full disk, the others can still be found
                 examine(self.peers, self.directory)
                 for part in list(self.parts.values()):
                     part.survey()
+            self._follow_log()
+
+    def _follow_log(self) -> None:
+        self._followed = self.epoch
+        for reference in list(self.followers):  # a `WeakSet` cannot be listed while other threads add to it
+            if (follower := reference()) is None:
+                self.followers.discard(reference)
+            else:
+                follower.follow_log()
 
     # The end
 

@@ -72,7 +72,11 @@ class Route:
 
 
 class Outlet:
-    """Implements `NodePart`. Raises PBIO_LIVE."""
+    """Implements `NodePart`. Raises PBIO_LIVE.
+
+    Attributes:
+        newest_promised: the highest ID of a channel for which a sink has been given a start.
+    """
 
     def __init__(self, node: LiveNode) -> None:
         self._node, self._path = node, node.directory.counts(node.id)
@@ -83,6 +87,7 @@ class Outlet:
         """The sinks that have said all that they want."""
         self._unheard: dict[str, frozenset[int] | None] = {}
         """The others, with the channels of their entries; None for any. These are counted, though not sent."""
+        self.newest_promised = 0
         self._rung: int | None = 0
         try:
             self._counts = Counts(self._path)
@@ -108,9 +113,9 @@ class Outlet:
 
     def is_wanted(self, channel: int) -> bool:
         """Whether another process subscribes to a channel, or may."""
-        return bool((channel in self._routes and self._routes[channel].taps) or self._unserved(channel))
+        return bool((channel in self._routes and self._routes[channel].taps) or self.unserved(channel))
 
-    def _unserved(self, channel: int) -> list[str]:
+    def unserved(self, channel: int) -> list[str]:
         """The sinks that subscribe to a channel, or may, and are not sent it."""
         with self._lock:
             served = {tap.link.id for tap in self._routes[channel].taps} if channel in self._routes else set()
@@ -131,7 +136,7 @@ class Outlet:
             route.count[0] += events.count
             if events.ticket:
                 with self._lock:  # or a sink that is met just now would be neither sent the events nor missed
-                    taps, unserved = route.taps, self._unserved(events.channel)
+                    taps, unserved = route.taps, self.unserved(events.channel)
             else:
                 taps = route.taps
             if taps:
@@ -252,11 +257,12 @@ class Outlet:
         with self._lock:
             # Without the space, this source can dial no new sink and read no new code. The sink then gets no start,
             # which is a gap, and `sync` misses it until the next survey.
-            unknown = wanted - self._routes.keys() if node.guard.is_out else set()
+            unknown = set(filter(self._may_be_new, wanted)) if node.guard.is_out else set()
             if unknown or (node.guard.is_out and wanted and link is None):
                 self._unheard[process] = None
             if link is None or not node.peers.has_link(link):
                 return
+            self.newest_promised = max([self.newest_promised, *(wanted - unknown)])
             taps = self._taps.setdefault(process, {})
             for channel, seconds in ((dict.fromkeys(taps) if want.is_all else {}) | want.channels).items():
                 tap = taps.setdefault(channel, Tap(link))
@@ -267,6 +273,9 @@ class Outlet:
                 self._unheard.pop(process, None)
             node.epoch += 1
         link.tell(Starts(want.serial, {channel: self.count(channel) for channel in wanted - unknown}))
+
+    def _may_be_new(self, channel: int) -> bool:
+        return channel > self.newest_promised and not self.count(channel)
 
     def _switch(self, channel: int, tap: Tap, seconds: float | None) -> None:
         route, tap.seconds = self.route(channel), seconds
@@ -292,7 +301,7 @@ class Outlet:
         peers, is_owed = self._node.peers, False
         remote = {link.id for link in peers.links() if not link.is_local and peers.state(link.id) is not PeerState.NEW}
         for channel, route in list(self._routes.items()):
-            for sink in remote.intersection(self._unserved(channel)) if route.position else ():
+            for sink in remote.intersection(self.unserved(channel)) if route.position else ():
                 peers.tell(sink, Events(channel, route.position))
                 is_owed = True
         return is_owed

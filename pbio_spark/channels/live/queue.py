@@ -196,7 +196,8 @@ class MessageQueue:
                 reason, self._loss = arrival.reason or self._loss, ""
                 self.report(Gap(arrival.source, missed, reason or (_DROPPED if missed else _UNANSWERED)))
             elif arrival.receipt is not None:
-                arrival.receipt.sign()  # it was sent before this subscription began
+                # It was sent before this subscription began, or comes after the gap that has counted it.
+                arrival.receipt.sign(not any(gap.source == arrival.source for gap in tuple(self.losses.gaps)))
         return None
 
     def _advance(self, first: Arrival, is_kept: bool) -> int | None:

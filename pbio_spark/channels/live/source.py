@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 import math
 import threading
+import weakref
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -133,8 +134,8 @@ class LiveSource:
     def _reset(self) -> None:
         """A forked child is a new source."""
         self._flows: dict[int, _Flow] = {}
-        self._known = State(self._space)
-        """The channels as they were last read. A request in an outage may hold the lock of the log for long."""
+        self._known = self._last_read = State(self._space)
+        """Copies of the channels, as the flows have them and as last read: in an outage, the log may stay locked."""
         self._planning = threading.RLock()
         self._derived, self._control = Derived(), 0
         self._code: dict[int, tuple[object, object]] = {}
@@ -494,6 +495,7 @@ class LiveSource:
     def _join(self) -> None:
         node: LiveNode = node_of(self._folder, self._space, self._tcp, self)
         self._node, self._outlet, self._epoch = node, node.part("source", Outlet), -1
+        node.followers.add(weakref.ref(self))
 
     def _flow(self, info: ChannelInfo) -> _Flow:
         if self._epoch == self._node.epoch and not self._outlet.is_behind() and (flow := self._flows.get(info.id)):
@@ -505,8 +507,10 @@ class LiveSource:
             epoch = self._node.epoch
             if self._epoch != epoch or info.id not in self._known.channels:
                 known = self._node.guard.attempt(self._read_log)
-                if known is None:  # go on with what is known, if that is enough
-                    known = self._known if info.id in self._known.channels else self._read_log()
+                if known is None:
+                    # The ID of a channel is the version that has created it.
+                    is_enough = self._last_read.version >= max(info.id, self._outlet.newest_promised)
+                    known = self._last_read if is_enough else self._read_log()
                 self._forget_dropped(known)
                 self._known = known
             if self._epoch != epoch:
@@ -518,12 +522,26 @@ class LiveSource:
     def _read_log(self) -> State:
         with self._history.lock:
             state = look(self._history, self._folder, self._space)
-            return self._known if state.version == self._known.version else state.copy_channels()
+            if state.version != self._last_read.version:
+                self._last_read = state.copy_channels()
+            return self._last_read
+
+    def follow_log(self) -> None:
+        """Implements `LogFollower`. It also fetches the formats that the next event needs, in case an outage comes."""
+        live = _live_channels(self._read_log())
+        if live != _live_channels(self._known):
+            self._epoch = -1
+            for info in live:
+                if self._has_subscribers(info.id):
+                    self._deriver.format_of(info)
 
     def _sure_flow(self, info: ChannelInfo) -> _Flow:
         """For `sync`, which must know even of a subscriber that could not tell this source."""
         self._flow(info)
-        self._node.ping(self._node.guard.attempt(self._outlet.survey) or ())
+        if links := self._node.guard.attempt(self._outlet.survey):
+            flow = self._flow(info)
+            concerned = {sink for channel in (flow.channel, *flow.routes) for sink in self._outlet.unserved(channel)}
+            self._node.ping(link for link in links if link.id in concerned)
         return self._flow(info)
 
     def _forget_dropped(self, state: State) -> None:
@@ -575,6 +593,10 @@ class LiveSource:
             if now != kept:
                 self._derived.forget_states(child.id)
             self._code[child.id] = making(how), now
+
+
+def _live_channels(state: State) -> list[ChannelInfo]:
+    return [info for info in state.channels.values() if info.is_live]
 
 
 def _part_of(state: State, parent: int, children: Iterable[ChannelInfo]) -> State:

@@ -163,3 +163,16 @@ def test_events_go_on_with_one_warning_for_each_peer_while_the_space_hangs(machi
         with machine(root).subscribe() as newcomer:
             source.submit(sample(4))
             assert take(newcomer, 1) == [4]
+
+
+def test_a_source_finds_a_change_that_nobody_could_announce(space, live, machine, monkeypatch):
+    space.derive_channel("high", live, filter="{ return input.n > param.least; }", parameters={"least": 0})
+    source = machine()
+    with source.space.channel("high").subscribe() as mine:
+        source.submit(sample(1))
+        assert take(mine, 1) == [1]
+        monkeypatch.setattr("pbio_spark.channels.live.inlet.announce", lambda *_: None)
+        space.set_parameters("high", {"least": 2})
+        until(lambda: source.submit(sample(1)) and not numbers(mine.events()))
+        source.submit([sample(2), sample(3)])
+        assert numbers(mine.events()) == [3]

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import install_hint
 from pbio_spark.storage.buckets import requests_of
-from pbio_spark.storage.errors import translated, uncertain
+from pbio_spark.storage.errors import is_repeated, translated, uncertain
 from pbio_spark.storage.locations import is_local, protocols
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ def create_file(fs: AbstractFileSystem, path: str, pieces: Sequence[Any]) -> boo
     """
     if is_local(fs):
         return _write_local(path, pieces, _link)
-    with _sending(fs, path, is_new=True):
+    with creating_remotely(fs, path):
         return requests_of(fs).create(path, b"".join(pieces))
 
 
@@ -56,26 +56,24 @@ def replace_file(fs: AbstractFileSystem, path: str, data: bytes) -> None:
     if is_local(fs):
         _write_local(path, [data], os.replace)
         return
-    with _sending(fs, path, is_new=False):
+    with translated(path, is_sent=True):
         requests_of(fs).write(path, data)
 
 
 @contextmanager
-def _sending(fs: AbstractFileSystem, path: str, *, is_new: bool) -> Iterator[None]:
-    """Translate the errors of a write to a store.
+def creating_remotely(fs: AbstractFileSystem, path: str) -> Iterator[None]:
+    """Translate the errors of a request that makes a new file in a store.
 
-    Libraries repeat a request whose reply is lost. If the store refuses the repetition, as when a token has expired
-    meanwhile, the first request may still have written the file.
+    Libraries repeat a request whose reply is lost, at several levels and not always with a trace. If the store refuses
+    the repetition, as when a token has expired meanwhile, the first request may still have made the file. So a refusal
+    is PBIO_OUTCOME_UNKNOWN, unless the store shows that the file is missing and no earlier request is known.
     """
-    sends: list[str] | None = []
     try:
-        with translated(path, is_sent=True), requests_of(fs).watching_sends(path) as sends:
+        with translated(path, is_sent=True):
             yield
     except PbioError as error:
-        if error.code not in ("PBIO_NO_PERMISSION", "PBIO_NO_ROOM"):
-            raise
-        may_be_written = (is_new and _may_exist(fs, path)) if sends is None else len(sends) > 1
-        if not may_be_written:
+        is_refused = error.code in ("PBIO_NO_PERMISSION", "PBIO_NO_ROOM")
+        if not is_refused or not (is_repeated(error) or _may_exist(fs, path)):
             raise
         cause = error.__cause__ or error
         raise uncertain(path, cause) from cause

@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from contextvars import ContextVar
 from functools import partial
 from threading import Lock
 from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias, TypeVar, cast
@@ -38,13 +37,6 @@ _LARGEST_COPY, _MOST_DELETED = 5 * 10**9, 1000
 """What one request to S3 can copy, in bytes, and delete, in objects."""
 _PER_LISTING = 16
 """For so many objects a listing is worth more than a request for each."""
-
-_sends: ContextVar[list[str]] = ContextVar("sends")
-"""Where S3's library notes its requests. Its own thread runs each call in the context of the caller."""
-
-
-def _note_send(event_name: str, **_: Any) -> None:
-    _sends.get([]).append(event_name)
 
 
 def bucket_of(fs: AbstractFileSystem) -> Bucket | None:
@@ -114,11 +106,6 @@ class Bucket:
                 raise PbioError("PBIO_CANNOT_CREATE", reason, file=full_path(self.fs, path), hint=hint) from None
             raise
         return True
-
-    @contextmanager
-    def watching_sends(self, path: str) -> Iterator[list[str] | None]:
-        """A list that grows whenever the library sends a write of an object in a block; None if it does not tell."""
-        yield None
 
     def start_upload(self, path: str, size: int) -> Multipart:
         """Begin an object whose parts have at least a size, but for the last."""
@@ -197,21 +184,6 @@ class _S3(Bucket):
             if after >= last or not reply.get("IsTruncated"):
                 break
         return versions
-
-    @contextmanager
-    def watching_sends(self, path: str) -> Iterator[list[str]]:
-        # The count in a reply is too low, since s3fs repeats what botocore has given up.
-        async def watch() -> None:
-            await self.fs.set_session()
-            client = await self.fs.get_s3(self.fs.split_path(path)[0])
-            client.meta.events.register("before-send.s3.PutObject", _note_send, unique_id=__name__)
-
-        self._run(watch)
-        token = _sends.set([])
-        try:
-            yield _sends.get()
-        finally:
-            _sends.reset(token)
 
     def start_upload(self, path: str, size: int) -> Multipart:
         return S3Multipart(self._call, self._object(path), grows=not getattr(self.fs, "fixed_upload_size", False))

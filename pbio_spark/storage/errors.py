@@ -209,6 +209,15 @@ def status_of(error: BaseException | None) -> int | None:
     return None
 
 
+def is_repeated(error: BaseException | None) -> bool:
+    """Whether S3's library says that it had sent a request before, which may still be under way."""
+    for _ in range(8):  # causes may form a loop
+        if isinstance(response := getattr(error, "response", None), dict):
+            return bool(response.get("ResponseMetadata", {}).get("RetryAttempts"))
+        error = error and error.__cause__
+    return False
+
+
 def is_conflict(error: BaseException) -> bool:
     """Whether S3 dropped a conditional write because another one was under way, which may fail in turn."""
     return not {"ConditionalRequestConflict", "OperationAborted"}.isdisjoint(_names(error))

@@ -42,7 +42,7 @@ def make_channel(s3, **options):
     [
         ("_log/0", True, {}, "PBIO_OUTCOME_UNKNOWN", 1),
         ("_log/0", True, WITHOUT_RETRIES, "PBIO_OUTCOME_UNKNOWN", 1),
-        ("_log/0", False, {}, "PBIO_NO_PERMISSION", 0),
+        ("_log/0", False, {}, "PBIO_OUTCOME_UNKNOWN", 0),
         (f"{DATA}/", True, {}, "PBIO_NO_PERMISSION", 0),
     ],
 )
@@ -63,6 +63,16 @@ def test_a_commit_that_can_be_read_back_succeeds(s3):
     refuse_from(s3, "_log/0", may_read=True)
     assert counts.submit({"n": 1}).events == 1
     assert values(counts) == [{"n": 1}]
+
+
+@pytest.mark.parametrize(("replies", "code"), [([], "PBIO_NO_PERMISSION"), ([LOST], "PBIO_OUTCOME_UNKNOWN")])
+def test_a_missing_commit_is_refused_unless_an_earlier_request_may_yet_store_it(s3, replies, code):
+    counts = make_channel(s3)
+    earlier = iter(replies)
+    s3.answer = lambda request: next(earlier, DENIED) if request.kind == "PUT" and "_log/0" in request.key else None
+    with pytest.raises(pbio.PbioError, match=code):
+        counts.submit({"n": 1})
+    assert values(counts) == []
 
 
 def test_a_refusal_while_sync_waits_says_that_the_events_are_published(s3):

@@ -14,14 +14,14 @@ import os
 import socket
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.storage.atomic import create_file, may_create, replace_file
-from pbio_spark.storage.buckets import bucket_of, requests_of
+from pbio_spark.storage.atomic import create_file, creating_remotely, may_create
+from pbio_spark.storage.buckets import requests_of
 from pbio_spark.storage.clock import is_recent
 from pbio_spark.storage.errors import UNKNOWN, definite, if_permitted, translated, uncertain
 from pbio_spark.storage.files import make_folder, remove_files, remove_folder, write_hint
@@ -148,8 +148,8 @@ def _commit(fs: AbstractFileSystem, staging: str, receipt: WriteReceipt) -> None
 
     def is_cancelled() -> bool:
         if (is_created := _create(fs, path, data)) is None:
-            store = write_hint if bucket_of(fs) is None else replace_file
-            store(fs, path, data)
+            with nullcontext() if is_local(fs) else creating_remotely(fs, path):
+                write_hint(fs, path, data)
         try:
             write = read_write(fs, staging) if is_created is False else None  # a repeated request finds its own
         except PbioError as error:

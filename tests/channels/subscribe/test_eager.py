@@ -14,6 +14,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, EagerSubscription, Event, Source
 from pbio_spark.channels.derive.modulator import Modulator
 from pbio_spark.channels.presence import subscribers
+from tests.channels.clock import stamp_files
 from tests.channels.spaces import again, values
 
 STOCK = record("stock", [Field("name", STRING), Field("price", FLOAT64), Field("volume", INT32)])
@@ -219,6 +220,7 @@ def test_what_a_dead_subscriber_left_goes_with_the_next_vacuum(
 ) -> None:
     eager(stocks, None, DEAR)
     eager(stocks, None, BOUND, name="clerk", expire_after=timedelta(hours=1))
+    stamp_files(monkeypatch)
     now = time.time_ns()
     monkeypatch.setattr(time, "time_ns", lambda: now + 2 * 3600 * 10**9)
     space = again(stocks.space)

@@ -7,6 +7,7 @@ import pytest
 
 from pbio_spark import Modulator, PbioError, evolve
 from pbio_spark.channels.subscribe.streams.eager_stream import EagerStream
+from tests.channels.clock import stamp_files
 from tests.channels.spaces import again
 
 LOAD = {"node": {"load": "float64"}}
@@ -225,6 +226,7 @@ def test_a_bad_event_in_the_backlog_comes_after_those_before_it(loads):
 
 def test_an_expired_subscriber_catches_up_with_its_old_code(loads, monkeypatch):
     page(loads, HIGH, expire_after="1h")
+    stamp_files(monkeypatch)
     now = time.time_ns()
     for hours in (2, 5):
         monkeypatch.setattr(time, "time_ns", lambda hours=hours: now + hours * 3600 * 10**9)

@@ -234,7 +234,7 @@ class SocketFeed:
                     self._node.followers.add(weakref.ref(self))
 
     def follow_log(self) -> None:
-        """Implements `LogFollower`, for one look at whether the channel has been dropped."""
+        """Implements `SurveyFollower`, for one look at whether the channel has been dropped."""
         self._node.followers.discard(weakref.ref(self))
         self._is_dropped = self._consumer.history.channel(self._consumer.channel.id) is None
 

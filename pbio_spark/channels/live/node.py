@@ -82,7 +82,7 @@ class NodePart(Protocol):
     def close(self) -> None: ...
 
 
-class LogFollower(Protocol):
+class SurveyFollower(Protocol):
     def follow_log(self) -> None:
         """Read the log for changes that nobody could announce, so that no event has to."""
 
@@ -125,7 +125,7 @@ class LiveNode:
         self.on_events: Callable[[str, Events], bool] = lambda process, events: False
         self.parts: dict[Role, NodePart] = {}
         self.users: weakref.WeakSet[object] = weakref.WeakSet()
-        self.followers: set[weakref.ref[LogFollower]] = set()
+        self.followers: set[weakref.ref[SurveyFollower]] = set()
         self._followed = 0
         """The epoch at which they have last read the log."""
         self.uses, self._flush_at = 0, 0.0

@@ -527,7 +527,7 @@ class LiveSource:
             return self._last_read
 
     def follow_log(self) -> None:
-        """Implements `SurveyFollower`. It also fetches the formats that the next event needs, in case an outage comes."""
+        """Implements `SurveyFollower`. It also fetches the formats of the next event, in case an outage comes."""
         live = _live_channels(self._read_log())
         if live != _live_channels(self._known):
             self._epoch = -1

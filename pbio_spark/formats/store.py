@@ -19,6 +19,7 @@ from pbio_spark.storage.errors import definite, into_what_is_there, translated
 from pbio_spark.storage.files import list_names, make_folder, move_file, open_file, open_remote
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.storage.pool import at_once
+from pbio_spark.storage.reconnect import Reconnecting
 from pbio_spark.storage.settings import with_options
 
 FORMATS = "_formats"
@@ -92,7 +93,7 @@ class MemoryStore:
         return iter(list(self._formats.values()))
 
 
-class FolderStore:
+class FolderStore(Reconnecting):
     """Formats in the folder `_formats` of a root on any fsspec file system, one file per format, named by its ID.
 
     A file appears whole or not at all, is on disk when `put` returns, and never changes. The store remembers formats

@@ -22,6 +22,7 @@ from cachetools import LRUCache
 from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import (
     ChannelInfo,
@@ -60,7 +61,7 @@ from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.storage.locations import arguments_of
 from pbio_spark.storage.sharing import check_shared
 from pbio_spark.tables.options.options import Options, machine_of, nulls_of, options_to_key
-from pbio_spark.tables.query.request import options_to_catalogue
+from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.write.numbers import doubt_latest
 from pbio_spark.tables.write.steps import find_parent
 
@@ -71,7 +72,7 @@ _KEPT = 16
 """How many channel spaces, writers for tasks and refusals a driver's process caches: Spark makes a new writer for
 every micro-batch, and another for its commit."""
 _spaces: LRUCache[tuple[str, str], ChannelSpace] = LRUCache(_KEPT)
-_task_writers: LRUCache[object, TaskWriter] = LRUCache(_KEPT)
+_task_writers: LRUCache[object, tuple[TaskWriter, list[tuple[Doubt, str]]]] = LRUCache(_KEPT)
 _refusals: LRUCache[tuple[str, int, str], bool] = LRUCache(_KEPT)
 
 
@@ -93,8 +94,11 @@ class TaskEvents(WriterCommitMessage):
 class _Writer:
     """Publishes batches of one schema. Created on the driver; a copy writes in each task."""
 
-    def __init__(self, root: str, options: Options, schema: pa.Schema, overwrite: bool) -> None:
+    def __init__(self, root: str, options: Options, schema: pa.Schema, overwrite: bool, stream: str | None) -> None:
         """
+        Args:
+            stream: what tells a stream from others, such as its checkpoint; None for a batch.
+
         Raises:
             PbioError: PBIO_NO_SPACE, PBIO_UNKNOWN_CHANNEL, PBIO_REJECTED, and what else `Preparer.prepare` raises that
                 can be known without rows; PBIO_BAD_OPTION for an overwrite, and for contradictory options;
@@ -122,7 +126,7 @@ class _Writer:
             self._channel = None if fixed is None else fixed.id
             self._state = state.copy_channels(self._channel)
             infos = _channels(self._state) if fixed is None else [fixed]
-            self._tasks = _task_writer(space, options, self.schema, infos)
+            self._tasks = _task_writer(space, options, self.schema, infos, stream)
             self._tasks.warm(self._state, infos)
         except PbioError as error:
             raise error.at(file=root) from None
@@ -175,9 +179,9 @@ class _Writer:
         entry = None if version is None else space.history.entry(version)
         refused = entry.change.refused if entry is not None and isinstance(entry.change, Data) else ()
         for channel, reason in refused:
-            if _refusals.get((self.root, channel, reason)):
+            if _refusals.get((space.id, channel, reason)):
                 continue
-            _refusals[self.root, channel, reason] = True
+            _refusals[space.id, channel, reason] = True
             info = space.history.state.channels.get(channel)
             name = channel if info is None else repr(info.name)
             log.warning("%s: the events of channel %s are not derived: %s", self.root, name, reason)
@@ -193,7 +197,7 @@ class ChannelWriter(_Writer, DataSourceArrowWriter):
     """`df.write`: one commit for all rows."""
 
     def __init__(self, root: str, options: Options, schema: pa.Schema, overwrite: bool) -> None:
-        super().__init__(root, options, schema, overwrite)
+        super().__init__(root, options, schema, overwrite, None)
         name, number = options.txn_app_id, options.txn_version
         self._transaction = None if name is None or number is None else (name, number)
         self._has_number = self._transaction is not None
@@ -215,7 +219,7 @@ class ChannelWriter(_Writer, DataSourceArrowWriter):
 class ChannelStreamWriter(_Writer, DataSourceStreamArrowWriter):
     """`df.writeStream`: one commit for each micro-batch that has rows."""
 
-    def __init__(self, root: str, options: Options, schema: pa.Schema, overwrite: bool) -> None:
+    def __init__(self, root: str, options: Options, schema: pa.Schema, overwrite: bool, stream: str = "") -> None:
         """Raises what `_Writer` raises; PBIO_BAD_OPTION for outputMode("complete"), an overwrite to Spark."""
         if overwrite:
             raise PbioError(
@@ -224,7 +228,7 @@ class ChannelStreamWriter(_Writer, DataSourceStreamArrowWriter):
                 file=root,
                 hint='use outputMode("append"), with withWatermark for an aggregation, or publish in foreachBatch',
             )
-        super().__init__(root, options, schema, overwrite)
+        super().__init__(root, options, schema, overwrite, stream)
 
     def commit(self, messages: Sequence[WriterCommitMessage | None], batch_id: int) -> None:
         queries = [message.query for message in messages if isinstance(message, TaskEvents)]
@@ -244,7 +248,10 @@ def _opened(root: str) -> ChannelSpace:
     """A channel space, which this process may already have open. Raises what `ChannelSpace.open` raises."""
     key = root, repr(arguments_of(root))
     space = _spaces.get(key)
-    if space is None or not space.is_there:
+    if space is not None:
+        space.folder.reconnect()
+        space.formats.reconnect()
+    if space is None or not space.is_there or space.history.is_replaced():
         space = _spaces[key] = ChannelSpace.open(root)
     return space
 
@@ -256,38 +263,58 @@ def _channels(state: State) -> list[ChannelInfo]:
     return [info for info in reversed(latest) if info.id in parents or of_type[info.format] is info]
 
 
-def _task_writer(space: ChannelSpace, options: Options, schema: pa.Schema, infos: Sequence[ChannelInfo]) -> TaskWriter:
-    """The writer for some options and columns, possibly from the cache."""
-    key = space, schema_key(schema), options_to_key(replace(options, txn_version=None))
+def _task_writer(
+    space: ChannelSpace, options: Options, schema: pa.Schema, infos: Sequence[ChannelInfo], stream: str | None
+) -> TaskWriter:
+    """The writer for some options and columns, possibly from the cache.
+
+    A stream keeps the versions that its options named at its start. For a batch they depend on the formats of now.
+    """
+    known = None
+    if stream is None and (options.write_format or options.transforms):
+        known = frozenset((*space.formats, *(store_of(options) or ()))), frozenset(info.lineage for info in infos)
+    key = space, schema_key(schema), options_to_key(replace(options, txn_version=None)), stream, known
     if key not in _task_writers:
-        columns = Columns(
-            options.channel_column, options.producer_column, options.sequence_column, options.event_time_column
-        )
-        transforms = _find_parents(space, options, schema, columns, infos) if options.transforms else []
-        nulls = None if options.nulls is None else nulls_of(options)
-        version = _find_version(space, options, schema, infos)
-        preparer = Preparer(
-            space.formats,
-            machine=machine_of(options),
-            transforms=transforms,
-            nulls=nulls,
-            null_value=options.null_value,
-            version=version,
-            strict=options.strict,
-        )
-        named = [(str(options.write_format), version)] if version else [(text.target, to) for to, text in transforms]
-        for (name, chosen), info in product(named, infos):
-            is_latest = name.lower() == LATEST
-            doubt = (
-                doubt_latest(chosen, schema) if is_latest else doubt_number(name, chosen, info.lineage, space.formats)
-            )
-            preparer.report(doubt, info.name)
-        deriver = Deriver(space.formats, Source(services=options.services))
-        publisher = replace(space.publisher, deriver=deriver, has_timer=False)  # workers outlive their queries
-        no_rows = pa.Table.from_batches([], schema)  # `empty_table` would import pandas
-        submission = Submission(options.channel, no_rows, producer=options.producer, columns=columns)
-        _task_writers[key] = TaskWriter(publisher, preparer, submission)
-    return _task_writers[key]
+        _task_writers[key] = _make_task_writer(space, options, schema, infos)
+    writer, doubts = _task_writers[key]
+    writer.reuse(warns_again=stream is None)
+    for doubt, channel in doubts:
+        writer.preparer.report(doubt, channel)
+    return writer
+
+
+def _make_task_writer(
+    space: ChannelSpace, options: Options, schema: pa.Schema, infos: Sequence[ChannelInfo]
+) -> tuple[TaskWriter, list[tuple[Doubt, str]]]:
+    """A writer, and the doubts about the versions that the options name, each with its channel."""
+    columns = Columns(
+        options.channel_column, options.producer_column, options.sequence_column, options.event_time_column
+    )
+    transforms = _find_parents(space, options, schema, columns, infos) if options.transforms else []
+    nulls = None if options.nulls is None else nulls_of(options)
+    version = _find_version(space, options, schema, infos)
+    preparer = Preparer(
+        space.formats,
+        machine=machine_of(options),
+        transforms=transforms,
+        nulls=nulls,
+        null_value=options.null_value,
+        version=version,
+        strict=options.strict,
+    )
+    named = [(str(options.write_format), version)] if version else [(text.target, to) for to, text in transforms]
+    doubts = []
+    doubt_number.cache_clear()  # the space may have new formats
+    for (name, chosen), info in product(named, infos):
+        is_latest = name.lower() == LATEST
+        doubt = doubt_latest(chosen, schema) if is_latest else doubt_number(name, chosen, info.lineage, space.formats)
+        if doubt is not None:
+            doubts.append((doubt, info.name))
+    deriver = Deriver(space.formats, Source(services=options.services))
+    publisher = replace(space.publisher, deriver=deriver, has_timer=False)  # workers outlive their queries
+    no_rows = pa.Table.from_batches([], schema)  # `empty_table` would import pandas
+    submission = Submission(options.channel, no_rows, producer=options.producer, columns=columns)
+    return TaskWriter(publisher, preparer, submission), doubts
 
 
 def _find_version(

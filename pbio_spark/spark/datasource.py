@@ -95,7 +95,8 @@ class PbioDataSource(TableSource):
         if options.writes_channels:
             from pbio_spark.spark.channel_writer import ChannelStreamWriter
 
-            return ChannelStreamWriter(path, options, self._to_written(schema), overwrite)
+            stream = self.options.get("checkpointLocation") or self.options.get("queryName") or ""
+            return ChannelStreamWriter(path, options, self._to_written(schema), overwrite, stream)
         from pbio_spark.spark.stream_writer import FolderStreamWriter
 
         return FolderStreamWriter(path, options, self._to_written(schema), overwrite)

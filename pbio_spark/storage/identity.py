@@ -19,7 +19,9 @@ _FILES = {
     "GOOGLE_APPLICATION_CREDENTIALS": "~/.config/gcloud/application_default_credentials.json",
 }
 
-_ambient: dict[type, object] = {}
+_ambient: dict[tuple[type, str], object] = {}
+_from_files: dict[tuple[str, str], Any] = {}
+"""By protocol and name, the settings that fsspec's files had when they were last read."""
 
 
 def overridden(arguments: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
@@ -50,16 +52,43 @@ def without_configured(kind: Any, arguments: Mapping[str, Any]) -> dict[str, Any
     return {**dict.fromkeys(configured), **arguments}
 
 
-def forget_outdated(kind: Any) -> None:
+def reload_configuration() -> None:
+    """Follow changes to the files that fsspec reads only at its import. Settings from elsewhere stay."""
+    global _from_files
+    from fsspec import config
+
+    sections: dict[str, dict[str, Any]] = {}
+    try:
+        config.set_conf_files(config.conf_dir, sections)
+    except Exception:  # a file may be half written
+        return
+    before = _from_files
+    now = {(protocol, name): value for protocol in sections for name, value in sections[protocol].items()}
+    for key in before.keys() | now.keys():
+        protocol, name = key
+        settings = config.conf.setdefault(protocol, {})
+        if settings.get(name) != before.get(key):
+            continue
+        if key in now:
+            settings[name] = now[key]
+        else:
+            settings.pop(name, None)
+    _from_files = now
+
+
+def forget_outdated(kind: Any, arguments: Mapping[str, Any]) -> None:
     """Drop fsspec's cached file systems of a class if what their library finds by itself has changed since."""
     state: list[object] = [
         (name, os.environ[name]) for name in os.environ if name.startswith(("AWS_", "AZURE_", "GOOG"))
     ]
-    for name, default in _FILES.items():
+    token = arguments.get("token")  # which for GCS may name a file
+    key_file = token if isinstance(token, str) and os.path.isfile(token) else ""
+    for path in (key_file, *(os.environ.get(name, default) for name, default in _FILES.items())):
         with suppress(OSError):
-            state.append(os.stat(os.path.expanduser(os.environ.get(name, default))).st_mtime_ns)
-    if _ambient.setdefault(kind, state) != state:
-        _ambient[kind] = state
+            status = os.stat(os.path.expanduser(path))
+            state.append((status.st_ino, status.st_ctime_ns))
+    if _ambient.setdefault((kind, key_file), state) != state:
+        _ambient[kind, key_file] = state
         kind.clear_instance_cache()
 
 

@@ -23,7 +23,13 @@ from typing import TYPE_CHECKING, Any, Self
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import install_hint
 from pbio_spark.base.keywords import OF_ANY_FILE_SYSTEM, unknown_argument
-from pbio_spark.storage.identity import drop_ambient_azure, forget_outdated, overridden, without_configured
+from pbio_spark.storage.identity import (
+    drop_ambient_azure,
+    forget_outdated,
+    overridden,
+    reload_configuration,
+    without_configured,
+)
 from pbio_spark.storage.local_disk import LOCAL_DISK
 from pbio_spark.storage.pool import REQUESTS
 from pbio_spark.storage.secrets import hidden, remember
@@ -406,10 +412,11 @@ def _open_with_fsspec(kind: Any, url: str, storage_options: Mapping[str, Any]) -
     import fsspec
 
     protocol, _, rest = url.partition("://")
+    reload_configuration()
     if protocol in AZURE | GCS:
         _check_arguments(kind, storage_options)
     if protocol in BUCKETS:
-        forget_outdated(kind)
+        forget_outdated(kind, storage_options)
         storage_options = without_configured(kind, storage_options)
     # On the web a query belongs to the address, and in a bucket it may name a version of an object.
     masks = {} if protocol in BUCKETS | {"http", "https"} else _MASKS

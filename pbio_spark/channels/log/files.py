@@ -11,7 +11,7 @@ import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from tempfile import SpooledTemporaryFile
-from typing import TYPE_CHECKING, Any, BinaryIO, TypeAlias, TypeVar, cast
+from typing import Any, BinaryIO, TypeAlias, TypeVar, cast
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_storage_options
@@ -23,11 +23,9 @@ from pbio_spark.storage.errors import definite, translated
 from pbio_spark.storage.files import list_names, make_folder, open_file, open_remote, read_file, remove_files
 from pbio_spark.storage.listing import find_entry, space_above
 from pbio_spark.storage.locations import full_path, is_local, locate, protocols
+from pbio_spark.storage.reconnect import Reconnecting
 from pbio_spark.storage.settings import with_options
 from pbio_spark.storage.version import FileVersion
-
-if TYPE_CHECKING:
-    from fsspec import AbstractFileSystem
 
 _ALL = 1 << 40
 """More bytes than any file has."""
@@ -42,7 +40,7 @@ _OF_SPACES = ("source", "concentrator", "concentrator_timeout", "tcp", "exist_ok
 """The other arguments for opening a space: a misspelled one would go to fsspec."""
 
 
-class Folder:
+class Folder(Reconnecting):
     """A folder on some file system; all paths below are relative to it.
 
     Raises PBIO_CANNOT_CREATE for a file system without exclusive creation. All methods raise PBIO_NO_PERMISSION and
@@ -55,7 +53,6 @@ class Folder:
         """`storage_options` are arguments for fsspec, or options `storage.*`."""
         root = with_options(root, storage_options)
         # Changes by others must be visible at once, so this file system must not cache listings.
-        self._fs: AbstractFileSystem
         self._fs, path = locate(root, use_listings_cache=False)
         self.is_local = is_local(self._fs)
         check_storage_options(storage_options, _OF_SPACES, is_local=self.is_local)

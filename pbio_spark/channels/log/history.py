@@ -339,6 +339,17 @@ class CommitHistory(LogReader):
             self._log.withdraw(version)
         return is_original
 
+    def is_replaced(self) -> bool:
+        """Whether the log has lost the last commit that was read, as when a space is restored from a copy."""
+        try:
+            with self.lock:
+                self._check_standing()
+        except PbioError as error:
+            if error.code != "PBIO_BAD_LOG":
+                raise
+            return True
+        return False
+
     def _check_standing(self) -> str | None:
         """The digest of the last commit; None if it is no longer the last.
 

@@ -41,6 +41,11 @@ class TaskWriter:
         self._control = -1
         """The control version for which everything that tasks need is compiled."""
 
+    def reuse(self, *, warns_again: bool) -> None:
+        """Serve another write, whose `warm` must meet the doubts of earlier ones: its session may be strict."""
+        if self.preparer.forget_doubtful(warns_again=warns_again):
+            self._control = -1
+
     def warm(self, state: State, infos: Sequence[ChannelInfo]) -> None:
         """Compile what tasks need for some channels, and refuse what no row can fix."""
         if self._control == state.control:

@@ -1,0 +1,140 @@
+"""A process that has served earlier queries gives what a new one would. This process stands for Spark's worker."""
+
+import json
+import shutil
+from pathlib import Path
+from unittest.mock import Mock
+
+import fsspec.config
+import pyarrow as pa
+import pytest
+
+import pbio_spark as pbio
+from pbio_spark.spark.datasource import PbioDataSource
+from pbio_spark.storage.locations import locate
+from tests.channels.sensors import V1, C, row
+from tests.channels.spaces import values
+from tests.spark.by_hand import run_task, stream_writer, task, write, write_stream, writer
+from tests.spark.local import batches, load, plan, source
+from tests.spark.schemas import convert_with_metadata
+from tests.storage.conftest import s3, watched_server
+from tests.storage.watched import file_of
+
+__all__ = ["s3", "watched_server"]
+
+ROWS = pa.RecordBatch.from_pylist([row(1, 1)])
+IN_CELSIUS = {"sensor": {"n": "int64", "rh": "float64", "temp": C}}
+TO_LATEST = {"channel": "sensors", "transforms": json.dumps([{"to": "latest", "changes": {}}])}
+
+
+@pytest.fixture
+def space(tmp_path):
+    made = pbio.ChannelSpace.create(tmp_path / "space")
+    made.create_channel("sensors", V1)
+    return made
+
+
+@pytest.fixture
+def rotate(s3, tmp_path, monkeypatch):
+    """A function that puts a key into a file of AWS or of fsspec, and forgets the requests so far."""
+    for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_PROFILE"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(tmp_path / "credentials"))
+    monkeypatch.setattr(fsspec.config, "conf_dir", str(tmp_path))
+    monkeypatch.setattr(fsspec.config, "conf", {})
+
+    def put(key, file="credentials"):
+        of_aws = f"[default]\naws_access_key_id={key}\naws_secret_access_key=dummy-secret"
+        (tmp_path / file).write_text(of_aws if file == "credentials" else f"[s3]\nkey={key}\nsecret=dummy-secret")
+        s3.requests.clear()
+
+    put("first")
+    return put
+
+
+def list_keys(s3):
+    return {request.access_key for request in s3.requests}
+
+
+@pytest.mark.parametrize("file", ["credentials", "fsspec.ini"])
+def test_a_stream_to_a_channel_takes_a_rotated_key(s3, rotate, file):
+    root, options = f"{s3.root}/space", {"channel": "sensors", "storage.endpoint_url": s3.url}
+    pbio.ChannelSpace.create(root, **s3.options).create_channel("sensors", V1)
+    for number, key in enumerate(["second", "third"]):
+        rotate(key, file)
+        write_stream(root, number, ROWS, **options)
+        assert list_keys(s3) == {key}
+    rotate("fourth", file)
+    assert len(load(root, **options)) == 2
+    assert list_keys(s3) == {"fourth"}
+
+
+def test_tasks_take_a_rotated_key(s3, rotate):
+    root, options = f"{s3.root}/space", {"storage.endpoint_url": s3.url}
+    pbio.ChannelSpace.create(root, **s3.options).create_channel("sensors", V1).submit(row(1, 1))
+    s3.put("data/a.ffs", file_of(1))
+    writing = writer(root, ROWS.schema, channel="sensors", **options)
+    readers = {"of-channel": plan(root, channel="sensors", **options), "of-files": plan(f"{s3.root}/data", **options)}
+    rotate("of-writer")
+    run_task(writing, 0, ROWS)
+    assert list_keys(s3) == {"of-writer"}
+    for key, reader in readers.items():
+        rotate(key)
+        assert batches(reader)
+        assert list_keys(s3) == {key}
+
+
+def test_a_space_is_restored_from_a_copy(space, tmp_path):
+    shutil.copytree(space.root, tmp_path / "copy")
+    for _ in range(2):
+        write(space, ROWS, channel="sensors")
+    shutil.rmtree(space.root)
+    shutil.copytree(tmp_path / "copy", space.root)
+    write(space, ROWS, channel="sensors")
+    assert load(space.root, channel="sensors") == [row(1, 1)]
+
+
+def test_a_name_means_the_type_of_a_channel_that_was_made_again(space):
+    options = {"channel": "sensors", "transforms": json.dumps([{"to": "sensor", "changes": {}}])}
+    write(space, ROWS, **options)
+    space.drop_channel("sensors")
+    sensors = space.create_channel("sensors", IN_CELSIUS)
+    write(space, ROWS, **options)
+    assert values(sensors) == [row(1, 1)]
+
+
+def test_a_new_stream_does_not_inherit_the_version_of_a_running_one(space):
+    write_stream(space, 0, ROWS, channel="sensors", checkpointLocation="running")
+    sensors = space.evolve_channel("sensors", pbio.evolve(V1, IN_CELSIUS, changes={}))
+    write_stream(space, 1, ROWS, channel="sensors", checkpointLocation="running")
+    with pytest.raises(pbio.PbioError, match="PBIO_REJECTED"):
+        stream_writer(space, ROWS.schema, channel="sensors", checkpointLocation="new")
+    assert [event["temp"] for event in values(sensors)] == [100, 100]
+
+
+@pytest.mark.parametrize(("make", "warnings"), [(PbioDataSource.writer, 2), (PbioDataSource.streamWriter, 1)])
+@pytest.mark.parametrize("about", ["option", "tags"])
+def test_a_doubt_also_stops_the_second_attempt_of_a_strict_session(space, caplog, make, warnings, about):
+    schema, options = convert_with_metadata(ROWS.schema), TO_LATEST
+    if about == "tags":
+        scaled = pbio.evolve(V1, V1.record, changes={"rh": "rh * 100"})
+        space.evolve_channel("sensors", scaled)
+        schema = source(space.root, channel="sensors", readerFormat=V1.id.hex()).schema()
+        options = {"channel": "sensors", "writeFormat": scaled.id.hex()}
+    for _ in range(2):
+        made = make(source(space.root, **options), schema, False)
+        with pytest.raises(pbio.PbioError) as raised:
+            task(made, 0, [ROWS], {"spark.pbio.strict": "all"})
+    assert caplog.text.count(f"[{raised.value.code}]") == warnings
+
+
+def test_a_file_system_of_gcs_is_not_reused_after_its_key_file_is_replaced(tmp_path, monkeypatch):
+    def read_key(project, access, token, **_):
+        return Mock(key=Path(token).read_text())
+
+    monkeypatch.setattr("gcsfs.core.GoogleCredentials", read_key)
+    for key in ("first", "second"):
+        (tmp_path / "new").write_text(key)
+        file = (tmp_path / "new").replace(tmp_path / "key.json")
+        fs, _ = locate("gs://bucket/data", token=str(file), endpoint_url="http://127.0.0.1:1")
+        assert fs.credentials.key == key

@@ -25,6 +25,7 @@ def other_limit(spark: SparkSession) -> Iterator[str | None]:
     yield before
     spark.conf.set(LIMIT, str(before))
     spark.conf.unset("spark.sql.execution.arrow.maxRecordsPerBatch")
+    spark.conf.unset("spark.pbio.adapter.keepWorkers")
 
 
 def test_the_examples_run_and_are_what_conf_says(spark: SparkSession, other_limit: str | None) -> None:

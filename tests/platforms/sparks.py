@@ -16,7 +16,7 @@ OLDER = ("4.0.5", "4.1.4", "4.2.1")
 SUPPORTED = OLDER[1:] if sys.version_info >= (3, 14) else OLDER
 """Those that support this Python."""
 
-SHORT = ("tests/platforms/test_every_spark.py",)
+SHORT = ("tests/platforms/test_every_spark.py", "tests/platforms/test_looks.py")
 INGEST = "tests/spark/ingest/test_thirty_days.py"
 MAIN = (
     *SHORT,
@@ -28,6 +28,7 @@ MAIN = (
     "tests/engine/pushdown",
     "tests/parity",
     "tests/platforms/test_cluster.py",
+    "tests/platforms/test_pause.py",
     "tests/platforms/test_readme.py",
 )
 STATEMENTS = "tests/parity/test_operations.py"

@@ -21,7 +21,7 @@ def run(code, path):
 
 @pytest.mark.parametrize(
     ("changed", "is_zip_used"),
-    [({}, False), ({"tests/test_a.py": ""}, False), ({"worker.py": "x = 2"}, True), ({"vendor.py": ""}, True)],
+    [({}, False), ({"sql/benchmark/run.py": ""}, False), ({"worker.py": "x = 2"}, True), ({"vendor.py": ""}, True)],
 )
 def test_another_pyspark_is_not_replaced(tmp_path, changed, is_zip_used):
     sources = {"__init__.py": "", "worker.py": "x = 1"}

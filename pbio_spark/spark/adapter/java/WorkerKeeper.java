@@ -88,7 +88,9 @@ final class WorkerKeeper extends Thread {
             for (Object pool : Plans.toMap(read(env, "pythonWorkers")).values()) {
                 Map variables = Plans.toMap(read(pool, "envVars"));
                 boolean isOfSession = session.equals(variables.get("SPARK_JOB_ARTIFACT_UUID"));
-                if (isOfSession && variables.containsKey(MARK)) pools.add(pool);
+                // If Spark captures the workers' logs, each run of a stream has new pools, which would pile up.
+                boolean isLogged = variables.containsKey("PYSPARK_SPARK_SESSION_UUID");
+                if (isOfSession && !isLogged && variables.containsKey(MARK)) pools.add(pool);
             }
         }
         return pools;

@@ -24,7 +24,7 @@ import scala.runtime.BoxedUnit;
 /**
  * The driver's answer to each `WorkerKeeper`: for how many seconds the idle workers of a session are kept.
  *
- * Each session of Connect has workers of its own, and so a lease. Classic sessions share one.
+ * Each session of Connect, and each of its streams, has workers of its own and so a lease. Classic sessions share one.
  */
 public final class WorkerLease implements RpcEndpoint {
     private static final String CLASSIC = "default";
@@ -41,6 +41,7 @@ public final class WorkerLease implements RpcEndpoint {
 
     /** The threads of the streams that read or write a source of ours. Each ends with its stream. */
     private final Set streams = new HashSet();
+    private final boolean isMadeByStream = isStream(Thread.currentThread());
     private SQLConf settings = SparkSession.active().sessionState().conf();
 
     private WorkerLease(RpcEnv rpcEnv, String session) {
@@ -49,6 +50,7 @@ public final class WorkerLease implements RpcEndpoint {
         artifacts = session.equals(CLASSIC)
             ? null : ArtifactManager$.MODULE$.artifactRootDirectory().resolve(session).toFile();
         if (artifacts != null) artifacts.mkdirs();
+        noteThread();
     }
 
     /** Notes that this thread uses a source. Returns what starts the keeper of its session on an executor. */
@@ -97,20 +99,30 @@ public final class WorkerLease implements RpcEndpoint {
         return thread.getClass().getSuperclass().getName().endsWith(".QueryExecutionThread");
     }
 
-    private synchronized long keepSeconds() {
+    private synchronized boolean hasStreams() {
         for (Iterator threads = streams.iterator(); threads.hasNext(); ) {
             if (!((Thread) threads.next()).isAlive()) threads.remove();
         }
+        return !streams.isEmpty();
+    }
+
+    private synchronized long keepSeconds() {
         try {
             long seconds = Settings.keepSeconds(settings);
-            return seconds == 0 || streams.isEmpty() ? seconds : Long.MAX_VALUE;
+            return hasStreams() && seconds > 0 ? Long.MAX_VALUE : seconds;
         } catch (IllegalArgumentException reportedByNextQuery) {
             return 0L;
         }
     }
 
+    /** Nothing can use the workers of a stream of Connect after that stream. */
+    private boolean hasEnded() {
+        if (session.equals(CLASSIC)) return false;
+        return isMadeByStream ? !hasStreams() : !artifacts.exists();
+    }
+
     private void reply(RpcCallContext caller) {
-        boolean hasEnded = artifacts != null && !artifacts.exists();
+        boolean hasEnded = hasEnded();
         caller.reply(Long.valueOf(hasEnded ? 0L : keepSeconds()));
         if (hasEnded) stop();
     }

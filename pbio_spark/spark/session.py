@@ -7,6 +7,7 @@ import os
 import shutil
 import sys
 from collections.abc import MutableMapping
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 from weakref import WeakKeyDictionary
@@ -85,19 +86,17 @@ def register(spark: SparkSession) -> bool:
     if not hasattr(spark, "readStream"):
         reason = f"expected a Spark session, not {type(spark).__name__}"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="register(SparkSession.builder.getOrCreate())")
-    if ".connect." not in type(spark).__module__:
-        _add_sources(spark)
-        for variables in _list_environments(spark):
-            _share_kernel_cache(spark, variables)
-            _add_worker_site(variables)
     if _STORAGE not in (redacted := spark.conf.get(REDACTED)):
         spark.conf.set(REDACTED, f"{redacted}|{_STORAGE}")
     if (strict := resolve_strict(None)) and spark.conf.get(STRICT_SETTING, None) is None:
         # Spark's processes have the environment of the JVM, which may have started earlier or on another machine.
         spark.conf.set(STRICT_SETTING, str(strict).lower())
     is_wanted = spark.conf.get(ADAPTER, "true").lower() != "false"
-    if is_wanted and spark not in _registered:
-        _registered[spark] = _add_jar(spark)
+    with ThreadPoolExecutor(1) as beside:  # Spark searches for sources in a new Python process, which takes seconds
+        prepared = beside.submit(_prepare_sources, spark)
+        if is_wanted and spark not in _registered:
+            _registered[spark] = _add_jar(spark)
+        prepared.result()
     if is_wanted and _registered[spark]:
         return True
     _register_settings(spark)
@@ -119,6 +118,18 @@ def _register_settings(spark: SparkSession) -> None:
         _settings[spark] = settings
 
 
+def _prepare_sources(spark: SparkSession) -> None:
+    """Give a classic session both sources, and set the variables with which Spark starts their Python processes."""
+    if ".connect." in type(spark).__module__:
+        return
+    _add_sources(spark)
+    known = spark._jsparkSession.sessionState().dataSourceManager()
+    for name in ("pbio", "bp5"):
+        variables = known.lookupDataSource(name).dataSourceCls().envVars()
+        _share_kernel_cache(spark, variables)
+        _add_worker_site(variables)
+
+
 def _add_sources(spark: SparkSession) -> None:
     """Register the sources that Spark's own search has missed: it does not look into the files of `--py-files`.
 
@@ -138,12 +149,6 @@ def _add_sources(spark: SparkSession) -> None:
     for source in (PbioDataSource, Bp5DataSource):
         if not known.dataSourceExists(source.name()):
             known.registerDataSource(source.name(), in_jvm(_wrap_function(spark.sparkContext, source)))
-
-
-def _list_environments(spark: SparkSession) -> list[MutableMapping[str, str]]:
-    """For each source, the variables with which Spark starts its Python processes."""
-    known = spark._jsparkSession.sessionState().dataSourceManager()
-    return [known.lookupDataSource(name).dataSourceCls().envVars() for name in ("pbio", "bp5")]
 
 
 def _share_kernel_cache(spark: SparkSession, variables: MutableMapping[str, str]) -> None:
@@ -175,7 +180,7 @@ def _add_jar(spark: SparkSession) -> bool:
             spark.addArtifact(str(jar))
         else:
             _add_for_all_threads(spark._jvm, jar)
-            spark.sql(f'ADD JAR "{jar.as_uri()}"')
+            spark._jsparkSession.sessionState().resourceLoader().addJar(jar.as_uri())
         spark.readStream.format("rate").load().schema  # noqa: B018 - to find any source, Spark starts the adapter
     except (PbioError, PySparkException) as error:
         log.warning("the JVM adapter is off, so Spark pushes nothing down: %s", error)

@@ -5,7 +5,6 @@ the path of the sources' processes, and Python runs this module at their start. 
 it must import nothing that starts a thread.
 """
 
-import os
 import sys
 import zipfile
 import zlib
@@ -15,18 +14,27 @@ from importlib.machinery import PathFinder
 from pathlib import Path
 
 
-def _prefer_installed(package: str) -> None:
-    """Take the zips of a package off the path, if the installed copy has the same sources."""
-    zips = [entry for entry in sys.path if Path(entry).match(f"{package}*.zip")]
-    others = [entry for entry in sys.path if entry not in zips]
-    installed = PathFinder.find_spec(package, others)
-    if installed is None or installed.origin is None:
-        return
-    folder = Path(installed.origin).parent
-    for archive in set(zips):
-        with suppress(OSError, zipfile.BadZipFile):
-            if _has_sources_of(folder, archive):
-                sys.path[:] = [entry for entry in sys.path if entry != archive]
+def _prefer_installed(package: str) -> bool:
+    """Take the zips of a package off the path if the installed copy has the same sources, and say whether it has."""
+    zips = _find_entries(f"{package}*.zip")
+    installed = PathFinder.find_spec(package, [entry for entry in sys.path if entry not in zips])
+    if not zips or installed is None or installed.origin is None:
+        return False
+    with suppress(OSError, zipfile.BadZipFile):
+        if all(_has_sources_of(Path(installed.origin).parent, archive) for archive in zips):
+            _remove_entries(zips)
+            return True
+    return False
+
+
+def _find_entries(pattern: str) -> set[str]:
+    return {entry for entry in sys.path if Path(entry).match(pattern)}
+
+
+def _remove_entries(entries: set[str]) -> None:
+    sys.path[:] = [entry for entry in sys.path if entry not in entries]
+    for entry in entries:
+        sys.path_importer_cache.pop(entry, None)
 
 
 def _has_sources_of(folder: Path, archive: str) -> bool:
@@ -41,13 +49,15 @@ def _has_sources_of(folder: Path, archive: str) -> bool:
 
 def _run_hidden_module() -> None:
     """Run the `sitecustomize` of the user or the system, which this one hides."""
-    sys.path[:] = [entry for entry in sys.path if entry != os.path.dirname(__file__)]
+    _remove_entries({str(Path(__file__).parent)})
     if PathFinder.find_spec(__name__) is not None:
         del sys.modules[__name__]
         import_module(__name__)
 
 
 if __name__ == "sitecustomize":
-    _prefer_installed("pyspark")
+    if _prefer_installed("pyspark"):
+        # This jar has no Python, but its thousands of names are read whenever Spark invalidates the import caches.
+        _remove_entries(_find_entries("spark-core_*.jar"))
     _prefer_installed("py4j")
     _run_hidden_module()

@@ -14,6 +14,7 @@ stream           reading files, channels or BP5 folders as a stream
 writer           writing a folder
 stream_writer    writing a stream to a folder
 channel_writer   writing channels
+pauses           when a kept worker forgets which version a batch has meant
 bp5              the data source "bp5", for ADIOS2's BP5 folders
 arrow            Spark's schemas -> Arrow's
 dispatch         hands rows to the reader that they match best

@@ -57,6 +57,7 @@ from pbio_spark.spark.adapter.metrics import report_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
+from pbio_spark.spark.pauses import PAUSES
 from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.storage.locations import arguments_of
 from pbio_spark.storage.sharing import check_shared
@@ -273,7 +274,8 @@ def _task_writer(
     known = None
     if stream is None and (options.write_format or options.transforms):
         known = frozenset((*space.formats, *(store_of(options) or ()))), frozenset(info.lineage for info in infos)
-    key = space, schema_key(schema), options_to_key(replace(options, txn_version=None)), stream, known
+    job = PAUSES.count if stream is None else stream
+    key = space, schema_key(schema), options_to_key(replace(options, txn_version=None)), job, known
     if key not in _task_writers:
         _task_writers[key] = _make_task_writer(space, options, schema, infos)
     writer, doubts = _task_writers[key]

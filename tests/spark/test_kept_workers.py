@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import time
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -109,6 +110,16 @@ def test_a_new_stream_does_not_inherit_the_version_of_a_running_one(space):
     write_stream(space, 1, ROWS, channel="sensors", checkpointLocation="running")
     with pytest.raises(pbio.PbioError, match="PBIO_REJECTED"):
         stream_writer(space, ROWS.schema, channel="sensors", checkpointLocation="new")
+    assert [event["temp"] for event in values(sensors)] == [100, 100]
+
+
+def test_a_batch_after_a_pause_does_not_inherit_the_version_of_earlier_ones(space, monkeypatch):
+    write(space, ROWS, channel="sensors")
+    sensors = space.evolve_channel("sensors", pbio.evolve(V1, IN_CELSIUS, changes={}))
+    write(space, ROWS, channel="sensors")
+    monkeypatch.setattr("pbio_spark.spark.pauses.monotonic", lambda: time.monotonic() + 75)
+    with pytest.raises(pbio.PbioError, match="PBIO_REJECTED"):
+        write(space, ROWS, channel="sensors")
     assert [event["temp"] for event in values(sensors)] == [100, 100]
 
 

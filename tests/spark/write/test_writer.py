@@ -277,7 +277,7 @@ def test_a_commit_that_misses_a_file_publishes_none(tmp_path: Path) -> None:
         for name in ("a", "b")
     ]
     (tmp_path / writer.job.staging / "b").unlink()
-    with pytest.raises(FileNotFoundError):
+    with pytest.raises(PbioError, match=r"PBIO_PATH_NOT_FOUND.*does not see a file"):
         writer.commit([TaskMessage(tuple(files))])
     writer.abort([])
     assert list(tmp_path.iterdir()) == []

@@ -51,10 +51,13 @@ def create_file(fs: AbstractFileSystem, path: str, pieces: Sequence[Any]) -> boo
         return requests_of(fs).create(path, b"".join(pieces))
 
 
-def replace_file(fs: AbstractFileSystem, path: str, data: bytes) -> None:
-    """Create a file durably, or replace it as a whole. Raises PBIO_OUTCOME_UNKNOWN."""
+def replace_file(fs: AbstractFileSystem, path: str, data: bytes, *, is_shared: bool = False) -> None:
+    """Create a file durably, or replace it as a whole. Raises PBIO_OUTCOME_UNKNOWN.
+
+    If it `is_shared`, it is as readable as its folder, whatever the umask.
+    """
     if is_local(fs):
-        _write_local(path, [data], os.replace)
+        _write_local(path, [data], _replace_shared if is_shared else os.replace)
         return
     with translated(path, is_sent=True):
         requests_of(fs).write(path, data)
@@ -112,6 +115,12 @@ def _write_local(path: str, pieces: Sequence[Any], name: Callable[[str, str], No
                 os.unlink(temporary)
         sync()
     return True
+
+
+def _replace_shared(temporary: str, path: str) -> None:
+    with suppress(OSError):  # some file systems have no modes
+        os.chmod(temporary, os.stat(temporary).st_mode | (os.stat(os.path.dirname(path)).st_mode & 0o044))
+    os.replace(temporary, path)
 
 
 def _link(temporary: str, path: str) -> None:

@@ -17,6 +17,8 @@ STALL = 4.0
 """An event that takes so many seconds between healthy hosts has been held up, even on a busy machine."""
 DEATH_TIME = 17.0
 """For so many seconds `sync` fails for a killed subscriber, unless it restarts on its port."""
+OUTAGE_TIME = 90.0
+"""For so many seconds after its warning, a subscriber may lack the space, which tells what a lost source publishes."""
 
 
 def find_silent_losses(journals: list[Journal], until: float) -> Iterator[str]:
@@ -75,6 +77,17 @@ def find_harm(
         end = min(until, flow.source.killed - STALL, flow.subscriber.killed - STALL)
         if harmed := _list_harmed(flow, since, end, stall, _find_end_of_refusals(journals, flow.subscriber)):
             yield f"{flow}: the events {harmed} were lost, refused or held up between healthy hosts"
+
+
+def find_foreign_gaps(journals: list[Journal]) -> Iterator[str]:
+    """A source is no gap on a channel that it never publishes on."""
+    hosts = {journal.pid: journal.host.name for journal in journals}
+    for journal in journals:
+        for gap in journal.entries:
+            if gap.kind == "gap" and gap.channel not in ("all", f"{hosts[gap.source]}-{journal.host.name}"):
+                outages = (warning for warning in journal.select("warning") if "out of reach" in warning.text)
+                if not any(0 <= gap.time - outage.time < OUTAGE_TIME for outage in outages):
+                    yield f"{journal} has a gap on {gap.channel} for {hosts[gap.source]}-{gap.source}: {gap.text}"
 
 
 def _find_end_of_refusals(journals: list[Journal], subscriber: Journal) -> float:

@@ -53,6 +53,7 @@ def check_recovery(cluster: Cluster, *breaches: str, healthy: tuple[Host, ...] =
     )
     found += rule.find_false_confirmations(journals, now)
     found += rule.find_harm(journals, healthy, since, now)
+    found += rule.find_foreign_gaps(journals)
     if found:
         print(*found, sep="\n")  # pytest reports only when all tests have run
         pytest.fail("\n".join(found), pytrace=False)
@@ -135,6 +136,7 @@ def test_a_name_of_a_loopback_address_is_named_and_fails_sync(cluster: Cluster) 
     breaches = find_silence(cluster, "127.0.1.1")
     assert {submit.text for submit in cluster.running[ALPHA].select("submit", "alpha-beta")} == {"PBIO_NOT_DELIVERED"}
     breaches += rule.find_harm(cluster.journals, (ALPHA, GAMMA), 0.0, time.monotonic() - rule.STALL)
+    breaches += rule.find_foreign_gaps(cluster.journals)
     assert not breaches
 
 

@@ -12,6 +12,7 @@
     given         single rows with `format=` -> data items that their channel admits
     backlog       events that wait at their source for `dequeue`
     inlet         a process as a sink: what it asks of sources and grants them, and where they stand
+    absences      for which subscriptions a lost source of another machine is a gap
     flow_control  how full a queue is, and which sources it holds back
     outlet        a process as a source: who wants which channel, and the numbering of events
     node          a process among its peers: its roles, its threads, its start and end
@@ -21,7 +22,7 @@
     reader        which thread reads the socket
     outage        going on while the space is out of reach
     sockets       the listener of a process, and its link to one peer
-    directory     the processes of a space, where they listen, and what they subscribe to
+    directory     the processes of a space, where they listen, and what they subscribe to and publish on
     counts        how many events a source has numbered, for sinks that get no answer or outlive it
     descriptors   the open files of the process
     wakeup        waiting without a lock

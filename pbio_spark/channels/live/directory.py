@@ -20,7 +20,7 @@ from pbio_spark.base.stored_formats import LIVE_ENTRY
 from pbio_spark.channels.commits.checked import parse, typed
 from pbio_spark.channels.concentrator.address import make_private, socket_path, sockets_folder
 from pbio_spark.channels.layout import LIVE, live_path, name_to_live
-from pbio_spark.channels.live.liveness import RENEWAL, SURVEY
+from pbio_spark.channels.live.liveness import RENEWAL, RETENTION, SURVEY
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.storage.errors import translated
 
@@ -29,6 +29,8 @@ Role: TypeAlias = Literal["source", "sink"]
 ROLES: tuple[Role, ...] = ("sink", "source")
 MOST_CHANNELS = 500
 """How many an entry names; all releases read only its first 10,000 bytes."""
+MOST_PUBLISHED = 100
+"""How many it names as published on; each costs a write."""
 
 
 class Entry(Struct, frozen=True):
@@ -41,6 +43,7 @@ class Entry(Struct, frozen=True):
         channels: those that it subscribes to, for sources that get no answer; None if it does not say.
         is_full: whether it has too few descriptors left for a peer that it has not chosen.
         renewal: the seconds after which it writes the entry again.
+        published: the channels that it has published on, for sinks that lose it; None if it does not say.
     """
 
     machine: str
@@ -50,6 +53,7 @@ class Entry(Struct, frozen=True):
     channels: tuple[int, ...] | None = None
     is_full: bool = False
     renewal: float = RENEWAL
+    published: tuple[int, ...] | None = None
 
     @property
     def host(self) -> str:
@@ -74,6 +78,7 @@ class Directory:
         self.machine = f"{socket.gethostname()} {found.st_uid} {found.st_dev} {found.st_ino}"
         self.entry = Entry(self.machine)
         self._roles: set[Role] = set()
+        self._published: set[int] = set()
         self._entering = threading.Lock()
         self._renewed = time.monotonic()
 
@@ -158,6 +163,17 @@ class Directory:
             if entry != self.entry:
                 self._write(entry)
 
+    def name_published(self, channel: int) -> Entry:
+        """Name a channel as published on in the entry of this process, and return that."""
+        self.plan_published(channel)
+        with self._entering:
+            self._write(self.entry)
+        return self.entry
+
+    def plan_published(self, channel: int) -> None:
+        """As `name_published`, but with the next renewal."""
+        self._published.add(channel)
+
     def set_full(self, is_full: bool) -> None:
         with self._entering:
             self._write(structs.replace(self.entry, is_full=is_full))
@@ -178,9 +194,11 @@ class Directory:
                     self.folder.remove(live_path(self.id, role))
 
     def _write(self, entry: Entry) -> None:
+        is_named = entry.tcp is not None and len(self._published) <= MOST_PUBLISHED
+        entry = structs.replace(entry, published=tuple(self._published) if is_named else None)
         data = json.dumps(LIVE_ENTRY.marked(structs.asdict(entry))).encode()
         for role in self._roles:
-            self.folder.replace(live_path(self.id, role), data)
+            self.folder.replace(live_path(self.id, role), data, is_shared=True)
         self.entry = entry
         self._renewed = time.monotonic()
 
@@ -198,9 +216,17 @@ class Directory:
         """Remove the entries of a process; it enters again if it is still there."""
         for role in ROLES:
             with suppress(PbioError):
-                self.folder.remove(live_path(process, role))
+                if role == "sink" or not self._is_retained(process):
+                    self.folder.remove(live_path(process, role))
         if with_files:
             self.remove_files(process)
+
+    def _is_retained(self, source: str) -> bool:
+        """Whether sinks of other machines may not yet have read which channels a dead source has published on."""
+        with suppress(PbioError):
+            if (entry := self.read(source)) is not None and entry.published is not None:
+                return self.now() - (self.written(source) or 0) < RETENTION
+        return False
 
     def remove_files(self, process: str) -> None:
         """Remove what a process of this machine has in the folder of sockets."""

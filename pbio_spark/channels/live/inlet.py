@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.channels.live.absences import Absences, GapRecipient
 from pbio_spark.channels.live.counts import read_counts, ring
 from pbio_spark.channels.live.directory import processes
 from pbio_spark.channels.live.flow_control import FlowControl
@@ -48,21 +49,16 @@ class Receipt:
             self._node.answers.give(self._ticket, self._process, self._is_done)
 
 
-class Recipient(Protocol):
+class Recipient(GapRecipient, Protocol):
     """A subscription, as its inlet sees it."""
 
     flow: FlowControl
     call_handlers: Callable[[], None]
     is_derived: bool
     serial: int
-    starts: dict[str, int]
-    """By source, the number of the next event; 0 for one that has begun after the subscription."""
 
     def put(self, source: str, events: Events, receipt: Receipt | None, reason: str = "", paced: bool = False) -> None:
         """Queue events; without any, note that the source has come so far, and why the rest is missing."""
-
-    def lose(self, source: str, reason: str) -> None:
-        """Note that a source has gone, and nobody knows how far it had come."""
 
     def refused(self, refusal: Refusal) -> None: ...
 
@@ -116,6 +112,8 @@ class Inlet:
         self._starting: set[Recipient] = set()
         self._sources: dict[str, _Source] = {}
         self._directory.make_inbox()
+        self._absences = Absences(node)
+        node.review_absences = self._absences.review
         node.on_events = self.receive_events
 
     # Starts and ends
@@ -143,6 +141,7 @@ class Inlet:
             serial = self._change(channel, self.sinks.get(channel, ()))
             self._read_inbox()
         self._node.ping([link for link in self._links() if not link.is_local])
+        self._absences.review(interval=0)
         with self._lock:
             positions = self._positions(channel, serial).items()
             return {process: end for process, end in positions if end != UNKNOWN or self._sources[process].link}
@@ -151,6 +150,7 @@ class Inlet:
         with self._lock:
             self._starting.discard(sink)
             self._change(channel, tuple(other for other in self.sinks.get(channel, ()) if other is not sink))
+            self._absences.forget(sink)
         with suppress(PbioError):  # the next survey makes up for it
             self._node.guard.attempt(self._name_channels)
 
@@ -253,10 +253,16 @@ class Inlet:
 
     def receive(self, process: str, message: Message) -> None:
         match message:
-            case Hello() if (link := self._node.peers.link(process)) is not None:
-                self.meet(link)
+            case Hello(_, is_unnamed):
+                if is_unnamed:
+                    self._absences.unnamed.add(process)
+                if (link := self._node.peers.link(process)) is not None:
+                    self.meet(link)
             case Starts(serial, numbers) if (source := self._sources.get(process)) is not None:
                 source.numbers |= {channel: (serial, number) for channel, number in numbers.items()}
+                with self._lock:
+                    if self._sources.get(process, source).link is not None:
+                        self._absences.end(process)
             case Refusal(channel):
                 for sink in self.sinks.get(channel, ()):
                     sink.refused(message)
@@ -291,8 +297,8 @@ class Inlet:
             self._sources.setdefault(process, _Source())
             if self._node.peers.is_cut_off(process):
                 for sink in self._list_sinks():
-                    if is_new or sink.starts.get(process) == UNKNOWN:  # the others have had their gap from `lose`
-                        sink.lose(process, UNREACHED)
+                    if is_new or sink.starts.get(process) == UNKNOWN:  # `lose` has added the others
+                        self._absences.add(process, sink, UNREACHED)
 
     def _read_inbox(self) -> None:
         """A source puts its counts there before its first event, even if this process does not respond."""
@@ -331,7 +337,9 @@ class Inlet:
                 return
             counts, source = read_counts(self._directory.inbox(process)), self._sources.pop(process)
             self._directory.clear_inbox(process)
-            if counts is None and reason:
+            if not reason:
+                self._absences.end(process)
+            elif counts is None:
                 # It may return, and later subscriptions have no start for it.
                 self._sources[process] = _Source()
             for channel, sinks in self.sinks.items():
@@ -344,7 +352,7 @@ class Inlet:
                         # One that was there first, and has never answered, may have been dead all along.
                         has_run = source.numbers or sink.starts.get(process) != UNKNOWN
                         if has_run:
-                            sink.lose(process, reason)
+                            self._absences.add(process, sink, reason)
 
     def tick(self) -> None:
         with self._lock:

@@ -56,6 +56,7 @@ QUIET = 4.5  # without an answer, after which the peer may have run out of patie
 SURVEY = 5.0  # between two looks at the directory; a process with TCP renews its entry at each
 RENEWAL = 60.0  # between two renewals by other processes, and by all up to release 1.6.0
 GRACE = 6.0  # by which a renewal may be late
+RETENTION = SURVEY + GRACE  # after its last renewal, for which the entry of a dead source stays for sinks to read
 FORGOTTEN = 600.0  # without a renewal, after which a peer that nobody can ask is dead
 
 # fmt: off

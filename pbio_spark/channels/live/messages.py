@@ -93,9 +93,13 @@ class Events(_Message, tag=1):
 
 
 class Hello(_Message, tag=2):
-    """A source asks a sink what it wants; with `is_new`, before its first event."""
+    """A source asks a sink what it wants; with `is_new`, before its first event.
+
+    With `is_unnamed`, it publishes on a channel that it could not name in its entry.
+    """
 
     is_new: bool
+    is_unnamed: bool = False
 
 
 class Want(_Message, tag=3):

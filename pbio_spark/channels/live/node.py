@@ -99,6 +99,7 @@ class LiveNode:
         parts: by role.
         alert_until: up to when its thread has not missed a turn; 0 once it has, until the source has caught up.
         on_events: takes the events of other processes, and says whether more may be read ahead.
+        review_absences: is called about once a second by the thread that may wait for the space.
         followers: those for whom it reads the log at each survey.
         users, uses: those who need it, and how many there have been.
         stopping: is set when it begins to leave.
@@ -123,6 +124,7 @@ class LiveNode:
         self.answers = PendingAnswers(self.id, self._reader, self.peers)
 
         self.on_events: Callable[[str, Events], bool] = lambda process, events: False
+        self.review_absences: Callable[[], None] = lambda: None
         self.parts: dict[Role, NodePart] = {}
         self.users: weakref.WeakSet[object] = weakref.WeakSet()
         self.followers: set[weakref.ref[SurveyFollower]] = set()
@@ -285,6 +287,7 @@ class LiveNode:
                     self.guard.attempt(lambda: examine(self.peers, self.directory))
                 elif self._followed != self.epoch and not self._folder.is_local:
                     self.guard.attempt(self._follow_log)
+                self.review_absences()
                 self.peers.note_room()
             except Exception as error:  # the thread must go on
                 self.epoch += 1

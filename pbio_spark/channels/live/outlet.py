@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import threading
 import time
+from contextlib import suppress
 from dataclasses import dataclass, field
 
 from pbio_spark.base.errors import PbioError
@@ -15,6 +16,7 @@ from pbio_spark.channels.live.liveness import PeerState
 from pbio_spark.channels.live.messages import OVERHEAD, Events, Grant, Hello, Message, Refusal, Starts, Want, encode
 from pbio_spark.channels.live.node import LiveNode
 from pbio_spark.channels.live.sockets import Link
+from pbio_spark.channels.log.state import State
 
 _SLACK = 0.5
 """The seconds that a grant is waited for beyond the subscribers' wish: it may be on its way."""
@@ -87,6 +89,8 @@ class Outlet:
         """The sinks that have said all that they want."""
         self._unheard: dict[str, frozenset[int] | None] = {}
         """The others, with the channels of their entries; None for any. These are counted, though not sent."""
+        self._declared: set[int] = set()
+        self._is_unnamed = False
         self.newest_promised = 0
         self._rung: int | None = 0
         try:
@@ -123,6 +127,32 @@ class Outlet:
             return [sink for sink, own in wishes if (own is None or channel in own) and sink not in served]
 
     # Sending
+
+    def declare(self, channel: int, known: State) -> None:
+        """Before the first event of a channel, let its sinks on other machines know that losing this source is a gap.
+
+        The entry says so. Without the space the sinks are told, and its error is raised if one does not answer.
+        """
+        directory = self._node.directory
+        if channel in self._declared or directory.entry.published is None:
+            return
+        entry = None
+        with suppress(PbioError):
+            entry = self._node.guard.attempt(lambda: directory.name_published(channel))
+        if entry is None and not self._tell_unnamed([channel, *(child for child, _ in known.descendants([channel]))]):
+            directory.name_published(channel)
+        directory.plan_published(channel)
+        self._declared.add(channel)
+
+    def _tell_unnamed(self, channels: list[int]) -> bool:
+        """Tell all sinks that the entry is incomplete; returns whether those of some channels have answered."""
+        self._is_unnamed = True
+        links = [link for link in self._node.peers.links() if not link.is_local]
+        for link in links:
+            self.resume(link)
+        sinks = {tap.link.id for channel in channels for tap in self.route(channel).taps}
+        sinks.update(*map(self.unserved, channels))
+        return not self._node.ping(link for link in links if link.id in sinks)
 
     def send(self, route: Route, events: Events, awaited: list[Awaited]) -> None:
         """Number events and send them to other processes, with the lock of the route.
@@ -202,9 +232,8 @@ class Outlet:
                 rung, self._rung = self._bell[0], None  # other threads wait for this one
                 self._node.note_alert()
                 self._heard.clear()
-                links = self._node.guard.attempt(
-                    lambda: self._ask(is_all=True)
-                )  # also one whose old wish has just come
+                # A sink whose old wish has just come is asked too.
+                links = self._node.guard.attempt(lambda: self._ask(is_all=True))
                 self._node.ping(links or ())
                 self._node.epoch += 1
                 self._rung = rung
@@ -241,7 +270,7 @@ class Outlet:
         return self._node.peers.state(sink) is PeerState.UNREACHABLE
 
     def resume(self, link: Link) -> None:
-        link.tell(Hello(not any(route.position for route in list(self._routes.values()))))
+        link.tell(Hello(not any(route.position for route in list(self._routes.values())), self._is_unnamed))
 
     def receive(self, process: str, message: Message) -> None:
         match message:
@@ -300,7 +329,9 @@ class Outlet:
         the entry of a source that is gone, which is a gap too."""
         peers, is_owed = self._node.peers, False
         remote = {link.id for link in peers.links() if not link.is_local and peers.state(link.id) is not PeerState.NEW}
+        out_of_touch = peers.out_of_touch()
         for channel, route in list(self._routes.items()):
+            is_owed |= bool(route.position) and any(tap.link.id in out_of_touch for tap in route.taps)
             for sink in remote.intersection(self.unserved(channel)) if route.position else ():
                 peers.tell(sink, Events(channel, route.position))
                 is_owed = True

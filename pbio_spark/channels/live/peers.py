@@ -30,6 +30,7 @@ UNREACHED = "it cannot be reached"
 _MOST_REMEMBERED = 10_000
 _LONGEST_STEP = 1.0
 """The most seconds that count between two ticks: a process that has stood still must not blame its peers."""
+_UMASK = "run that process with umask 002 and a group that all users share; if it has ended, remove this file"
 _TCP = "open the space with tcp=LiveTcp(host, key) in both processes, with keys that trust each other"
 
 
@@ -146,9 +147,11 @@ class Peers:
         except zmq.ZMQError as error:
             self._warn_undialled(process, error)
         except PbioError as error:
-            self._warn_undialled(process, error)
-            if error.code != "PBIO_NO_PERMISSION":  # its owner can mend that while it runs
+            if error.code == "PBIO_NO_PERMISSION":  # its owner can mend that while it runs
+                error.hint = _UMASK if self._directory.folder.is_local else error.hint
+            else:
                 self._shun(process)
+            self._warn_undialled(process, error)
         return self.known.get(process)
 
     def _dial(self, process: str, has_spoken: bool) -> None:

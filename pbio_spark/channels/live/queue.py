@@ -78,6 +78,7 @@ class MessageQueue:
         self.losses = GapReporter(consumer, node, live.on_gap)
         self.call_handlers = call_handlers
         self.is_derived = self._channel.derivation is not None
+        self.root = _find_root(consumer)
         self._stayed = time.monotonic()
 
         self._lock = threading.Lock()
@@ -211,7 +212,7 @@ class MessageQueue:
             start = self.starts.get(source, 0)
             if start == UNKNOWN:
                 self.starts[source] = start = events.number
-                if source not in self._unsized:
+                if source not in self._unsized and (start or self.is_derived):  # derived events may be uncounted
                     return None
             missed = events.number - start
             if missed > 0:
@@ -288,3 +289,10 @@ class MessageQueue:
         for source, size in sizes.items():
             if size != 0:
                 self.losses.count(Gap(source, size, _CLOSED))
+
+
+def _find_root(consumer: Consumer) -> int:
+    info = consumer.channel
+    while info.derivation is not None and (parent := consumer.history.channel(info.derivation.parent)) is not None:
+        info = parent
+    return info.id

@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 import math
 import threading
+import time
 import weakref
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
@@ -251,16 +252,23 @@ class LiveSource:
                 announce(self._folder, self._space, self._tcp)
         for sink in sending.local:
             sink.call_handlers()
-        if seconds is not None and (late := self._node.answers.collect(sending.awaited, seconds)):
-            error = NotDeliveredError(
-                "PBIO_NOT_DELIVERED",
-                f"the events are sent, but subscribers in the processes {', '.join(sorted(late)[:10])} have lost them, "
-                f"cannot be reached, or have not handled them within {seconds:g} s",
-                file=self._folder.root,
-                hint="other subscribers have them, and would get them twice if they were submitted again",
-            )
-            error.version = None
-            raise error
+        if seconds is not None:
+            self._confirm(sending.awaited, seconds)
+
+    def _confirm(self, awaited: list[Awaited], seconds: float) -> None:
+        deadline = time.monotonic() + seconds
+        if not (late := self._node.answers.collect(awaited, seconds)):
+            return
+        is_overdue = time.monotonic() >= deadline
+        trouble = f"have not handled them within {seconds:g} s" if is_overdue else "have lost them or cannot be reached"
+        reason = f"the events are sent, but subscribers in the processes {', '.join(sorted(late)[:10])} {trouble}"
+        if any(process not in late for _, process in awaited):
+            hint = "other subscribers have them, and would get them twice if they were submitted again"
+        else:
+            hint = "check that these processes read and can be reached; events that are submitted again may come twice"
+        error = NotDeliveredError("PBIO_NOT_DELIVERED", reason, file=self._folder.root, hint=hint)
+        error.version = None
+        raise error
 
     # Derived channels
 
@@ -502,6 +510,7 @@ class LiveSource:
             return flow
         if self._node.is_closed:  # as in a forked process
             self._join()
+        self._outlet.declare(info.id, self._last_read)
         self._outlet.catch_up()
         with self._planning:
             epoch = self._node.epoch

@@ -87,6 +87,8 @@ class LiveTcp:
         hint = "give the name or address at which the other machines reach this one, and a port from 0 to 65535"
         address = _resolve(self.host, hint)
         is_nowhere = address.is_unspecified and self.advertised is None
+        if is_nowhere:
+            hint += "; to listen at all addresses, as in a container, give that name or address as advertised="
         if is_nowhere or type(self.port) is not int or not 0 <= self.port < 1 << 16:
             raise PbioError("PBIO_BAD_OPTION", f"no other machine can reach {self.host}:{self.port}", hint=hint)
         return _to_endpoint(address, self.port)
@@ -101,6 +103,8 @@ def advertised_endpoint(tcp: LiveTcp) -> str | None:
     parts = re.fullmatch(r"(\[.+\]|[^:]+)(?::([1-9][0-9]{0,4}))?", tcp.advertised) if is_text else None
     if parts is None:
         raise PbioError("PBIO_BAD_OPTION", f"{tcp.advertised!r:.80} cannot be advertised", hint=hint)
+    if parts[1].isdigit():  # the resolver would take the number for an address
+        raise PbioError("PBIO_BAD_OPTION", f"{tcp.advertised!r:.80} names a port but no host", hint=hint)
     address = _resolve(parts[1].strip("[]"), hint)
     port = int(parts[2] or 0)
     if address.is_unspecified or port >= 1 << 16:

@@ -237,9 +237,9 @@ class Folder(Reconnecting):
         with definite():
             self._create(name, data)
 
-    def replace(self, name: str, data: bytes) -> None:
-        """Create a file or replace it as a whole."""
-        self._written(name, lambda: replace_file(self._fs, self.path(name), data))
+    def replace(self, name: str, data: bytes, *, is_shared: bool = False) -> None:
+        """Create a file or replace it as a whole; see `replace_file`."""
+        self._written(name, lambda: replace_file(self._fs, self.path(name), data, is_shared=is_shared))
 
     def remove(self, name: str) -> None:
         """Remove a file, if it exists."""

@@ -12,7 +12,7 @@ import pandas as pd
 import pytest
 
 from pbio_spark import ChannelSpace, LiveTcp, NotDeliveredError, PbioError
-from pbio_spark.channels.live import node, outage
+from pbio_spark.channels.live import absences, directory, node, outage
 from pbio_spark.channels.log.files import Folder
 from tests.channels.live.conftest import SAMPLE, numbers, sample
 from tests.channels.live.test_peers import entries, take, until
@@ -65,7 +65,9 @@ def test_an_advertised_name_is_entered_as_a_number_with_the_port_that_was_chosen
         assert take(mine, 1) == [1]
 
 
-@pytest.mark.parametrize("advertised", ["", "0.0.0.0", "::1", "127.0.0.1:x", "127.0.0.1:70000", "127.0.0.1:7000", 7000])
+@pytest.mark.parametrize(
+    "advertised", ["", "7001", "0.0.0.0", "::1", "127.0.0.1:x", "127.0.0.1:70000", "127.0.0.1:7000", 7000]
+)
 def test_what_no_peer_could_dial_is_not_advertised(machine, advertised):
     with pytest.raises(PbioError) as raised:
         machine(advertised=advertised).subscribe()
@@ -107,6 +109,93 @@ def test_a_source_that_cannot_be_dialled_says_at_its_end_how_much_was_lost(machi
         own.parts["source"].take_leave()
         assert until(lambda: mine.lost, mine) == []
         assert mine.lost == 2
+
+
+def review(subscription):
+    """The sizes of its gaps, once its process has lost a source and read the entry."""
+    own = subscription._feed._node
+    until(lambda: own.parts["sink"]._absences._absences, subscription)
+    with own.parts["sink"]._lock:
+        own.review_absences(0)
+    assert numbers(subscription.events()) == []
+    return [gap.size for gap in subscription.gaps]
+
+
+def test_an_unreached_source_is_a_gap_only_once_it_publishes_on_the_channel(space, machine, closed, monkeypatch):
+    space.create_channel("other", SAMPLE, live=True)
+    channel = machine()
+    with channel.subscribe(max_wait=0) as mine, channel.subscribe(filter="{ return 1; }", max_wait=0) as derived:
+        monkeypatch.setattr(node, "PATIENCE", 0.1)
+        source = machine(**closed)
+        source.space.channel("other").submit(sample(1))
+        assert review(mine) == review(derived) == []
+        source.submit(sample(2))
+        assert until(lambda: mine.gaps, mine) == until(lambda: derived.gaps, derived) == []
+        assert [gap.size for gap in (*mine.gaps, *derived.gaps)] == [None, None]
+
+
+@pytest.mark.parametrize(("retention", "gaps"), [(60, []), (0, [None])], ids=["read lately", "read long ago"])
+def test_a_killed_source_of_another_channel_is_no_gap(space, peer, key, runtime, monkeypatch, retention, gaps):
+    monkeypatch.setattr(absences, "RETENTION", retention)
+    space.create_channel("other", SAMPLE, live=True)
+    source = peer(f"tcp=pbio.LiveTcp('127.0.0.1', {key!r})", PBIO_RUNTIME_DIR=f"{runtime}0")
+    with ChannelSpace.open(space.root, tcp=LiveTcp("127.0.0.1", key)).channel("live").subscribe(max_wait=0) as mine:
+        source("space.channel('other').submit(sample(1))")
+        source.process.kill()
+        (entry,) = Path(space.root, "_live").glob("[0-9]*.source")
+        mine._feed._node.directory.remove(entry.stem, with_files=False)  # as a peer on its machine does at once
+        assert review(mine) == []
+        entry.unlink()
+    assert [gap.size for gap in mine.gaps] == gaps
+
+
+def test_a_source_of_many_channels_stops_naming_them(space, machine, monkeypatch):
+    monkeypatch.setattr(directory, "MOST_PUBLISHED", 1)
+    source = machine()
+    source.submit(sample(1))
+    (entry,) = Path(space.root, "_live").glob("[0-9]*.source")
+    assert json.loads(entry.read_text())["published"] == [source.id]
+    source.space.create_channel("other", SAMPLE, live=True).submit(sample(1))
+    assert json.loads(entry.read_text())["published"] is None
+
+
+def test_a_source_that_cannot_name_a_channel_sends_only_if_its_subscribers_know(space, machine, closed, monkeypatch):
+    def fail(*_):
+        raise PbioError("PBIO_NO_ROOM", "the disk is full")
+
+    space.create_channel("other", SAMPLE, live=True)
+    monkeypatch.setattr(directory.Directory, "name_published", fail)
+    with machine().subscribe() as mine, machine(**closed).space.channel("other").subscribe():
+        source = machine()
+        source.submit(sample(1))
+        assert take(mine, 1) == [1]
+        with pytest.raises(PbioError, match="the disk is full"):
+            source.space.channel("other").submit(sample(2))
+
+
+@pytest.mark.parametrize(("folder", "file"), [(0o770, 0o640), (0o700, 0o600)])
+def test_an_entry_is_as_readable_as_its_folder(space, machine, folder, file):
+    (path := Path(space.root, "_live")).mkdir(exist_ok=True)
+    path.chmod(folder)
+    umask = os.umask(0o077)
+    try:
+        with machine().subscribe():
+            assert [entry.stat().st_mode & 0o777 for entry in path.glob("[0-9]*")] == [file]
+    finally:
+        os.umask(umask)
+
+
+def test_the_error_of_sync_says_what_has_happened(machine, closed):
+    with machine(**closed).subscribe():
+        source = machine()
+        with pytest.raises(NotDeliveredError, match="cannot be reached") as raised:
+            source.submit(sample(1), delivery="sync")
+        assert "within" not in raised.value.reason
+        assert "other subscribers" not in raised.value.hint
+        with source.subscribe(id), pytest.raises(NotDeliveredError, match="other subscribers have them"):
+            source.submit(sample(2), delivery="sync")
+        with source.subscribe(), pytest.raises(NotDeliveredError, match=r"within 0\.1 s"):
+            source.submit(sample(3), delivery="sync", sync_timeout=0.1)
 
 
 def test_sync_succeeds_after_a_subscriber_has_restarted_on_its_port(space, peer, key, runtime):

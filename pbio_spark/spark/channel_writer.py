@@ -60,6 +60,7 @@ from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.pauses import PAUSES
 from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.storage.locations import arguments_of
+from pbio_spark.storage.reconnect import reconnect
 from pbio_spark.storage.sharing import check_shared
 from pbio_spark.tables.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
@@ -250,8 +251,8 @@ def _opened(root: str) -> ChannelSpace:
     key = root, repr(arguments_of(root))
     space = _spaces.get(key)
     if space is not None:
-        space.folder.reconnect()
-        space.formats.reconnect()
+        reconnect(space.folder)
+        reconnect(space.formats)
     if space is None or not space.is_there or space.history.is_replaced():
         space = _spaces[key] = ChannelSpace.open(root)
     return space

@@ -16,12 +16,13 @@ class Reconnecting:
     root: str
     _fs: AbstractFileSystem
 
-    def reconnect(self) -> None:
-        """Take the credentials and settings that a new object would find."""
-        if BUCKETS.intersection(protocols(self._fs)):
-            self._fs, _ = locate(self.root, use_listings_cache=False)
-
     def __setstate__(self, state: dict[str, Any]) -> None:
         vars(self).update(state)
         if BUCKETS.intersection(protocols(self._fs)):  # fsspec has unpickled it from its cache
             self._fs, _ = locate(Location(self.root, self._fs.storage_options))
+
+
+def reconnect(holder: Reconnecting) -> None:
+    """Give an object the credentials and settings that a new one would find."""
+    if BUCKETS.intersection(protocols(holder._fs)):
+        holder._fs, _ = locate(holder.root, use_listings_cache=False)

@@ -1,6 +1,7 @@
 """Spark at a person's pace: looks at the first rows, and a query and a commit after a pause.
 
-All runs have the adapter, and each query includes `load()`. The times are medians.
+All runs have the adapter, and each query includes `load()`.
+The times are medians, but those after the pause are single.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from benchmarks.spark.spark_scan import session
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
 
-ROWS, REPEATS, PAUSES = 2_000_000, 9, 3
+ROWS, REPEATS = 2_000_000, 9
 PAUSE = 75
 """Spark ends an idle worker after 60 to 70 seconds."""
 
@@ -45,7 +46,7 @@ def rows() -> Iterator[Row]:
         for source in ("pbio", "parquet"):
             frame.write.save(f"{folder}/{source}", source)
         yield from measure_looks(spark, folder)
-        yield from measure_pauses(spark, folder)
+        yield from measure_pause(spark, folder)
 
 
 def measure_looks(spark: SparkSession, folder: str) -> Iterator[Row]:
@@ -58,7 +59,7 @@ def measure_looks(spark: SparkSession, folder: str) -> Iterator[Row]:
         yield Row(what, "Parquet", times["pbio"], times["parquet"], goal=goal)
 
 
-def measure_pauses(spark: SparkSession, folder: str) -> Iterator[Row]:
+def measure_pause(spark: SparkSession, folder: str) -> Iterator[Row]:
     space = pbio.ChannelSpace.create(f"{folder}/space")
     ticks, _ = (space.create_channel(name, {"tick": {"n": "int64"}}) for name in ("ticks", "copies"))
     events = spark.readStream.load(space.root, "pbio", channel="ticks", startingOffsets="earliest")
@@ -73,16 +74,12 @@ def measure_pauses(spark: SparkSession, folder: str) -> Iterator[Row]:
 
     jobs: dict[str, Callable[[], object]] = {"a query": query, "a commit to a channel": commit}
     warm = in_turns(jobs, REPEATS, choose=median)
-    late: dict[str, list[float]] = {what: [] for what in jobs}
-    for number in range(1, PAUSES + 1):
-        print(f"  pause {number} of {PAUSES}, {PAUSE} s", file=sys.stderr, flush=True)
-        time.sleep(PAUSE)
-        for what, job in jobs.items():
-            late[what].append(timeit(job, number=1))
-    for what in jobs:
-        yield Row(f"{what} after {PAUSE} s", "the same at once", median(late[what]), warm[what], goal=0.5)
+    print(f"  a pause of {PAUSE} s", file=sys.stderr, flush=True)
+    time.sleep(PAUSE)
+    for what, job in jobs.items():
+        yield Row(f"{what} after {PAUSE} s", "the same at once", timeit(job, number=1), warm[what], goal=0.5)
     processes = psutil.Process().children(recursive=True)
     memory = [process.memory_full_info().pss for process in processes if process.name().startswith("python")]
-    yield Row(f"Spark's {len(memory)} Python processes, after the pauses", "", sum(memory), None, unit="memory")
+    yield Row(f"Spark's {len(memory)} Python processes, after the pause", "", sum(memory), None, unit="memory")
     yield Row("the largest of them", "", max(memory), None, unit="memory")
     stream.stop()

@@ -6,7 +6,7 @@ only of those that release 1.4.0 knew, so that a later release stops no job that
 
 >>> doubt = Doubt("PBIO_AMBIGUOUS_VERSION", "'load' fits two meanings", "give writeFormat=node@1", "load")
 >>> try:
-...     report_doubt(doubt, strict=True)
+...     report_doubt(doubt, strict="all")
 ... except PbioError as error:
 ...     print(error)
 [PBIO_AMBIGUOUS_VERSION] 'load' fits two meanings
@@ -45,8 +45,8 @@ class Doubt:
         hint: what settles the doubt, spelled so that a user can copy it.
         column: the path of the column, with dots; empty if the doubt concerns all columns.
         versions: those that the column may mean, each as `name@N`.
-        is_advice: whether the values are certain, and only a habit is risky. It stays a warning in a strict job.
-        is_new: whether release 1.4.0 raised nothing for the same call. It stays a warning under `strict=true`.
+        error_from: the lowest level of `strict` at which it is an error. It is `true` only if release 1.4.0 raised it
+            for the same call, and `never` if the values are certain and only a habit is risky.
         outcome: a sentence on what happens all the same. Only the warning has it.
         level: that of the log's record.
     """
@@ -56,17 +56,14 @@ class Doubt:
     hint: str
     column: str = ""
     versions: tuple[str, ...] = ()
-    is_advice: bool = False
-    is_new: bool = False
+    error_from: Literal["true", "all", "never"] = "all"
     outcome: str = ""
     level: int = logging.WARNING
 
     def is_error(self, strict: Strict | None) -> bool:
         """Whether the doubt stops a job that has this value for `strict`."""
         level = resolve_strict(strict)
-        if self.is_advice:
-            return False
-        return level == "all" if self.is_new else bool(level)
+        return bool(level) and self.error_from in ("true", level)
 
     def to_error(self, place: str | None = None) -> PbioError:
         field = path_to_text(self.column.split(".")) if self.column else None

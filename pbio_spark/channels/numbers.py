@@ -44,7 +44,7 @@ def doubt_moved_root(name: str, lineage: tuple[str, ...], store: FormatStore) ->
         return None
     reason = f"{name} counts from a version before the channel's first, which the space calls {known.label(root)}"
     hint = suggest_ids(root.id.hex(), known.history)
-    return Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(name,), is_new=True)
+    return Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(name,))
 
 
 def doubt_evolution(before: ChannelVersions, after: ChannelVersions, store: FormatStore) -> Doubt | None:

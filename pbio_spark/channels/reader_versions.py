@@ -147,7 +147,9 @@ def find_modulator_input(
         (name,) = name_versions(seen, space.formats, seen.format)
         reason = f"the modulator sees {name} of {seen.name!r}, and the type of its handler has other units or meanings"
         hint = f"give the handler the type {seen.format!r}, or select the events with filter= in place of a modulator"
-        report_doubt(Doubt("PBIO_TWO_MEANINGS", reason, hint, versions=(name,)), space.strict, log=log)
+        report_doubt(
+            Doubt("PBIO_TWO_MEANINGS", reason, hint, versions=(name,), error_from="true"), space.strict, log=log
+        )
     return seen
 
 
@@ -223,7 +225,7 @@ def warn_if_unnamed(
             )
             if code is None:
                 hint += "; or give the handler its type"
-            doubt = Doubt("PBIO_TWO_MEANINGS", reason, hint, fields[0], versions, is_new=True, outcome=f"It gets {now}")
+            doubt = Doubt("PBIO_TWO_MEANINGS", reason, hint, fields[0], versions, outcome=f"It gets {now}")
             report_doubt(doubt, channel.space.strict, log=log)
             return
 
@@ -241,9 +243,13 @@ def warn_if_superseded(channel: Channel, seen: ChannelInfo, handlers: Handlers |
             f"{before} of its handle"
         )
         hint = f"to keep {before}, give the handler its type, or subscribe on {spell_handle(seen, named)}"
-        is_new = not find_redefined(seen, named, store, Certainty.ESTABLISHED)
+        is_established = bool(find_redefined(seen, named, store, Certainty.ESTABLISHED))
         report_doubt(
-            Doubt("PBIO_VERSION_MOVED", reason, hint, fields[0], versions, is_new=is_new), channel.space.strict, log=log
+            Doubt(
+                "PBIO_VERSION_MOVED", reason, hint, fields[0], versions, error_from="true" if is_established else "all"
+            ),
+            channel.space.strict,
+            log=log,
         )
 
 
@@ -274,9 +280,13 @@ def warn_if_moved(channel: Channel, seen: ChannelInfo, handlers: Handlers | None
             f"give the handler its type, or subscribe on {spell_handle(own, stored.format)} for {before}, "
             f"or on {spell_handle(own, own.format)} for {now}"
         )
-        is_new = not (lost or find_redefined(own, stored.format, space.formats, Certainty.ESTABLISHED))
+        is_established = bool(lost or find_redefined(own, stored.format, space.formats, Certainty.ESTABLISHED))
         report_doubt(
-            Doubt("PBIO_VERSION_MOVED", reason, hint, fields[0], versions, is_new=is_new), space.strict, log=log
+            Doubt(
+                "PBIO_VERSION_MOVED", reason, hint, fields[0], versions, error_from="true" if is_established else "all"
+            ),
+            space.strict,
+            log=log,
         )
 
 
@@ -303,8 +313,10 @@ def doubt_plain_type(info: ChannelInfo, type_: AnyType, store: FormatStore) -> D
                 f"leave the type out to change only keep, and take the handle from {spell_handle(info, other)} for "
                 f"{later}, or from {spell_handle(info, first)} for {earlier}"
             )
-            is_new = certainty is not Certainty.ESTABLISHED
-            return Doubt("PBIO_VERSION_MOVED", reason, hint, fields[0], versions, is_new=is_new)
+            is_established = certainty is Certainty.ESTABLISHED
+            return Doubt(
+                "PBIO_VERSION_MOVED", reason, hint, fields[0], versions, error_from="true" if is_established else "all"
+            )
     return None
 
 

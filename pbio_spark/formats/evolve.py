@@ -122,7 +122,9 @@ def evolve(
 
 
 def _report_scale(path: Path, doubt: ScaleDoubt, *, strict: Strict | None) -> None:
-    report_doubt(Doubt("PBIO_DOUBTFUL_SCALE", doubt.reason, doubt.hint, ".".join(path)), strict, log=log)
+    report_doubt(
+        Doubt("PBIO_DOUBTFUL_SCALE", doubt.reason, doubt.hint, ".".join(path), error_from="true"), strict, log=log
+    )
 
 
 def with_implied_step(bare: Format, old: Format) -> Format:

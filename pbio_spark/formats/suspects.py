@@ -14,6 +14,6 @@ if TYPE_CHECKING:
 def suspects_to_doubts(suspects: Iterable[Suspect], context: str = "") -> list[Doubt]:
     """`context` goes before each reason."""
     return [
-        Doubt("PBIO_UNIT_CONFLICT" if is_about_units else "PBIO_DOUBTFUL_CODE", context + reason, hint, is_new=True)
+        Doubt("PBIO_UNIT_CONFLICT" if is_about_units else "PBIO_DOUBTFUL_CODE", context + reason, hint)
         for reason, hint, is_about_units, _ in suspects
     ]

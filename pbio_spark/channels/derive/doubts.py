@@ -56,14 +56,19 @@ def doubt_new_code(
         f"{before}, or {spell_handle(seen, seen.format)} for {now}"
     )
     return Doubt(
-        "PBIO_TWO_MEANINGS", reason, hint, fields[0], versions, is_new=not reads_redefined(seen, used, code, store)
+        "PBIO_TWO_MEANINGS",
+        reason,
+        hint,
+        fields[0],
+        versions,
+        error_from="true" if reads_redefined(seen, used, code, store) else "all",
     )
 
 
 def doubt_old_handle(name: str, seen: ChannelInfo, held: str, code: Derivation, store: FormatStore) -> Doubt | None:
     """New code sees a later version than that of its handle, as after its own program has evolved the channel."""
     doubt = doubt_new_code(name, seen, held, code, store)
-    return None if doubt is None else replace(doubt, is_new=True)
+    return None if doubt is None else replace(doubt, error_from="all")
 
 
 def doubt_kept_code(name: str, seen: ChannelInfo, named: str, code: Derivation, store: FormatStore) -> Doubt | None:
@@ -77,7 +82,12 @@ def doubt_kept_code(name: str, seen: ChannelInfo, named: str, code: Derivation, 
     )
     hint = f"if the code is meant for {own}, give it a new name; else use {spell_handle(seen, seen.format)}"
     return Doubt(
-        "PBIO_TWO_MEANINGS", reason, hint, fields[0], versions, is_new=not reads_redefined(seen, named, code, store)
+        "PBIO_TWO_MEANINGS",
+        reason,
+        hint,
+        fields[0],
+        versions,
+        error_from="true" if reads_redefined(seen, named, code, store) else "all",
     )
 
 
@@ -106,7 +116,14 @@ def doubt_state(
         f"and reads other meanings in {now}"
     )
     hint = "declare other state, which starts anew, or derive a channel under a new name"
-    return Doubt("PBIO_STALE_STATE", reason, hint, fields[0], versions, is_new=not list_stale(Certainty.ESTABLISHED))
+    return Doubt(
+        "PBIO_STALE_STATE",
+        reason,
+        hint,
+        fields[0],
+        versions,
+        error_from="true" if list_stale(Certainty.ESTABLISHED) else "all",
+    )
 
 
 def reads_redefined(seen: ChannelInfo, other: str, code: Derivation, store: FormatStore) -> bool:

@@ -28,7 +28,7 @@ class LossPolicy:
             warns: False if another warning tells of them.
         """
         if self.fail_on_loss:
-            doubt = Doubt("PBIO_EVENTS_GONE", reason, LOSS_HINT, is_new=True)
+            doubt = Doubt("PBIO_EVENTS_GONE", reason, LOSS_HINT)
             report_doubt(doubt, self.strict, reported=None if warns else {doubt}, log=log)
         elif warns:
             log.warning("%s", reason)

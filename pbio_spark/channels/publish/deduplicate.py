@@ -105,7 +105,9 @@ def next_transaction(
             f"{numbered(lost, 'event')}, since its number is below the last one, {last}"
         )
         hint = "publish it with a higher number, or under another application's name"
-        report_doubt(Doubt("PBIO_OTHER_BATCH", reason, hint, is_new=True, is_advice=not fail_on_loss), strict, log=log)
+        report_doubt(
+            Doubt("PBIO_OTHER_BATCH", reason, hint, error_from="all" if fail_on_loss else "never"), strict, log=log
+        )
     is_known = not is_gapless if published is None else published.contents in (None, contents)
     if not is_known and published is not None and data is not None:
         is_known = published.contents == draft.recount(history.all_groups(data))

@@ -236,9 +236,7 @@ class RowVersions:
             error = self._refuse(ambiguity)
             column = ".".join(ambiguity.paths[0])
             outcome = f"They are stored as {self._versions.label(versions[0])}"
-            doubt = Doubt(
-                "PBIO_AMBIGUOUS_VERSION", error.reason, error.hint or "", column, is_new=True, outcome=outcome
-            )
+            doubt = Doubt("PBIO_AMBIGUOUS_VERSION", error.reason, error.hint or "", column, outcome=outcome)
             self._report(doubt, self._channel)
 
     def _decide(self, versions: Sequence[Format], paths: Collection[Path]) -> Format:

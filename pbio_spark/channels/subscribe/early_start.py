@@ -47,7 +47,7 @@ def check_start(
     else:
         remedy = "read without the modulator, select them with filter=, and do the rest of its work after reading"
     hint = f"to get them, {remedy}; or start from 'latest' to skip them"
-    doubt = Doubt("PBIO_EVENTS_GONE", reason, hint, is_new=True)
+    doubt = Doubt("PBIO_EVENTS_GONE", reason, hint)
     if doubt.is_error(strict):
         subscribers.forget(folder, derived.id, subscriber)
         release(history, folder, derived.id)

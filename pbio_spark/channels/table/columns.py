@@ -143,7 +143,7 @@ class ChannelColumns:
                     f"for {labels[0]}, give readerFormat={conflict.bound.id.hex()}; for {labels[1]}, give "
                     f"readerFormat={conflict.channel_type.id.hex()}"
                 )
-                return Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels, is_new=True)
+                return Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels)
         return None
 
     def _refuse_code(self, path: Path, version: Format) -> PbioError:

@@ -128,7 +128,7 @@ def keep_bound(log: ChannelLog, types: KeptTypes, *, is_projection: bool) -> dic
         columns = ChannelColumns(log.infos.values(), log.space.formats, set(kept.values()))
         inferred = StreamMeanings.of(bound=columns.bind())
         changes = StreamMeanings.of(bound=kept).compare(inferred, columns.known.formats)
-        for change in (change for change in changes if not change.is_new):
+        for change in (change for change in changes if change.is_established):
             reason = "the channels of this stream now give a column another unit or meaning than when it last ran"
             raise _refuse_restart(reason, change.path[0], change.old.id.hex(), change.new.id.hex())
     return kept
@@ -148,7 +148,7 @@ def find_outdated_tag(kept: Format, inferred: Format, catalogue: Catalogue) -> D
         return None
     known = link_aliases(catalogue.with_stored())
     changes = StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), known)
-    for change in sorted(changes, key=lambda change: change.is_new):
+    for change in sorted(changes, key=lambda change: not change.is_established):
         return change.doubt_tag("PBIO_TAG_CONFLICT", f"give readerFormat={KnownVersions(known).name(kept)}")
     return None
 

@@ -157,7 +157,7 @@ class Evolution:
             if not _list_refuted(versions, new).issuperset(lost):
                 raise self._refusal(reason, hint)
             outcome = "Subscribers of the new version get null there"
-            self._report(Doubt("PBIO_CANNOT_EVOLVE", reason, hint, is_new=True, outcome=outcome), self._info.name)
+            self._report(Doubt("PBIO_CANNOT_EVOLVE", reason, hint, outcome=outcome), self._info.name)
 
     def _check_derivations(self, info: ChannelInfo, state: State, versions: ChannelVersions) -> None:
         """Code goes on seeing the version that it was written for; the new events must fill what it reads."""

@@ -205,15 +205,15 @@ def _find_doubt(column: CheckedColumn, values: Iterable[Any]) -> Doubt | None:
             reason = (
                 f"the column {name!r} has nulls, as it does where an older float is NaN or too large for the decimal"
             )
-            return Doubt(_CODE, reason, "read the older version to see those floats", name, is_advice=True)
+            return Doubt(_CODE, reason, "read the older version to see those floats", name, error_from="never")
         if value in column.dropped_names:
             reason = f"the column {name!r} has the value {value!r}, which the reader's enumeration lacks"
             hint = "read the records as their sender's version; or give the step an `upgrade` that replaces this name"
-            return Doubt(_CODE, reason, hint, name, is_new=True)
+            return Doubt(_CODE, reason, hint, name)
         if column.bits and value is not None and not 0 <= value < 1 << column.bits:
             reason = (
                 f"the column {name!r} has the value {value}, which does not fit the reader's type, uint{column.bits}"
             )
             hint = "read the records as their sender's version, or as a type in which this field is wider or signed"
-            return Doubt(_CODE, reason, hint, name, is_new=True)
+            return Doubt(_CODE, reason, hint, name)
     return None

@@ -129,11 +129,11 @@ def find_numbered(label: str, history: History, formats: Collection[Format] = ()
         reason = f"for these files, releases up to 1.1.0 meant by {label} the version that is now {earlier}"
         hint = f"to read as they did, name the ID {before}; to mean today's {label}, name the ID {key}"
         labels = label, earlier
-        return key, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels, is_advice=True, level=logging.INFO)
+        return key, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels, error_from="never", level=logging.INFO)
     if unfixed := before or (version and version.key):
         reason = f"no history fixes the number of {label}, so other files may change what it means"
         hint = suggest_ids(unfixed, history)
-        return unfixed, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label,))
+        return unfixed, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label,), error_from="true")
     reason = f"no file and no store describes a format {label!r}"
     raise PbioError("PBIO_UNKNOWN_FORMAT", reason, hint=_suggest_name(label, labelled))
 

@@ -28,7 +28,7 @@ def find_char_doubts(struct: CStruct, expressions: str) -> Iterator[Doubt]:
         )
         hint = "name the machine that wrote the records, as in machine=x86-64, machine=aarch64 or machine=native"
         is_in_expression = re.search(rf"\b{re.escape(path)}\b", expressions)
-        yield Doubt(_CODE, reason, hint, "" if is_in_expression else path)
+        yield Doubt(_CODE, reason, hint, "" if is_in_expression else path, error_from="true")
 
 
 def find_system_doubts(struct: CStruct, header: CHeader) -> Iterator[Doubt]:
@@ -45,4 +45,6 @@ def find_system_doubts(struct: CStruct, header: CHeader) -> Iterator[Doubt]:
     if (as_read.format, as_read.unpacking) != (on_linux.format, on_linux.unpacking):
         processor = header.machine.flags[0].removeprefix("--target=")
         reason = f"{struct.name} is read as without an operating system, and has another layout on Linux"
-        yield Doubt(_CODE, reason, f"give machine={processor}-linux-gnu or machine={processor}-none-elf")
+        yield Doubt(
+            _CODE, reason, f"give machine={processor}-linux-gnu or machine={processor}-none-elf", error_from="true"
+        )

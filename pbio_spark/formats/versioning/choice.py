@@ -77,8 +77,8 @@ class Ambiguity(NamedTuple):
     certainty: Certainty = Certainty.ESTABLISHED
 
     @property
-    def is_new(self) -> bool:
-        return self.certainty is not Certainty.ESTABLISHED
+    def is_established(self) -> bool:
+        return self.certainty is Certainty.ESTABLISHED
 
 
 class VersionChoice(NamedTuple):

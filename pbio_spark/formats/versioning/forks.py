@@ -53,7 +53,7 @@ def _doubt_predecessor(before: History, after: History) -> Doubt | None:
             label = before.label(version)
             reason = f"the new history puts a version before {label}, so its number or `oldest` means another type"
             hint = f"convert the older records in their read, and write them as the ID {version.key}; {_ACCEPT}"
-            return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,), is_new=True)
+            return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,))
     return None
 
 
@@ -65,7 +65,7 @@ def _doubt_successor(before: History, after: History) -> Doubt | None:
             label = before.label(version)
             reason = f"the new version is a second successor of {parent}, so {label} can mean two types"
             hint = f"evolve it from the latest version; or give its records another name; {_ACCEPT}"
-            return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,), is_new=True)
+            return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,))
     return None
 
 

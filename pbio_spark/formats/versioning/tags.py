@@ -37,6 +37,7 @@ LOST_CORRECTION = Doubt(
     "the rows were read with the option transforms, but their history has the stored programs, by which readers of the "
     "target would convert them",
     "make the version again with evolve and the right changes, and give the result as writeFormat or format=",
+    error_from="true",
 )
 
 
@@ -78,8 +79,15 @@ class TagConflict(NamedTuple):
         return f"the rows were read as {self.read_as}, and {self.column!r} may have another meaning in {self.stored_as}"
 
     def to_doubt(self, hint: str) -> Doubt:
-        is_new = self.change is not Certainty.ESTABLISHED
-        return Doubt("PBIO_TAG_CONFLICT", self.reason, hint, self.column, (self.read_as, self.stored_as), is_new=is_new)
+        is_established = self.change is Certainty.ESTABLISHED
+        return Doubt(
+            "PBIO_TAG_CONFLICT",
+            self.reason,
+            hint,
+            self.column,
+            (self.read_as, self.stored_as),
+            error_from="true" if is_established else "all",
+        )
 
     def doubt_conversion(self, if_untouched: str, target_option: str) -> Doubt:
         """The doubt about converting the column by its tag, although the job may have converted it already.
@@ -93,7 +101,7 @@ class TagConflict(NamedTuple):
             f"if the values are as they were read, {if_untouched}; or, if the job has converted them, drop the "
             f"metadata of such columns, in Spark by {in_spark}, and give {target_option}"
         )
-        return replace(self.to_doubt(hint), is_new=True, outcome="Its values are converted")
+        return replace(self.to_doubt(hint), error_from="all", outcome="Its values are converted")
 
 
 class ColumnTags:

@@ -38,5 +38,5 @@ def check_units(question: Mapping[str, Any]) -> None:
         reason = f"values in {column['unit']} go into the column {field!r}, which the table has in {column['stated']}"
         of_read = {"strict": column["strict"]} if column["strict"] else {}
         strict = parse_options(CaseInsensitiveDict(question["options"] | of_read), Scope.READ).strict
-        doubt = Doubt("PBIO_UNIT_CONFLICT", reason, hint, field, is_new=True)
+        doubt = Doubt("PBIO_UNIT_CONFLICT", reason, hint, field)
         report_doubt(doubt, strict, place=name or path, reported=reported)

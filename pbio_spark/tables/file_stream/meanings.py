@@ -71,7 +71,7 @@ def _list_mixed(progress: Progress, known: Sequence[Format]) -> Iterator[tuple[P
     kept = find_meanings(progress, known)
     for format_ in (form for form in progress.bodies if form.id in progress.formats):
         for change in kept.compare(StreamMeanings.of([format_]), known):
-            if change.is_new:
+            if not change.is_established:
                 values = (_isolate(record_to_leaves(end.record)[change.path]) for end in (change.old, change.new))
                 with suppress(PbioError):  # no type holds both, so that release had today's
                     (column,) = record_to_arrow(merge(values))

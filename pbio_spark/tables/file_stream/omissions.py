@@ -73,7 +73,7 @@ class Omissions:
         new = [stat for stat in late if stat.key not in named]
         reason = f"files older than maxFileAge are left out: {name_some([stat.path for stat in new or late])}"
         if is_default:
-            doubt = Doubt("PBIO_LEFT_OUT", reason, _LATE_HINT, is_new=True)
+            doubt = Doubt("PBIO_LEFT_OUT", reason, _LATE_HINT)
             report_doubt(doubt, self._options.strict, reported=None if new else {doubt})
         elif new:
             log.warning("%s. Raise it to read them", reason)
@@ -93,7 +93,7 @@ class Omissions:
         else:
             return
         reason = f"the file has {damage}, and all that follows them is left out"
-        self._rests[stat.stamp] = Doubt("PBIO_BAD_ITEM", reason, DAMAGE_HINT, is_new=True), 0.0
+        self._rests[stat.stamp] = Doubt("PBIO_BAD_ITEM", reason, DAMAGE_HINT), 0.0
 
     def report_rests(self, stats: Collection[FileStat]) -> None:
         """Report what has been noted of the existing files, and forget the others."""

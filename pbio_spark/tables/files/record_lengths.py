@@ -94,7 +94,7 @@ def _find_doubt(check: LengthCheck, files: dict[int, str]) -> tuple[Doubt, str] 
             hint = f"{SHORT_HINT}; {_OWN_STRUCTS}"
             if lies_across:
                 hint = f"check the type of {check.last_member}, which may be too wide; or, {hint}"
-            return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint, is_new=True), files[length]
+            return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint), files[length]
     filled = [length for length in lengths[:-1] if {length, length - check.trailer} & {check.size, check.members_end}]
     if not filled:
         return None
@@ -102,4 +102,4 @@ def _find_doubt(check: LengthCheck, files: dict[int, str]) -> tuple[Doubt, str] 
         f"{check.name} exactly fills records of {filled[0]} bytes, but others have {lengths[-1]}: they may be of "
         "another version, whose members lie elsewhere"
     )
-    return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, f"{APPENDED_HINT}; {_OWN_STRUCTS}", is_new=True), files[lengths[-1]]
+    return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, f"{APPENDED_HINT}; {_OWN_STRUCTS}"), files[lengths[-1]]

@@ -28,7 +28,7 @@ class Redefinition(NamedTuple):
     old: Format
     new: Format
     labels: tuple[str, str]
-    is_new: bool
+    is_established: bool
 
     def doubt_tag(self, code: str, hint: str) -> Doubt:
         """Spark infers columns without the checkpoint, so their tags may name `new` while the rows keep `old`."""
@@ -37,7 +37,7 @@ class Redefinition(NamedTuple):
             f"the column {column!r} keeps the meaning of {self.labels[0]} in this stream, but its metadata names "
             f"another version, {self.labels[1]}, which a write may believe"
         )
-        return Doubt(code, reason, hint, column, self.labels, is_new=self.is_new)
+        return Doubt(code, reason, hint, column, self.labels, error_from="true" if self.is_established else "all")
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,8 +72,8 @@ class StreamMeanings:
             new = later.versions.get(path, old)
             if new != old and among(old, new).list_redefined(new, old, [path]):
                 labels = among(old, new).history.labels
-                is_new = not among(old, new).list_redefined(new, old, [path], Certainty.ESTABLISHED)
-                yield Redefinition(path, old, new, (labels[old.id.hex()], labels[new.id.hex()]), is_new)
+                is_established = bool(among(old, new).list_redefined(new, old, [path], Certainty.ESTABLISHED))
+                yield Redefinition(path, old, new, (labels[old.id.hex()], labels[new.id.hex()]), is_established)
 
 
 def paths_to_json(values: Iterable[tuple[Path, str]]) -> list[list[str]]:
@@ -116,8 +116,10 @@ def find_changes(
         old = before.versions.get(path)
         keep = "state it in the schema" if old is None else f"give readerFormat={old.id.hex()}"
         hint = f"to keep the meaning, {keep}; to change it, use a new checkpoint, or run one batch with strict=false"
-        is_new = path not in converted and redefined[path].is_new
-        yield Doubt("PBIO_MEANING_CHANGED", reason, hint, column, labels, is_new=is_new)
+        is_established = path in converted or redefined[path].is_established
+        yield Doubt(
+            "PBIO_MEANING_CHANGED", reason, hint, column, labels, error_from="true" if is_established else "all"
+        )
 
 
 def with_parents(columns: Iterable[Path]) -> set[Path]:

@@ -120,6 +120,13 @@ def find_unknown_origin(tags: ColumnTags, form: Format, target: WriteTarget) -> 
                     f"read as the version that they have, such as readerFormat={tags.known.name(other)}; if that is "
                     f"{versions[1]}, confirm it once with writeFormat={confirmed}"
                 )
-                is_new = certainty is not Certainty.ESTABLISHED
-                return Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, column, versions, is_new=is_new)
+                is_established = certainty is Certainty.ESTABLISHED
+                return Doubt(
+                    "PBIO_AMBIGUOUS_VERSION",
+                    reason,
+                    hint,
+                    column,
+                    versions,
+                    error_from="true" if is_established else "all",
+                )
     return None

@@ -41,7 +41,12 @@ def ambiguity_to_doubt(
     )
     remedies = " or ".join(suggest_version(columns.known.locate(form), columns) for form in formats)
     return Doubt(
-        code, reason, f"say which the rows have, with {remedies}", column, (first, second), is_new=ambiguity.is_new
+        code,
+        reason,
+        f"say which the rows have, with {remedies}",
+        column,
+        (first, second),
+        error_from="true" if ambiguity.is_established else "all",
     )
 
 
@@ -79,7 +84,7 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> D
         )
         if target.mode not in (WriteMode.APPEND, WriteMode.REPLACE_SOME):
             reason += ", which it takes if files of that version come again"
-            return Doubt("PBIO_TAG_CONFLICT", reason, _READ_AS_ONE, ".".join(path))
+            return Doubt("PBIO_TAG_CONFLICT", reason, _READ_AS_ONE, ".".join(path), error_from="true")
         raise PbioError("PBIO_CANNOT_MERGE", reason, format=form.name, field=f"$.{'.'.join(path)}", hint=_READ_AS_ONE)
     unstated = [path for path, field in fields.items() if path[:1] not in columns.tags and not field.notes.units]
     if path := find_changed(
@@ -90,7 +95,7 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> D
         column, label = ".".join(path), known.history.label(version.stem)
         reason = f"the column {column!r} is written as {label}, but has another meaning in a read without readerFormat"
         hint = f"if its values come from such a read, {_READ_AS_ONE}; otherwise confirm the version with {remedy}"
-        return Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, column, (label,))
+        return Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, column, (label,), error_from="true")
     return None
 
 
@@ -193,7 +198,14 @@ def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> Doubt 
                     f"the column {column!r} has floats where the stored rows have integers, so a read fails if its "
                     "type cannot hold a value"
                 )
-                return Doubt("PBIO_HISTORY_CHANGED", reason, f"to cast it, give writeFormat={label}", column, (label,))
+                return Doubt(
+                    "PBIO_HISTORY_CHANGED",
+                    reason,
+                    f"to cast it, give writeFormat={label}",
+                    column,
+                    (label,),
+                    error_from="true",
+                )
     if own.base is not None or own in after.history.linked or not is_new:
         return None
     related = [
@@ -209,7 +221,7 @@ def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> Doubt 
             if len({tagged.stem for tagged in columns.tagged_versions.values()}) > 1:
                 remedy = f"read them as one version, with readerFormat={label}, and {remedy}"
             hint = f"to link them, {remedy}"
-            return Doubt("PBIO_HISTORY_LOST", reason, hint, versions=(label,))
+            return Doubt("PBIO_HISTORY_LOST", reason, hint, versions=(label,), error_from="true")
     return None
 
 
@@ -230,7 +242,7 @@ def find_lost_end(form: Format, target: WriteTarget) -> Doubt | None:
                     f"readerFormat={word} no longer resolves, since nothing orders the type of these rows and {label}"
                 )
                 hint = _suggest_continuing(end, form, target)
-                return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,))
+                return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,), error_from="true")
     return None
 
 

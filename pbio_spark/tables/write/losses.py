@@ -52,14 +52,20 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
         if lost:
             label = history.label(version.stem)
             reason = f"the rows are written without {' and '.join(lost)} of {label}"
-            return Doubt("PBIO_HISTORY_LOST", reason, _suggest_keeping(columns, version, target), versions=(label,))
+            return Doubt(
+                "PBIO_HISTORY_LOST",
+                reason,
+                _suggest_keeping(columns, version, target),
+                versions=(label,),
+                error_from="true",
+            )
     if had_steps(columns.schema) and not columns.tags and needs_history:
         reason = "the rows are written without the history that they were read with, which their columns do not hold"
         hint = (
             f"{_suggest_own_type(columns.record, target)}; or, to keep the history, give a formatStore that has it, or "
             "a file of their version as writeFormat"
         )
-        return Doubt("PBIO_HISTORY_LOST", reason, hint)
+        return Doubt("PBIO_HISTORY_LOST", reason, hint, error_from="true")
     return None
 
 
@@ -90,7 +96,7 @@ def find_lost_unit(schema: pa.Schema, stored: Record, target: WriteTarget) -> Do
                 f"if its values are still in {unit}, give writeFormat={record_to_json(corrected)} and nulls=mask; "
                 "or give the column another name"
             )
-            return Doubt("PBIO_HISTORY_LOST", reason, hint, column, is_new=True)
+            return Doubt("PBIO_HISTORY_LOST", reason, hint, column)
     return None
 
 

@@ -78,7 +78,7 @@ def doubt_latest(parent: Format, columns: pa.Schema) -> Doubt | None:
     meaning = f"is in {unit}" if (unit := fields[path].notes.units) else "has another meaning than before"
     reason = f'"to": "latest" now means {label}, in which {column!r} {meaning}, and the rows do not state theirs'
     hint = 'in the option transforms, let "to" be the type or the ID of the version that the job was written for'
-    return Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, column, (label,), is_new=True)
+    return Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, column, (label,))
 
 
 def _list_lasting(options: Options, target: WriteTarget) -> list[Format]:
@@ -104,5 +104,5 @@ def _doubt_added_columns(placement: Placement, format_: Format, target: WriteTar
             label = known.label(format_)
             reason = f"the added columns make the rows {label}, which is also the next version of their sender"
             hint = f"write them to a folder and under a name of their own, such as formatName={format_.name}_table"
-            return Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label,), is_new=True)
+            return Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label,))
     return None

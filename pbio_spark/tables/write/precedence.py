@@ -136,7 +136,7 @@ class _Write:
             raise error
         form, doubt = self._look_up(label, name, lasting, columns.known)
         version = columns.known.history.version_of(form.id.hex())
-        if (conflict := columns.find_tag_conflict(version)) and not conflict.is_new:
+        if (conflict := columns.find_tag_conflict(version)) and conflict.is_established:
             read_as = columns.known.label(conflict.first)
             reason = f"the column was read as {read_as}, and has another meaning in {label}"
             field = path_to_text(conflict.paths[0])
@@ -316,9 +316,12 @@ class _Write:
         remedy = _suggest_step(placement.name, self._target)
         if keeps_history:
             reason = f"the rows bring their history, with which {change}"
-            return placement, Doubt("PBIO_HISTORY_CHANGED", reason, f"if that is wrong, {remedy}")
+            return placement, Doubt("PBIO_HISTORY_CHANGED", reason, f"if that is wrong, {remedy}", error_from="true")
         return None, Doubt(
-            "PBIO_HISTORY_CHANGED", f"the rows are written without their history, with which {change}", remedy
+            "PBIO_HISTORY_CHANGED",
+            f"the rows are written without their history, with which {change}",
+            remedy,
+            error_from="true",
         )
 
     def _follows_tags(self, columns: Candidates, version: Version, held: set[Version]) -> bool:

@@ -204,7 +204,7 @@ def _refuse_other_batch(
         reason = f"this query is at batch {number}, but the folder has its batches up to {last}"
     if last == number and own.records > receipt.records and options.fail_on_data_loss:
         hint = "run this batch with the query that wrote it; or give failOnDataLoss=false to go on without the new rows"
-        doubt = Doubt("PBIO_OTHER_BATCH", reason, hint, is_new=True, outcome="The sink is taking the batch as written")
+        doubt = Doubt("PBIO_OTHER_BATCH", reason, hint, outcome="The sink is taking the batch as written")
         report_doubt(doubt, options.strict, place=path, log=log)
         return
     if last == number or not options.fail_on_data_loss:

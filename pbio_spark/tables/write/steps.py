@@ -116,7 +116,10 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: 
         "the columns or their types are new"
     )
     hint = f'in the option transforms, let "to" be {earlier} to apply them once, or {label} to confirm this'
-    return replace(take(parent, None), doubt=Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, versions=(earlier, label)))
+    return replace(
+        take(parent, None),
+        doubt=Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, versions=(earlier, label), error_from="true"),
+    )
 
 
 def _list_copies(text: TransformText, record: Record, parent: Record) -> dict[Path, Field]:

@@ -287,7 +287,6 @@ def _report_unnamed(paths: Sequence[str], options: Bp5Options) -> None:
         "PBIO_UNFILLED",
         f"the attributes {options.column_attributes!r} of this run do not name its columns{others}",
         "read such runs by themselves, and name their columns with the option columns",
-        is_new=True,
         outcome="The names of the first run that has some are used",
     )
     report_doubt(doubt, None, place=paths[0])

@@ -68,7 +68,7 @@ class SeenUnits:
                     reason = f"the unit of {name!r} differs: {attribute} is {units}"
                     hint = f"{remedy}read the runs of each unit by themselves"
                     outcome = "The column mixes these units"
-                    doubt = Doubt("PBIO_TWO_MEANINGS", reason, hint, name, is_new=True, outcome=outcome)
+                    doubt = Doubt("PBIO_TWO_MEANINGS", reason, hint, name, outcome=outcome)
                     report_doubt(doubt, None, reported=self._reported)
                     break
 

@@ -70,7 +70,7 @@ def _find_doubt(node: Mapped, values: pa.Array) -> Doubt | None:
         reason = f"the column {name!r} has text that is not UTF-8"
         hint = "give UTF-8; or make the field binary"
     outcome = "It is stored, and is a bad record for readers of this type"
-    return Doubt("PBIO_BAD_VALUE", reason, hint, name, is_new=True, outcome=outcome)
+    return Doubt("PBIO_BAD_VALUE", reason, hint, name, outcome=outcome)
 
 
 def _is_utf8(values: pa.Array) -> bool:

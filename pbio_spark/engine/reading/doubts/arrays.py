@@ -128,7 +128,7 @@ def _to_doubt(query: ReadQuery, column: str, resize: _Resize) -> Doubt:
     )
     if not is_padded:
         hint = f"to cut it, give transforms={_spell_fill(query, resize, source)}; or read it as {labels[0]}"
-        return Doubt(_CODE, reason, hint, column, labels, is_new=True)
+        return Doubt(_CODE, reason, hint, column, labels)
     if query.plan.wording.has_options:
         remedy = f"give transforms={_spell_fill(query, resize, None)}"
     else:
@@ -137,7 +137,7 @@ def _to_doubt(query: ReadQuery, column: str, resize: _Resize) -> Doubt:
     if elements := _spell_elements(query, resize):
         hint += f'; or, to keep its elements and mark the others, write "{elements}" in place of that null'
     hint += "; or give the longer array nullable elements, as in '(*int16)[3]'"
-    return Doubt(_CODE, reason, hint, column, labels, is_new=True)
+    return Doubt(_CODE, reason, hint, column, labels)
 
 
 def _spell_elements(query: ReadQuery, resize: _Resize) -> str:

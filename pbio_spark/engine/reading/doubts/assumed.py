@@ -32,4 +32,4 @@ def find_assumed(query: ReadQuery) -> Iterator[Doubt]:
                 hint += (
                     "; a reader can do that with an entry of transforms that has `from`, `to`, `changes` and `upgrade`"
                 )
-            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels, is_new=True)
+            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels)

@@ -61,7 +61,7 @@ def find_idle_entries(plan: ReadPlan, formats: Sequence[Format], catalogue: Cata
                 f"the entry of transforms for {entry.format_name!r} is not used, and nothing links the layouts of "
                 f"{name!r}, so these are null in some rows: {', '.join(differing[:_FIELDS_SHOWN])}"
             )
-            yield Doubt("PBIO_UNUSED_TRANSFORM", reason, _suggest(entry, layouts, differing), is_advice=True)
+            yield Doubt("PBIO_UNUSED_TRANSFORM", reason, _suggest(entry, layouts, differing), error_from="never")
 
 
 def _is_meant_for(entry: TransformText, name: str, known: Collection[str], differing: Collection[str]) -> bool:

@@ -51,7 +51,7 @@ def _find_skipped(query: ReadQuery, taken: ComposedRoute, other: Route, columns:
                 f"{query.label(step.source)} to {query.label(step.target)}, which changes the meaning of {column!r}"
             )
             hint = f"add an entry between {labels[0]} and its neighbour, with the ID {source} as its `from` or `to`"
-            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels, is_new=True)
+            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels)
 
 
 def _list_changed(table: MeaningTable, step: Transform) -> list[Path]:

@@ -47,7 +47,7 @@ class _Change(NamedTuple):
     bound: Version
     earlier: Sequence[Version]
     after: Version
-    is_new: bool
+    is_established: bool
 
     @property
     def before(self) -> Version:
@@ -66,7 +66,7 @@ def find_two_meanings(query: ReadQuery) -> tuple[list[Doubt], list[Path]]:
     changes = [change for version, paths in bound.items() for change in _find_changes(query, version, list(paths))]
     if not changes:
         return [], []
-    established = [change for change in changes if not change.is_new]
+    established = [change for change in changes if change.is_established]
     changes = established or changes
     # `latest` has moved with the last change. Other reads still have the meanings from before the first one.
     changes.sort(key=lambda change: history.age_of(change.before), reverse=bool(reader.named))
@@ -113,15 +113,15 @@ def _find_changes(query: ReadQuery, version: Version, paths: Sequence[Path]) -> 
                 certainty = Certainty.ESTABLISHED
             is_told_apart = fold(path) in stated and unit is not None and not units_match(unit, other_unit)
             if certainty is not None and not is_told_apart:
-                rivals.setdefault((path, certainty is not Certainty.ESTABLISHED), []).append(other)
-    for (path, is_new), of_path in rivals.items():
+                rivals.setdefault((path, certainty is Certainty.ESTABLISHED), []).append(other)
+    for (path, is_established), of_path in rivals.items():
         newer = [rival for rival in of_path if history.age_of(rival) > history.age_of(version)]
         if newer:
             same = [other for other in others if other not in of_path and other in newer[0].ancestors]
             same = [other for other in same if version in other.ancestors and path in record_to_leaves(other.shape)]
-            yield _Change(path, version, (version, *same), newer[0], is_new)
+            yield _Change(path, version, (version, *same), newer[0], is_established)
         else:
-            yield _Change(path, version, of_path[-1:], version, is_new)
+            yield _Change(path, version, of_path[-1:], version, is_established)
 
 
 def _find_stated(query: ReadQuery) -> set[Path]:
@@ -185,4 +185,12 @@ def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path], earlier: 
     if units_differ(unit, later_unit) and query.plan.wording.is_projection and not query.request.reader.types:
         hint += f"; or put {json.dumps({'units': unit})} in the column's metadata"
     outcome = f"It is read as {query.label(change.bound.key)}"
-    return Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels, is_new=change.is_new, outcome=outcome)
+    return Doubt(
+        "PBIO_TWO_MEANINGS",
+        reason,
+        hint,
+        column,
+        labels,
+        error_from="true" if change.is_established else "all",
+        outcome=outcome,
+    )

@@ -73,7 +73,7 @@ def find_name_doubts(
     if doubts and channel is not None and _is_fixed_by_channel(name, key, channel, trial):
         return []
     history, _ = trial.find_history()
-    if all(doubt.is_advice for doubt in doubts) and history.version_of(key) in history.chained:
+    if not any(doubt.is_error("all") for doubt in doubts) and history.version_of(key) in history.chained:
         doubts += _doubt_cut(name, key, history, trial, files) or _doubt_copy(name, key, history, files)
     return doubts
 
@@ -99,14 +99,14 @@ def check_number(
     except PbioError:
         return None
     history, _ = trial.find_history([chosen])
-    doubts = [doubt for doubt in find_name_doubts(name, catalogue, read, files, channel) if not doubt.is_advice]
+    doubts = [doubt for doubt in find_name_doubts(name, catalogue, read, files, channel) if doubt.is_error("all")]
     if history.version_of(found.id.hex()).stem is not history.version_of(chosen.id.hex()).stem:
         reason = f"{name} means another type here than in a read, which gets {found.id.hex()}"
         doubts.append(Doubt("PBIO_UNSTABLE_NUMBER", reason, "", versions=(name,)))
     if not doubts:
         return None
     hint = suggest_ids(chosen.id.hex(), history)
-    return replace(doubts[0], hint=hint, is_new=True)
+    return replace(doubts[0], hint=hint, error_from="all")
 
 
 def _as_read(catalogue: Catalogue, channel: Format | None) -> Catalogue:
@@ -139,7 +139,15 @@ def _doubt_implied(name: str, key: str, catalogue: Catalogue) -> list[Doubt]:
     earlier = min(adopted[0].keys, key=implied.__contains__)
     reason = f"{name} counts only declared steps, and has had another meaning before the channel evolved"
     hint = f"to keep that, give readerFormat={earlier}; for the later one, give readerFormat={key}"
-    return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(name,), is_new=_is_new(history, route))]
+    return [
+        Doubt(
+            "PBIO_UNSTABLE_NUMBER",
+            reason,
+            hint,
+            versions=(name,),
+            error_from="true" if _is_established(history, route) else "all",
+        )
+    ]
 
 
 def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, files: FileHistories) -> list[Doubt]:
@@ -163,7 +171,11 @@ def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, file
                     f"{suggest_ids(key, history)}; or, if it has always meant the first of these, give a "
                     "formatStore that has the whole history"
                 )
-                return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label, history.label(start)))]
+                return [
+                    Doubt(
+                        "PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label, history.label(start)), error_from="true"
+                    )
+                ]
     return []
 
 
@@ -197,12 +209,14 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
     )
     own = labels[0] if copied in history.fixed_numbers else written[copied].id.hex()
     hint = f"for the rows as they were written, give readerFormat={own}; for {labels[1]}, give readerFormat={key}"
-    is_new = has_same_names and _is_new(history, route)
-    return [Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels, is_new=is_new)]
+    is_established = not has_same_names or _is_established(history, route)
+    return [
+        Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels, error_from="true" if is_established else "all")
+    ]
 
 
-def _is_new(history: History, route: Route) -> bool:
-    """Whether release 1.5.0 had no doubt about the meanings along a route."""
+def _is_established(history: History, route: Route) -> bool:
+    """Whether release 1.5.0 had a doubt about the meanings along a route."""
     with suppress(MorphError):
-        return seems_same(history.graph, route)
-    return False
+        return not seems_same(history.graph, route)
+    return True

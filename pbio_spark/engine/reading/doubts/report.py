@@ -6,7 +6,6 @@ import json
 import logging
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import replace
 
 import pyarrow as pa
 
@@ -108,8 +107,8 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
         conflict = joiner.conflicts.get(key) or joiner.doubts.get(key)
         if conflict is not None and (column := next(filter(query.needs, conflict.fields), None)):
             labels = query.label(conflict.first.key), query.label(conflict.second.key)
-            is_new = key in joiner.doubts
-            outcome = f"it counts as {labels[0]}" if is_new else "its fields match by name"
+            is_established = key not in joiner.doubts
+            outcome = "its fields match by name" if is_established else f"it counts as {labels[0]}"
             reason = (
                 f"the format {form.name} ({key}) fits both {' and '.join(labels)}, in which {'.'.join(column)!r} has "
                 f"different meanings, so {outcome}"
@@ -118,20 +117,29 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
             if query.plan.wording.has_options:
                 with suppress(MorphError):  # The types are too complex for an entry.
                     hint = suggest_for_conflict(key, conflict, query.missing_steps, query.label)
-            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, ".".join(column), labels, is_new=is_new)
+            yield Doubt(
+                "PBIO_TWO_MEANINGS",
+                reason,
+                hint,
+                ".".join(column),
+                labels,
+                error_from="true" if is_established else "all",
+            )
         history = query.planner.history
         is_established = any(isinstance(problem, CircleConflict) for problem in problems)
         if is_established or any(map(history.meanings.find_changes, history.find_circles(key))):
             label = query.label(key)
             reason = f"{label}: {CIRCLE} (MORPH_TRANSFORMS_DISAGREE)"
             hint = "evolve each format from the one before it, not from a bare type"
-            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, versions=(label,), is_new=not is_established)
+            yield Doubt(
+                "PBIO_TWO_MEANINGS", reason, hint, versions=(label,), error_from="true" if is_established else "all"
+            )
         for problem in problems:
             if problem.code == "MORPH_MISSING_BODY" and len(query.needed):
                 reason = f"no file describes the older format {problem.at}, so fields match by name ({problem.code})"
                 has_options = query.plan.wording.has_options
                 hint = "give a file or a formatStore that has it" if has_options else "put it into the format store"
-                yield Doubt("PBIO_TWO_MEANINGS", reason, hint)
+                yield Doubt("PBIO_TWO_MEANINGS", reason, hint, error_from="true")
 
 
 def _find_implied_units(
@@ -150,5 +158,5 @@ def _find_implied_units(
                 f"to keep it, put {json.dumps({'units': conversion.wanted})} in the column's metadata, or name a "
                 "version that has this unit with readerFormat"
             )
-            doubt = Doubt("PBIO_TWO_MEANINGS", reason, hint, column)
-            yield replace(doubt, is_advice=plan.wording.is_stream)  # a checkpoint keeps the unit
+            is_kept = plan.wording.is_stream  # a checkpoint keeps the unit
+            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, error_from="never" if is_kept else "true")

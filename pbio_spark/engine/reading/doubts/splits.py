@@ -76,7 +76,7 @@ class SplitFinder:
         )
         entries = [self._suggest(split.step), *self._suggest_ties(split.step)]
         hint = entries_to_hint(entries, "link them", has_entries=bool(self.texts))
-        return Doubt("PBIO_SPLIT_COLUMN", reason, hint, ".".join(split.lost[0]), is_new=True, outcome=outcome)
+        return Doubt("PBIO_SPLIT_COLUMN", reason, hint, ".".join(split.lost[0]), outcome=outcome)
 
     def _is_lost(self, column: Path, step: MissingStep, key: Key) -> bool:
         """Whether it is for want of this step that a format leaves a column null."""

@@ -74,7 +74,7 @@ def _find_two_programs(
                 f"transforms={_spell_step(query, first)}; for that of {second.source}, give "
                 f"transforms={_spell_step(query, second)}"
             )
-            yield Doubt("PBIO_TWO_PROGRAMS", reason, hint, column, labels)
+            yield Doubt("PBIO_TWO_PROGRAMS", reason, hint, column, labels, error_from="true")
 
 
 def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry: TransformText) -> Iterator[Doubt]:
@@ -100,7 +100,7 @@ def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry:
         )
         program = {"changes": changes, "upgrade": upgrade} if upgrade else {"changes": changes}
         hint = f"an entry with `from` and `to` wins: give transforms={spell_entry(query, steps, program)}"
-        yield Doubt("PBIO_UNUSED_TRANSFORM", reason, hint, column, labels)
+        yield Doubt("PBIO_UNUSED_TRANSFORM", reason, hint, column, labels, error_from="true")
 
 
 def _find_span(graph: TransformGraph, route: Route, rule: EntryRule) -> tuple[int, int] | None:

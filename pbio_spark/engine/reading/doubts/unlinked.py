@@ -41,7 +41,7 @@ def find_unlinked_columns(query: ReadQuery) -> Iterator[Doubt]:
                     f"pass by name, although the field has different meanings in {' and '.join(labels)}"
                 )
                 hint = with_entries("link the versions", steps, history, {}, has_entries=bool(query.request.transforms))
-                yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels, is_new=True)
+                yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels)
                 break
 
 

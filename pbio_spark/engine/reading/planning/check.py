@@ -116,7 +116,7 @@ class PlanChecker:
     def _report_doubts(self, summary: InputSummary, plan: ReadPlan, pushdown: Pushdown | None) -> None:
         request, catalogue = self._request, self._catalogue
         # `find_name_doubts` gives the advice about a number, since a channel may settle it.
-        report_doubts(plan, (doubt for doubt in catalogue.warnings.values() if not doubt.is_advice))
+        report_doubts(plan, (doubt for doubt in catalogue.warnings.values() if doubt.is_error("all")))
         if not request.is_stream or summary.channel is not None:  # A stream of files checks names when it fixes them.
             ends = (end for text in request.transforms for end in (text.source, text.target))
             for name in (*request.type_names, *ends):

@@ -103,6 +103,7 @@ def _warn_of_unlinked(
                     f"add one that has the ID {form.id.hex()} as its `from` or `to`",
                     column,
                     (label,),
+                    error_from="true",
                 )
 
 
@@ -184,7 +185,9 @@ def _finding_to_doubt(step: Transform, finding: StepWarning | Suspect) -> StepDo
     place = "in the option transforms, "
     if isinstance(finding, Suspect):
         return StepDoubt(step, finding.concern, *suspects_to_doubts([finding], place))
-    return StepDoubt(step, finding.concern, Doubt("PBIO_DOUBTFUL_SCALE", place + finding.reason, finding.hint))
+    return StepDoubt(
+        step, finding.concern, Doubt("PBIO_DOUBTFUL_SCALE", place + finding.reason, finding.hint, error_from="true")
+    )
 
 
 @lru_cache(maxsize=1 << 11)

@@ -92,7 +92,7 @@ def misfit_to_doubt(misfit: PbioError, code: str, reason: str, hint: str) -> Dou
     """The doubt names the field but not the value, so that it is reported once."""
     column = (misfit.field or "").removeprefix("$.").replace("[]", "")
     cause = f"the field {column!r} cannot hold its value" if column else misfit.reason
-    return Doubt(code, f"{reason}: {cause}", hint, column, is_new=True)
+    return Doubt(code, f"{reason}: {cause}", hint, column)
 
 
 def _may_overflow(effect: Effect) -> bool:

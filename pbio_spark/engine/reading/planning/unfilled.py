@@ -117,9 +117,9 @@ class Unfilled:
         nothing = [path for path in lacking if path not in having and not _is_inside(path, lacking, having)]
         if nothing:
             in_maps = set[str]().union(*(list_map_parts(selection.data_schema) for selection, _ in readers))
-            for is_new in (False, True):
-                if paths := [path for path in nothing if (path in in_maps) == is_new]:
-                    self._report_never_filled(paths, readers, is_new=is_new)
+            for is_in_map in (False, True):
+                if paths := [path for path in nothing if (path in in_maps) == is_in_map]:
+                    self._report_never_filled(paths, readers, is_in_map=is_in_map)
         some = {
             path: tuple(forms)
             for path, forms in lacking.items()
@@ -142,7 +142,7 @@ class Unfilled:
         )
 
     def _report_never_filled(
-        self, paths: Sequence[str], readers: Sequence[tuple[Selection, Format]], *, is_new: bool
+        self, paths: Sequence[str], readers: Sequence[tuple[Selection, Format]], *, is_in_map: bool
     ) -> None:
         columns = {path for selection, _ in readers for path in schema_to_paths(selection.data_schema)}
         described = (form for selection, _ in readers if selection.request for form in selection.request.described)
@@ -157,7 +157,7 @@ class Unfilled:
             path,
             suggestion(own, known),
             is_mistake=bool(mistake or self.request.transform),  # no sender fills what the reader's program does not
-            is_new=is_new,
+            is_in_map=is_in_map,
         )
 
     def _report_sometimes_null(
@@ -251,15 +251,15 @@ class Unfilled:
                 what = f"{source.name} ({transform.source}) to {target.name} ({transform.target})"
                 self._fail(f"no record uses the transform from {what}", "", _why_unused(source, formats))
 
-    def _fail(self, reason: str, path: str, hint: str, *, is_mistake: bool = True, is_new: bool = False) -> None:
+    def _fail(self, reason: str, path: str, hint: str, *, is_mistake: bool = True, is_in_map: bool = False) -> None:
         action = self.request.on_unfilled
         remedies = "; ".join(filter(None, (hint, "onUnfilled=warn or ignore accepts it")))
         if action != "fail" and (action is not None or not is_mistake or self.is_open):
             self._warn(reason, f"{reason}{f': {hint}' if hint else ''}")
-        elif not is_new:
+        elif not is_in_map:
             raise PbioError("PBIO_UNFILLED", reason, field=f"$.{path}" if path else None, hint=remedies)
         elif self.request.strict != "silent":
-            doubt = Doubt("PBIO_UNFILLED", reason, remedies, path, is_new=True)
+            doubt = Doubt("PBIO_UNFILLED", reason, remedies, path)
             report_doubt(doubt, self.request.strict, reported=self.reported)
 
     def _warn(self, key: str, message: str) -> None:

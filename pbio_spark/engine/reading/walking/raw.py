@@ -257,7 +257,7 @@ class RawLayout:
             f"check the machine and the packing, or add the missing members, such as `unsigned char rest[{missing}];`; "
             f"or, {self._suggest_count(source)}"
         )
-        return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint, is_new=True)
+        return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint)
 
     def doubt_count(self, source: BinaryIO, end: int | None = None) -> Doubt | None:
         """Records may follow those that the header counts, as when a logger has crashed before it updated the count.
@@ -274,7 +274,7 @@ class RawLayout:
         if rest <= _MAX_END_MARK and re.fullmatch(rb"[ -~\s]+", Window(source).read(end, rest)):
             return None
         reason = f"the file's header counts {self.records} records, and the {rest} bytes after them may hold more"
-        return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, self._suggest_count(source), is_new=True)
+        return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, self._suggest_count(source))
 
     def _is_end_certain(self, source: BinaryIO, end: int) -> bool:
         """Whether the user vouches for the count, or only zeros or erased flash follow the counted records."""

@@ -77,7 +77,7 @@ class FrameChunker:
         self._source, self._name, self.layout, self._limits = source, name, layout, limits
 
     def _warn(self, doubt: Doubt) -> None:
-        report_doubt(replace(doubt, is_advice=True), strict=False, place=self._name)
+        report_doubt(replace(doubt, error_from="never"), strict=False, place=self._name)
 
     @cached_property
     def _layout(self) -> RawLayout:
@@ -184,7 +184,7 @@ class FrameChunker:
 def _doubt_carrier(offset: int) -> Doubt:
     reason = f"the record at offset {offset} covers sound ones; unless it carries them, its length is corrupt"
     hint = "cChecksum can tell which; or give mode=DROPMALFORMED to go on without the covered records"
-    return Doubt("PBIO_BAD_ITEM", reason, hint, is_new=True)
+    return Doubt("PBIO_BAD_ITEM", reason, hint)
 
 
 def sample_lengths(source: BinaryIO, layout: RawLayout, start: int, end: int | None, size: int) -> set[tuple[int, int]]:

@@ -24,7 +24,7 @@ _PLACES = 2
 
 
 class CodedError(Exception):
-    """The base of the errors whose text has a code, the reason and a hint, so that the frames add nothing.
+    """The base of `PbioError`, `morph.MorphError` and `ecode.EcodeError`, so one `except` catches them all.
 
     Attributes:
         code: stable and searchable.

@@ -47,6 +47,7 @@ from pbio_spark.base.text import escape_logs  # noqa: E402
 __version__ = "1.7.0.dev0"
 
 if TYPE_CHECKING:
+    from ecode.tracebacks import CodedError as CodedError
     from ecode.types import BOOLEAN as BOOLEAN
     from ecode.types import CHAR as CHAR
     from ecode.types import ENUMERATION as ENUMERATION

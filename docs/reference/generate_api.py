@@ -35,7 +35,7 @@ GROUPS = {
     "Live channels": (*("LiveSubscription", "Gap", "Recording", "LiveTcp"),),
     "Gateways": ("GridProducer", "GridConsumer", "GridEvent", "ThinGateway", "ThinSender", "ThinSettings"),
     "Exploring formats": ("describe", "FormatDescription", "explore"),
-    "Errors, tests": ("PbioError", "testing"),
+    "Errors, tests": ("CodedError", "PbioError", "testing"),
 }
 """The names in the order of the page; together they are `pbio_spark.__all__`."""
 

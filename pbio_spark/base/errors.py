@@ -9,6 +9,7 @@ Spark carries errors from its Python processes as text, so the text itself start
 
 from __future__ import annotations
 
+import errno
 from collections.abc import Callable, Iterable
 from typing import Any, Self
 
@@ -150,7 +151,7 @@ _QUOTING = ("_BAD_PROGRAM", "_BAD_TRANSFORM", "_TRAP", "_REJECTED", "_CANNOT_EVO
 
 
 class PbioError(CodedError):
-    """An error in PBIO data or in a request for it.
+    """An error in PBIO data or in a request for it. That of a missing path is a `FileNotFoundError` too.
 
     Attributes:
         code: stable and searchable, one of `CODES`.
@@ -162,6 +163,13 @@ class PbioError(CodedError):
         hint: what to do about it.
         record: the ordinal of the record in the file, from 0, or words that say where it is.
     """
+
+    def __new__(cls, *args: Any, **facts: Any) -> Self:
+        # The code chooses the class, as the number of an OSError does. So a copy made from a code has it too.
+        is_missing = cls is PbioError and (args[0] if args else facts.get("code")) == "PBIO_PATH_NOT_FOUND"
+        chosen: Any = PathNotFoundError if is_missing else cls
+        error: Self = super(PbioError, chosen).__new__(chosen, *args)
+        return error
 
     def __init__(
         self,
@@ -223,6 +231,17 @@ class PbioError(CodedError):
 
     def __reduce__(self) -> tuple[Callable[..., PbioError], tuple[Any, ...]]:
         return _rebuild, (type(self), self.code, self.reason, dict(self.__dict__))
+
+
+class PathNotFoundError(PbioError, FileNotFoundError):
+    """A path does not exist. Every PBIO_PATH_NOT_FOUND has this class, and so has a missing path with another code.
+
+    A handler of the system's `OSError` must let it pass, since it is already the answer for the user.
+    """
+
+    errno = errno.ENOENT
+    strerror = property(lambda self: self.reason)
+    filename = property(lambda self: self.file)
 
 
 class LimitError(PbioError):

@@ -1,12 +1,17 @@
-"""Keyword arguments of public calls: a misspelled one is an error with a suggestion, as for options."""
+"""The names of options in Python calls.
+
+Case and underscores do not count, so `on_reject` and `onReject` are one option. A misspelled name is an error with a
+suggestion.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from functools import wraps
-from typing import ParamSpec, TypeVar
+from inspect import CO_VARKEYWORDS, unwrap
+from typing import Any, ParamSpec, TypeVar
 
-from ecode.suggest import did_you_mean, suggest_names
+from ecode.suggest import misspelled, suggest_names
 from pbio_spark.base.errors import PbioError
 
 P = ParamSpec("P")
@@ -20,35 +25,71 @@ OF_ANY_FILE_SYSTEM = frozenset(
 """Options that fsspec also accepts for the local disk; it ignores all others."""
 
 
-def suggesting(call: Callable[P, R]) -> Callable[P, R]:
-    """A function that refuses unknown keywords, PBIO_BAD_OPTION, and suggests the closest.
+def fold_name(name: str) -> str:
+    """What all spellings of a name have in common. A name with a dot keeps its underscores."""
+    return name.lower() if "." in name else name.lower().replace("_", "")
 
-    >>> suggesting(lambda *, filter=None: filter)(filtr="{ return 1; }")
+
+def respell_keywords(given: Mapping[str, T], known: Iterable[str]) -> dict[str, T]:
+    """Keywords under their known names; unknown ones are unchanged. Raises PBIO_BAD_OPTION if one has two values.
+
+    >>> respell_keywords({"on_reject": "drop", "use_ssl": False}, ["onReject"])
+    {'onReject': 'drop', 'use_ssl': False}
+    """
+    spellings = {fold_name(name): name for name in known}
+    first_names: dict[str, str] = {}
+    respelled: dict[str, T] = {}
+    for name, value in given.items():
+        folded = fold_name(name)
+        spelling = spellings.get(folded, name)
+        if value is None:  # which gives way to a value under another spelling
+            respelled.setdefault(spelling, given[name])
+        elif first_names.setdefault(folded, name) == name:
+            respelled[spelling] = value
+        else:
+            raise given_twice(first_names[folded], name)
+    return respelled
+
+
+def check_keywords(call: Callable[P, R]) -> Callable[P, R]:
+    """Let a function take its keywords in any spelling, and refuse unknown ones with PBIO_BAD_OPTION.
+
+    A function with `**keywords` gets the unknown ones unchanged, unless they look like typos of its own.
+
+    >>> check_keywords(lambda *, filter=None: filter)(filtr="{ return 1; }")
     Traceback (most recent call last):
     pbio_spark.base.errors.PbioError: [PBIO_BAD_OPTION] unknown argument 'filtr'
       hint: did you mean 'filter'?
     """
-    inner = call
-    while hasattr(inner, "__wrapped__"):
-        inner = inner.__wrapped__
-    code = inner.__code__
-    known = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
-    shown = [name for name in known if name not in ("self", "cls")]
+    code = unwrap(call).__code__
+    parameters = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+    known = frozenset(parameters)
+    shown = [name for name in parameters if name not in ("self", "cls")]
+    keyword_only = parameters[code.co_argcount :]
+    takes_others = code.co_flags & CO_VARKEYWORDS
 
     @wraps(call)
     def checked(*given: P.args, **named: P.kwargs) -> R:
-        for name in named:
-            if name not in known:
+        if not named or known.issuperset(named):
+            return call(*given, **named)
+        respelled: Any = respell_keywords(named, shown)
+        for name in respelled:
+            if name not in known and (not takes_others or ("." not in name and misspelled(name, keyword_only))):
                 raise unknown_argument(name, shown)
-        return call(*given, **named)
+        return call(*given, **respelled)
 
     return checked
 
 
-def suggesting_class(made: type[T]) -> type[T]:
-    """`suggesting` for the constructor of a class."""
-    setattr(made, "__init__", suggesting(made.__init__))  # noqa: B010 - a type checker lets methods be
+def check_init_keywords(made: type[T]) -> type[T]:
+    """`check_keywords` for the constructor of a class."""
+    setattr(made, "__init__", check_keywords(made.__init__))  # noqa: B010 - a type checker lets methods be
     return made
+
+
+def given_twice(name: str, other: str) -> PbioError:
+    """The error for an option that is given in two spellings."""
+    return PbioError("PBIO_BAD_OPTION", f"options {name!r} and {other!r} are one option", hint="leave one of them out")
 
 
 def unknown_argument(name: str, known: Iterable[str]) -> PbioError:
@@ -56,15 +97,9 @@ def unknown_argument(name: str, known: Iterable[str]) -> PbioError:
     return PbioError("PBIO_BAD_OPTION", f"unknown argument {name!r}", hint=suggest_names(name, known))
 
 
-def check_storage_options(given: Iterable[str], own: Iterable[str], *, is_local: bool) -> None:
-    """Raise PBIO_BAD_OPTION if options for fsspec have a misspelled argument of the package, or others on a local disk.
-
-    Args:
-        own: the other arguments of the call.
-    """
+def check_storage_options(given: Iterable[str], *, is_local: bool) -> None:
+    """Raise PBIO_BAD_OPTION for keywords that would go to the file system of the local disk, which ignores them."""
     for name in given:
-        if hint := did_you_mean(name, own):
-            raise PbioError("PBIO_BAD_OPTION", f"unknown argument {name!r}", hint=hint)
         if is_local and name not in OF_ANY_FILE_SYSTEM:
             hint = "leave it out: the local disk has no such options, unlike a URL such as s3://bucket/space"
             raise PbioError("PBIO_BAD_OPTION", f"unknown argument {name!r}", hint=hint)

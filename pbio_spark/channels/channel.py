@@ -9,7 +9,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.keywords import suggesting
+from pbio_spark.base.keywords import check_keywords
 from pbio_spark.base.quantities import Duration, Size, to_bytes, to_seconds
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.datafiles.prepared import Prepared
@@ -157,7 +157,7 @@ class Channel:
             check_format(type_)
         return event_format(type_)
 
-    @suggesting
+    @check_keywords
     def submit(
         self,
         events: Rows | Mapping[str, Any],
@@ -204,7 +204,7 @@ class Channel:
             return self.space.live.publish(self._info, prepared, seconds)
         return self.space.publish_to([submission], self._find, delivery=delivery, sync_timeout=sync_timeout)
 
-    @suggesting
+    @check_keywords
     def sender(
         self,
         *,
@@ -270,7 +270,7 @@ class Channel:
         **options: Unpack[Subscribing],
     ) -> Subscription: ...
 
-    @suggesting
+    @check_keywords
     def subscribe(
         self,
         handlers: Handlers | None = None,

@@ -10,17 +10,22 @@ from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack
 
-from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
-from pbio_spark.base.keywords import suggesting
+from pbio_spark.base.keywords import check_keywords
+from pbio_spark.base.option_values import (
+    StrictValue,
+    boolean,
+    parse_option,
+    parse_strict,
+)
 from pbio_spark.base.quantities import Duration, Size
 from pbio_spark.channels.channel import Channel
 from pbio_spark.channels.commits.checked import Keep, check_name, check_transaction, keep_to_value
 from pbio_spark.channels.commits.commit import Create, Drop
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.concentrator.client import TIMEOUT
-from pbio_spark.channels.concentrator.publisher import ConcentratorPublisher, Use
+from pbio_spark.channels.concentrator.publisher import ConcentratorPublisher, Use, parse_use
 from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
 from pbio_spark.channels.derive.control import Control, current, input_of, making
 from pbio_spark.channels.derive.deriver import Deriver
@@ -58,6 +63,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.formats.versioning.forks import doubt_new_format
+from pbio_spark.storage.settings import with_storage_options
 
 if TYPE_CHECKING:  # ZeroMQ is imported with the first live channel
     from pbio_spark.channels.live.recording import Recording
@@ -90,13 +96,12 @@ class ChannelSpace:
         concentrator_timeout: Duration = TIMEOUT,
         *,
         tcp: LiveTcp | None = None,
-        strict: Strict | None = None,
+        strict: StrictValue | None = None,
     ) -> None:
         """Use `create` or `open`."""
         if not isinstance(tcp, LiveTcp | None):
             raise PbioError("PBIO_BAD_OPTION", f"tcp cannot be {tcp!r:.80}", hint="give LiveTcp(host, key)")
-        if not isinstance(strict, bool | None) and strict != "all":
-            raise PbioError("PBIO_BAD_OPTION", f"strict cannot be {strict!r:.80}", hint='give "all", True or False')
+        strict = parse_strict(strict)
         self.tcp = tcp
         self.strict = strict
         self.root = folder.root
@@ -117,6 +122,7 @@ class ChannelSpace:
         self._joining = fork_safe(threading.Lock())
 
     @classmethod
+    @check_keywords
     def create(
         cls,
         root: Path,
@@ -126,26 +132,37 @@ class ChannelSpace:
         concentrator: Use = "auto",
         concentrator_timeout: Duration = TIMEOUT,
         tcp: LiveTcp | None = None,
-        strict: Strict | None = None,
-        **storage_options: Any,
+        strict: StrictValue | None = None,
+        storage_options: Mapping[str, Any] | None = None,
+        **fsspec_options: Any,
     ) -> Self:
         """Create a channel space in a folder.
 
         Args:
             root: the path or URL of a new or empty folder.
             exist_ok: open the space if the folder already is one.
-            source, concentrator, concentrator_timeout, tcp, strict, storage_options: as for `open`.
+            source: the name of this program for derived channels, and what it grants to their code.
+            concentrator: whether to publish through `pbio space concentrate`: `auto` if one runs, `off` or `required`.
+            concentrator_timeout: how long a concentrator may be silent before events go without it.
+            tcp: lets live channels reach other machines.
+            strict: whether a doubt about the meaning of a field is an error: `"all"`, or `True` for a fixed set.
+            storage_options: arguments for the file system of a URL, as in pandas.
+            fsspec_options: such arguments as keywords, by their names in fsspec or as `storage.*`.
 
         Raises PBIO_CHANNEL_SPACE if it is inside another space, or is already one, unless `exist_ok`, which then opens
         it; PBIO_NOT_EMPTY if it holds other files; PBIO_CANNOT_CREATE if the file system cannot hold a space.
         """
-        if make_root(folder := Folder(root, **storage_options)) is None and not exist_ok:
+        strict = parse_strict(strict)  # a bad value must leave no space behind
+        concentrator = parse_use(concentrator)
+        root = with_storage_options(root, storage_options, fsspec_options)
+        if make_root(folder := Folder(root, **fsspec_options)) is None and not exist_ok:
             reason, hint = "the folder is already a channel space", "`ChannelSpace.open(path)` opens it"
             raise PbioError("PBIO_CHANNEL_SPACE", reason, file=folder.root, hint=hint)
         said: Any = {"concentrator": concentrator, "concentrator_timeout": concentrator_timeout}
-        return cls.open(root, source=source, tcp=tcp, strict=strict, **said, **storage_options)
+        return cls.open(root, source=source, tcp=tcp, strict=strict, **said, **fsspec_options)
 
     @classmethod
+    @check_keywords
     def open(
         cls,
         root: Path,
@@ -154,8 +171,9 @@ class ChannelSpace:
         concentrator: Use = "auto",
         concentrator_timeout: Duration = TIMEOUT,
         tcp: LiveTcp | None = None,
-        strict: Strict | None = None,
-        **storage_options: Any,
+        strict: StrictValue | None = None,
+        storage_options: Mapping[str, Any] | None = None,
+        **fsspec_options: Any,
     ) -> Self:
         """Open a channel space.
 
@@ -170,15 +188,17 @@ class ChannelSpace:
             strict: whether a doubt about the meaning of a field is an error, before anything is stored or delivered.
                 `"all"` covers every doubt, and `True` a fixed set that no upgrade extends. By default `PBIO_STRICT`
                 decides.
-            storage_options: arguments for fsspec.
+            storage_options: arguments for the file system of a URL, as in pandas.
+            fsspec_options: such arguments as keywords, by their names in fsspec or as `storage.*`.
 
         Raises PBIO_NO_SPACE, PBIO_CANNOT_CREATE, PBIO_BAD_LOG if it is damaged, PBIO_BAD_OPTION, and PBIO_CONCENTRATOR.
         """
-        folder = Folder(root, **storage_options)
+        root = with_storage_options(root, storage_options, fsspec_options)
+        folder = Folder(root, **fsspec_options)
         space = read_id(folder)
         if space is None:
             raise no_space_to_error(folder)
-        formats = FolderStore(root, **storage_options)
+        formats = FolderStore(root, **fsspec_options)
         return cls(folder, space, formats, source, concentrator, concentrator_timeout, tcp=tcp, strict=strict)
 
     @property
@@ -186,7 +206,7 @@ class ChannelSpace:
         """Whether the folder is still this space; it may have been removed or replaced."""
         return read_id(self.folder) == self.id
 
-    @suggesting
+    @check_keywords
     def create_channel(
         self,
         name: str,
@@ -222,6 +242,7 @@ class ChannelSpace:
             self.preparer.report(doubt_number(type_, resolved, info.lineage if info else (), self.formats), channel)
         return resolved
 
+    @check_keywords
     def derive_channel(
         self,
         name: str,
@@ -290,7 +311,7 @@ class ChannelSpace:
         """`replace_channel` for a subscriber, whose new code sees the same version as its old code."""
         return self._announced(self._control.replace(name, modulator, keeps_input=True))
 
-    @suggesting
+    @check_keywords
     def evolve_channel(
         self,
         name: AnyChannel,
@@ -344,8 +365,9 @@ class ChannelSpace:
         exist_ok: bool,
         live: bool,
     ) -> Channel:
-        if not isinstance(live, bool) or (live and keep != "always"):
-            reason = "a live channel keeps no events" if live is True else f"live cannot be {live!r:.80}"
+        live = parse_option("live", live, boolean)
+        if live and keep != "always":
+            reason = "a live channel keeps no events"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="give live=True without keep=, or live=False")
         form = event_format(type_)
         parent, derivation = derived or (None, None)
@@ -473,7 +495,7 @@ class ChannelSpace:
                 self._live = self._live or LiveSource(self.publisher, self.id, self.tcp, self.strict)
         return self._live
 
-    @suggesting
+    @check_keywords
     def record(self, live: AnyChannel, durable: AnyChannel, *, capacity: Size = "64 MiB") -> Recording:
         """Store the events of a live channel, or of one derived from it, in a durable channel, which Spark can read.
 
@@ -491,6 +513,7 @@ class ChannelSpace:
         pinned, _ = pin_version(self.channel(live))
         return record(pinned, durable, capacity)
 
+    @check_keywords
     def set_parameters(self, name: AnyChannel, values: Mapping[str, Any], *, lazy: Duration | None = None) -> int:
         """Set parameters of a derived channel, or of a block that channels share.
 
@@ -528,6 +551,7 @@ class ChannelSpace:
         """The values of the parameters of a derived channel, or of a block that channels share."""
         return self._control.parameters(name)
 
+    @check_keywords
     def create_parameters(
         self,
         name: str,
@@ -557,7 +581,7 @@ class ChannelSpace:
         with self.history.lock:
             return state_to_reports(self.history.catch_up(), self._control.cost)
 
-    @suggesting
+    @check_keywords
     def publish(
         self,
         submissions: Iterable[Submission],
@@ -625,7 +649,7 @@ class ChannelSpace:
         with self.history.lock:
             return self._info(name, self.history.state).check_durable()
 
-    @suggesting
+    @check_keywords
     def vacuum(
         self, *, grace: Duration = timedelta(days=1), linger: Duration = timedelta(days=1), cut: bool = False
     ) -> Removed:
@@ -641,6 +665,7 @@ class ChannelSpace:
         """
         return vacuum(self.history, self.folder, grace, linger, cut=cut)
 
+    @check_keywords
     def compact(self, *, small: Size = 1 << 20, target: Size = 64 << 20) -> int:
         """Merge small data files; returns how many were merged. See `compaction.compact`."""
         return compact(self.history, self.folder, small, target)

@@ -34,7 +34,11 @@ ARROW: dict[str, Any] = {"linestyle": "--", "linewidth": 0.8, "color": SOFT}
 
 
 def channel_flow(
-    space: ChannelSpace | str | os.PathLike[str], channels: Iterable[str] | None = None, ax: Axes | None = None
+    space: ChannelSpace | str | os.PathLike[str],
+    channels: Iterable[str] | None = None,
+    ax: Axes | None = None,
+    *,
+    storage_options: Mapping[str, Any] | None = None,
 ) -> Axes:
     """A line for each channel from its creation on, a dot for its events in each commit, larger for more.
 
@@ -45,12 +49,14 @@ def channel_flow(
     Args:
         space: or its path.
         channels: the names of the channels to draw; None for all.
+        storage_options: arguments for the file system of a URL, as in pandas.
 
     Raises PBIO_MISSING_EXTRA, PBIO_UNKNOWN_CHANNEL, PBIO_NO_SPACE.
     """
     from pbio_spark.channels import ChannelSpace
 
-    space = space if isinstance(space, ChannelSpace) else ChannelSpace.open(space, concentrator="off")
+    if not isinstance(space, ChannelSpace):
+        space = ChannelSpace.open(space, concentrator="off", storage_options=storage_options)
     known = space.channels()
     infos = known[:MAX_CHANNELS] if channels is None else [space.channel(name).info for name in channels]
     infos.sort(key=lambda info: info.id)

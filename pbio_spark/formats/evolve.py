@@ -38,6 +38,11 @@ from morph.units import Path
 from morph.versions import IMPLIED, record_to_shape
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import check_keywords
+from pbio_spark.base.option_values import (
+    StrictValue,
+    parse_strict,
+)
 from pbio_spark.formats.body.layouts import layouts_to_body
 from pbio_spark.formats.body.opt_info import (
     EVOL,
@@ -61,6 +66,7 @@ _BASE = re.compile(r"([(* \t]*)([^)\[]*?)([ \t]*(?:[)\[].*)?)$", re.DOTALL)
 """A type string: what comes before the name of its innermost element, the name, and the rest."""
 
 
+@check_keywords
 def evolve(
     old: RecordType,
     new: RecordType,
@@ -68,7 +74,7 @@ def evolve(
     *,
     changes: Changes | None = None,
     upgrade: Changes | None = None,
-    strict: Strict | None = None,
+    strict: StrictValue | None = None,
 ) -> Format:
     """The new format with a transform to the old one, so that readers of each version read records of both.
 
@@ -90,8 +96,9 @@ def evolve(
         MorphError: MORPH_BAD_CHANGES, also for an old field that nothing fills; MORPH_BAD_TRANSFORM with all mistakes
             of the program; MORPH_TRANSFORMS_DISAGREE if `new` already carries a transform to `old`.
         PbioError: PBIO_BAD_TYPE; PBIO_BAD_PROGRAM without `changes` and `ecode`; PBIO_BAD_OPT_INFO if the text cannot
-            be stored; PBIO_DOUBTFUL_SCALE, PBIO_DOUBTFUL_CODE and PBIO_UNIT_CONFLICT with `strict`.
+            be stored; PBIO_DOUBTFUL_SCALE, PBIO_DOUBTFUL_CODE and PBIO_UNIT_CONFLICT with `strict`; PBIO_BAD_OPTION.
     """
+    strict = parse_strict(strict)
     if is_nameless(old) and not is_nameless(new):
         new = type_to_format(new)
         old = type_to_format(old, name=new.name, nulls="mask")

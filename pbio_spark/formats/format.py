@@ -16,7 +16,7 @@ from __future__ import annotations
 import html
 import logging
 import os
-from collections.abc import Callable, Container, Iterable
+from collections.abc import Callable, Container, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack, cast
@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, Literal, Self, Unpack, cast
 from ecode.escaping import printable, valid_text
 from ecode.types import Field, Record
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import check_keywords
 from pbio_spark.formats.body.layouts import Layouts, body_to_layouts, layouts_to_body
 from pbio_spark.formats.body.layouts_to_record import layouts_to_record, recursive_structs, variant_structs
 from pbio_spark.formats.body.lookup3 import format_id, id_length
@@ -156,12 +157,14 @@ class Format:
         return type_to_format(record.record if isinstance(record, Format) else record, machine)
 
     @staticmethod
+    @check_keywords
     def from_c(
         text: str | os.PathLike[str],
         struct: str | None = None,
         *,
         machine: str | Machine = "native",
         enums_as: Literal["name", "number"] = "name",
+        storage_options: Mapping[str, Any] | None = None,
         **lists: Unpack[CLists],
     ) -> Format:
         """The format of a struct in a C or C++ header, as a machine's compiler lays it out. Needs libclang.
@@ -178,6 +181,7 @@ class Format:
             union_members: the members of unions to read, by their paths from the record: `payload.gps`.
             skip_fields: the members to leave out, such as pointers, by their paths.
             enums_as: whether an enum has the names of its values, or is an integer.
+            storage_options: arguments for the file system of a URL, as in pandas.
 
         Raises PBIO_BAD_HEADER; PBIO_UNSUPPORTED_TYPE for a pointer, or a union without a choice; PBIO_UNKNOWN_MACHINE,
         PBIO_PATH_NOT_FOUND, PBIO_MISSING_EXTRA.
@@ -190,7 +194,9 @@ class Format:
         """
         from pbio_spark.formats.c.header import make_header  # which makes formats
         from pbio_spark.formats.c.structs import header_to_format
+        from pbio_spark.storage.settings import with_storage_options
 
+        text = with_storage_options(text, storage_options)
         return header_to_format(make_header(text, struct, machine, enums_as, lists))
 
     def is_called(self, names: Container[str]) -> bool:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 import re
 import uuid
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Protocol
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.keywords import check_storage_options
+from pbio_spark.base.keywords import check_keywords, check_storage_options
 from pbio_spark.formats.body.layouts import MAX_BODY
 from pbio_spark.formats.format import Format, check_format
 from pbio_spark.formats.history import oldest_first
@@ -20,7 +20,7 @@ from pbio_spark.storage.files import list_names, make_folder, move_file, open_fi
 from pbio_spark.storage.locations import is_local, locate
 from pbio_spark.storage.pool import at_once
 from pbio_spark.storage.reconnect import Reconnecting
-from pbio_spark.storage.settings import with_options
+from pbio_spark.storage.settings import with_storage_options
 
 FORMATS = "_formats"
 """The folder below a root that holds the bodies."""
@@ -100,15 +100,18 @@ class FolderStore(Reconnecting):
     that it has read, and looks again for those that were missing.
     """
 
-    def __init__(self, root: str | os.PathLike[str], **storage_options: Any) -> None:
-        """`storage_options` are arguments for fsspec, or options `storage.*`."""
-        root = with_options(root, storage_options)
+    @check_keywords
+    def __init__(
+        self, root: str | os.PathLike[str], *, storage_options: Mapping[str, Any] | None = None, **fsspec_options: Any
+    ) -> None:
+        """Arguments for the file system of a URL come as `storage_options`, or as keywords."""
+        root = with_storage_options(root, storage_options, fsspec_options)
         # A cached listing of a folder would hide what others have put there since.
         self._fs, path = locate(root, use_listings_cache=False)
         self.root = os.fsdecode(root)
         self._folder = f"{path.rstrip('/')}/{FORMATS}"
         self._is_local = is_local(self._fs)
-        check_storage_options(storage_options, (), is_local=self._is_local)
+        check_storage_options(fsspec_options, is_local=self._is_local)
         self._known = MemoryStore()
 
     def get(self, format_id: bytes) -> Format | None:

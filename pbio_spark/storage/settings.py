@@ -17,6 +17,10 @@ from dataclasses import dataclass, field
 from typing import Any, Self
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import given_twice
+from pbio_spark.base.option_values import (
+    repr_to_json,
+)
 from pbio_spark.storage.hadoop import DEFAULT_FS, USER, hadoop_to_arguments
 from pbio_spark.storage.identity import overridden
 from pbio_spark.storage.locations import (
@@ -33,6 +37,8 @@ from pbio_spark.storage.locations import (
 
 STORAGE = "storage"
 """The option that holds arguments for the file system, and the prefix of those that are one each."""
+STORAGE_OPTIONS = "storage_options"
+"""The keyword under which Python calls take these arguments, as in pandas."""
 _HIDDEN = "secret."
 """May stand before the name of an argument: Spark hides options with this word from its plans."""
 
@@ -111,6 +117,26 @@ def with_options(root: Any, options: Mapping[str, Any]) -> Any:
     return Location(root, overridden(arguments_of(root), to_arguments(options)))
 
 
+def with_storage_options(root: Any, storage_options: object, others: Mapping[str, Any] | None = None) -> Any:
+    """`with_options` for the keyword `storage_options` of a call, and its other keywords for the file system."""
+    return with_options(root, merge_storage_options(storage_options, others or {}))
+
+
+def merge_storage_options(storage_options: object, others: Mapping[str, Any]) -> dict[str, Any]:
+    """The arguments of a file system. Raises PBIO_BAD_OPTION for one that is given twice, and never shows a value."""
+    arguments = to_arguments(others)
+    if storage_options is None:
+        return arguments
+    if not isinstance(storage_options, Mapping) or not all(isinstance(name, str) for name in storage_options):
+        reason = f"option {STORAGE_OPTIONS!r} is not a dict of arguments by name"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint='give a dict such as {"anon": True}')
+    for name, value in to_arguments(storage_options).items():
+        if name in arguments:
+            raise given_twice(f"{STORAGE}.{name}", f'{STORAGE_OPTIONS}["{name}"]')
+        arguments[name] = value
+    return arguments
+
+
 def to_arguments(options: Mapping[str, Any]) -> dict[str, Any]:
     """Options as arguments of a file system; those without the prefix are arguments already.
 
@@ -146,7 +172,7 @@ def _value(name: str, text: str) -> Any:
     if not is_object and not (_NUMBER.fullmatch(name) and re.fullmatch(r"[0-9.]+", text)):
         return text
     try:
-        return json.loads(text)
+        return json.loads(repr_to_json(text))
     except ValueError as error:
         hint = 'give a number, or an object such as {"region_name": "eu-west-1"}'
         raise PbioError("PBIO_BAD_OPTION", f"option {option!r} is not JSON: {error}", hint=hint) from None

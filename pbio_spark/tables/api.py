@@ -20,13 +20,13 @@ from typing import TYPE_CHECKING, Any, TypeAlias, Unpack, overload
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.keywords import check_storage_options
+from pbio_spark.base.keywords import check_keywords, check_storage_options
 from pbio_spark.base.plugins import load_plugin
 from pbio_spark.engine.pushdown.pruning import Pushdown, chosen
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import with_histories
 from pbio_spark.storage.locations import resolve_one_slash
-from pbio_spark.storage.settings import with_options
+from pbio_spark.storage.settings import with_storage_options
 from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS, Scan, Table
 from pbio_spark.tables.column_notes import UntaggedTable
 from pbio_spark.tables.files.indexing import paths_to_formats
@@ -152,18 +152,23 @@ def query_table(table: Table, schema: pa.Schema | None = None, columns: Iterable
     return TableQuery(table, whole, whole if names is None else chosen(whole, names), schema is not None)
 
 
-def read_formats(paths: Path | Sequence[Path], **storage_options: Any) -> list[Format]:
+@check_keywords
+def read_formats(
+    paths: Path | Sequence[Path], *, storage_options: Mapping[str, Any] | None = None, **fsspec_options: Any
+) -> list[Format]:
     """The formats that files describe, in the order of their appearance, each with its `history` among them.
 
     Args:
         paths: files, folders or globs, or several of them.
-        storage_options: arguments for fsspec, or options `storage.*`.
+        storage_options: arguments for the file system of a URL, as in pandas.
+        fsspec_options: such arguments as keywords, by their names in fsspec or as `storage.*`.
 
     Raises PBIO_PATH_NOT_FOUND, PBIO_NOT_FFS, PBIO_BAD_OPTION.
     """
     listed = listed_paths(paths)
-    check_storage_options(storage_options, (), is_local=not any("://" in resolve_one_slash(path) for path in listed))
-    return list(with_histories(paths_to_formats([with_options(path, storage_options) for path in listed])))
+    check_storage_options(fsspec_options, is_local=not any("://" in resolve_one_slash(path) for path in listed))
+    locations = [with_storage_options(path, storage_options, fsspec_options) for path in listed]
+    return list(with_histories(paths_to_formats(locations)))
 
 
 def _kind(value: object) -> str:

@@ -10,6 +10,7 @@ from typing import Any
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import fold_name
 from pbio_spark.engine.reading.plan import METADATA_TYPE
 from pbio_spark.engine.values.python_rows import batch_to_rows
 from pbio_spark.wire.resync import numbered
@@ -28,7 +29,7 @@ def batches_to_rows(read: Callable[..., pa.RecordBatchReader], options: Mapping[
 
     Raises PBIO_BAD_VALUE under FAILFAST, with the file and the record; what `read` raises.
     """
-    given = {name.lower(): value for name, value in options.items() if value is not None}
+    given = {fold_name(name): value for name, value in options.items() if value is not None}
     mode, corrupt = (
         str(given.get("mode", "FAILFAST")).upper(),
         given.get("columnnameofcorruptrecord", "_corrupt_record"),

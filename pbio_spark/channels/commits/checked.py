@@ -6,13 +6,11 @@ Stored values are refused with PBIO_BAD_LOG, and the arguments of callers (`chec
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
 from typing import Annotated, Any, Literal, NoReturn, TypeAlias, TypeVar
 
 import msgspec
 from msgspec import Meta
 
-from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.quantities import Duration, span_to_microseconds
 from pbio_spark.base.stored_formats import StoredFormat
@@ -106,13 +104,6 @@ def check_name(text: str, what: str) -> None:
             "" if isinstance(text, str) or what != "channel" else "; the name comes first, then the type or the parent"
         )
         raise PbioError("PBIO_BAD_OPTION", f"{repr(text)[:80]} cannot be the name of a {what}", hint=hint)
-
-
-def check_word(word: str, words: Sequence[str], what: str) -> None:
-    """Raise PBIO_BAD_OPTION unless a word is one of those that an argument accepts."""
-    if not isinstance(word, str) or word not in words:
-        hint = did_you_mean(str(word), words) or f"use {' or '.join(words)}"
-        raise PbioError("PBIO_BAD_OPTION", f"{what} cannot be {str(word)[:80]!r}", hint=hint)
 
 
 def check_transaction(transaction: tuple[str, int]) -> None:

@@ -19,8 +19,11 @@ from typing import Literal
 import numpy as np
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.option_values import (
+    one_of,
+    parse_option,
+)
 from pbio_spark.base.quantities import Duration, to_seconds
-from pbio_spark.channels.commits.checked import check_word
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.concentrator.address import CODE, place_of
@@ -44,6 +47,12 @@ _TRIES = 5
 """How often events are handed over again because channels or the concentrator have changed."""
 
 
+def parse_use(value: object) -> Use:
+    """The keyword `concentrator` of a space. Raises PBIO_BAD_OPTION."""
+    use: Use = parse_option("concentrator", value, one_of("auto", "off", "required"))
+    return use
+
+
 class ConcentratorPublisher:
     """Publishes for a process in one space."""
 
@@ -56,7 +65,7 @@ class ConcentratorPublisher:
 
         Raises PBIO_BAD_OPTION; PBIO_CONCENTRATOR if one is required but none is there.
         """
-        check_word(use, ("auto", "off", "required"), "concentrator")
+        use = parse_use(use)
         seconds = to_seconds(timeout, "concentrator_timeout", is_positive=True)
         self._publisher = publisher
         self._preparer = preparer

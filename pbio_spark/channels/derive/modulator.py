@@ -9,9 +9,13 @@ from typing import Any, TypedDict
 from ecode.limits import SOURCE_WORK
 from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.keywords import suggesting_class, unknown_argument
+from pbio_spark.base.keywords import check_init_keywords
+from pbio_spark.base.option_values import (
+    one_of,
+    parse_option,
+)
 from pbio_spark.base.quantities import Duration, span_to_microseconds
-from pbio_spark.channels.commits.checked import check_word, is_text
+from pbio_spark.channels.commits.checked import is_text
 from pbio_spark.channels.commits.derivation import MOST_TRAPS, NO_BLOCK, Derivation, ParameterBlock, When
 from pbio_spark.channels.derive.source import declared
 from pbio_spark.channels.types import AnyType, event_format
@@ -20,7 +24,7 @@ from pbio_spark.formats import Format
 _MOST_COST = 1 << 62
 
 
-@suggesting_class
+@check_init_keywords
 @dataclass(frozen=True, kw_only=True)
 class Modulator:
     """Code that makes the events of a derived channel, at the sources of its parent's events (JECho's modulator).
@@ -106,8 +110,7 @@ class Modulator:
         """
         from pbio_spark.engine.reading.planning.reader_programs import reject_empty_filter  # which needs the compiler
 
-        if self.when is not None:
-            check_word(self.when, ("always", "subscribed"), "when")
+        when = known if self.when is None else parse_option("when", self.when, one_of("always", "subscribed"))
         for what in ("filter", "transform", "dequeue", "period"):
             text = getattr(self, what)
             if text is not None and not (isinstance(text, str) and is_text(text)):
@@ -140,7 +143,7 @@ class Modulator:
             self.period,
             self._every(),
             tuple(self.services),
-            when=self.when or known,
+            when=when,
             is_temporary=is_temporary,
             max_traps=_whole(self.max_traps, "max_traps", "a positive number of events"),
         )
@@ -172,20 +175,19 @@ class ModulatorOptions(TypedDict, total=False):
     services: Sequence[str]
     max_cost: int
     max_traps: int
+    maxCost: int
+    maxTraps: int
     when: When | None
     frozen: bool
 
 
-def to_modulator(modulator: Modulator | None, options: ModulatorOptions) -> Modulator:
+def to_modulator(modulator: Modulator | None, options: Mapping[str, Any]) -> Modulator:
     """The modulator, given as such or by its attributes. Raises PBIO_BAD_OPTION for both a modulator and options, or
     for unknown ones."""
     if modulator is not None and options:
         raise PbioError(
             "PBIO_BAD_OPTION", "give either a modulator or its attributes, not both", hint="leave one of them out"
         )
-    for name in options:
-        if name not in ModulatorOptions.__annotations__:
-            raise unknown_argument(name, ModulatorOptions.__annotations__)
     return Modulator(**options) if modulator is None else modulator
 
 

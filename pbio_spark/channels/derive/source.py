@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 import ecode
 from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.keywords import suggesting_class
+from pbio_spark.base.keywords import check_init_keywords
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.derive.services import Granted
 
@@ -44,7 +44,7 @@ SERVICES: Mapping[str, ecode.Function] = {
 it, and the number of the process."""
 
 
-@suggesting_class
+@check_init_keywords
 @dataclass(frozen=True)
 class Source:
     """A publishing program, as seen by the code that it runs for subscribers.

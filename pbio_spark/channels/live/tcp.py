@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.keywords import suggesting_class
+from pbio_spark.base.keywords import check_init_keywords
 from pbio_spark.storage.errors import translated
 
 _MAKE = "`pbio space key NAME` makes NAME.key_secret, and the public NAME.key"
@@ -31,7 +31,7 @@ class Keys(NamedTuple):
     trusted: frozenset[bytes]
 
 
-@suggesting_class
+@check_init_keywords
 @dataclass(frozen=True, slots=True)
 class LiveTcp:
     """Lets live channels cross machines. Connections are encrypted, and each side must trust the key of the other.

@@ -36,9 +36,6 @@ Path: TypeAlias = "str | os.PathLike[str]"
 MOST_IN_MEMORY = 64 << 20
 """The bytes of the largest file that is kept in memory when it is fetched from a store; larger ones go to a disk."""
 
-_OF_SPACES = ("source", "concentrator", "concentrator_timeout", "tcp", "exist_ok")
-"""The other arguments for opening a space: a misspelled one would go to fsspec."""
-
 
 class Folder(Reconnecting):
     """A folder on some file system; all paths below are relative to it.
@@ -55,7 +52,7 @@ class Folder(Reconnecting):
         # Changes by others must be visible at once, so this file system must not cache listings.
         self._fs, path = locate(root, use_listings_cache=False)
         self.is_local = is_local(self._fs)
-        check_storage_options(storage_options, _OF_SPACES, is_local=self.is_local)
+        check_storage_options(storage_options, is_local=self.is_local)
         self.root = root = os.fsdecode(root)
         self._path = path.rstrip("/")
         names = set(protocols(self._fs))

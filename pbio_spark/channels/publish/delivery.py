@@ -6,8 +6,12 @@ import time
 from collections.abc import Iterable, Mapping
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.option_values import (
+    one_of,
+    parse_option,
+)
 from pbio_spark.base.quantities import Duration, to_seconds
-from pbio_spark.channels.commits.checked import bad, check_word
+from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
@@ -46,7 +50,8 @@ def seconds_to_wait(delivery: str, timeout: Duration) -> float | None:
     >>> seconds_to_wait("sync", "1m")
     60.0
     """
-    check_word(delivery, ("async", "sync"), "delivery")
+    if delivery not in ("async", "sync"):  # each event may come here, so the usual spellings are not parsed
+        delivery = parse_option("delivery", delivery, one_of("async", "sync"))
     seconds = to_seconds(timeout, "sync_timeout")
     return seconds if delivery == "sync" else None
 

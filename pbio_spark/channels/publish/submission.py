@@ -11,7 +11,7 @@ import numpy as np
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.keywords import suggesting_class
+from pbio_spark.base.keywords import check_init_keywords
 from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.types import event_format, is_event_type
@@ -31,7 +31,7 @@ ITEM_BYTES = 32
 """About how many bytes an event has before its fields."""
 
 
-@suggesting_class
+@check_init_keywords
 @dataclass(frozen=True, slots=True)
 class Columns:
     """Columns with values for each event that a submission otherwise sets for all events.
@@ -55,7 +55,7 @@ class Columns:
         return tuple(name for name in (self.channel, self.producer, self.sequence, self.event_time) if name is not None)
 
 
-@suggesting_class
+@check_init_keywords
 @dataclass(frozen=True, slots=True)
 class Submission:
     """Events for a channel, or for many.

@@ -10,8 +10,12 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypedDict
 
 from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.option_values import (
+    boolean,
+    one_of,
+    parse_option,
+)
 from pbio_spark.base.quantities import Duration, Size, parse_duration
-from pbio_spark.channels.commits.checked import check_word
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence.missed import LossPolicy
 from pbio_spark.channels.times import to_microseconds
@@ -35,6 +39,15 @@ class _DefaultStart(str):
 
 
 DEFAULT_START = _DefaultStart("latest")
+
+_PARSERS = {
+    "mode": one_of("FAILFAST", "DROPMALFORMED"),
+    "on_reject": one_of("fail", "drop"),
+    "on_unfilled": one_of("fail", "warn", "ignore"),
+    "arrays": one_of("list", "numpy"),
+    "fail_on_loss": boolean,
+    "skip_blocks": boolean,
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,18 +83,15 @@ class SubscriptionOptions:
         return LossPolicy(self.strict, self.fail_on_loss)
 
     def __post_init__(self) -> None:
-        check_word(self.mode, ("FAILFAST", "DROPMALFORMED"), "mode")
-        check_word(self.on_reject, ("fail", "drop"), "on_reject")
-        check_word(self.arrays, ("list", "numpy"), "arrays")
-        if self.on_unfilled is not None:
-            check_word(self.on_unfilled, ("fail", "warn", "ignore"), "on_unfilled")
+        if isinstance(self.start, str) and not self.start.islower():  # `DEFAULT_START` must keep its identity
+            object.__setattr__(self, "start", self.start.lower())
+        for name, parse in _PARSERS.items():
+            value = getattr(self, name)
+            if value is not None or name != "on_unfilled":
+                object.__setattr__(self, name, parse_option(name, value, parse))
         if self.on_error is not None and not callable(self.on_error):
             hint = "give a function of an event and an exception"
             raise PbioError("PBIO_BAD_OPTION", f"on_error cannot be {self.on_error!r:.80}", hint=hint)
-        for name in ("fail_on_loss", "skip_blocks"):
-            said = getattr(self, name)
-            if not isinstance(said, bool):
-                raise PbioError("PBIO_BAD_OPTION", f"{name} cannot be {str(said)[:80]!r}", hint="give True or False")
 
 
 def checked_start(start: Start) -> Literal["earliest", "latest"] | Position | int:
@@ -114,7 +124,7 @@ def check_handlers(by_type: Mapping[Any, Any]) -> None:
 
 
 class Subscribing(TypedDict, total=False):
-    """The options, as keyword arguments."""
+    """The options, as keyword arguments in both spellings."""
 
     start: Start
     name: str | None
@@ -130,6 +140,14 @@ class Subscribing(TypedDict, total=False):
     on_gap: Callable[[Any], object] | None
     on_error: OnError | None
     arrays: Literal["list", "numpy"]
+    onReject: Literal["fail", "drop"]
+    onUnfilled: Literal["fail", "warn", "ignore"] | None
+    failOnLoss: bool
+    expireAfter: Duration
+    skipBlocks: bool
+    maxWait: Duration | None
+    onGap: Callable[[Any], object] | None
+    onError: OnError | None
 
 
 def seconds_of(timeout: Duration | None) -> float | None:

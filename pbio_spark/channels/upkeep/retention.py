@@ -18,6 +18,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.option_values import (
+    boolean,
+    parse_option,
+)
 from pbio_spark.base.quantities import Duration, span_to_microseconds
 from pbio_spark.channels import times
 from pbio_spark.channels.commits.commit import Trim, Trims
@@ -82,8 +86,7 @@ class Removed:
 def vacuum(history: CommitHistory, folder: Folder, grace: Duration, linger: Duration, *, cut: bool = False) -> Removed:
     """See `ChannelSpace.vacuum`."""
     for_writers, for_readers = span_to_microseconds(grace, "grace"), span_to_microseconds(linger, "linger")
-    if not isinstance(cut, bool):
-        raise PbioError("PBIO_BAD_OPTION", f"cut cannot be {cut!r:.80}", hint="give True or False")
+    cut = parse_option("cut", cut, boolean)
     run = _Vacuum(history, folder, for_readers, cut)
     try:
         return run.finish(for_writers)

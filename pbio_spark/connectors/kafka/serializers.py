@@ -27,7 +27,7 @@ from morph import Rejection
 from morph.units import NO_UNITS
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.keywords import suggesting_class
+from pbio_spark.base.keywords import check_init_keywords
 from pbio_spark.base.quantities import Duration
 from pbio_spark.connectors.kafka.settings import NO_SETTINGS
 from pbio_spark.connectors.kafka.stores import format_of_record
@@ -48,6 +48,7 @@ from pbio_spark.formats.history import prior_ids, with_history
 from pbio_spark.formats.open_store import to_store
 from pbio_spark.formats.spellings import RecordType, is_label, is_spelling, type_to_format, type_to_reader_type
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.storage.settings import with_storage_options
 from pbio_spark.wire import DATA_ITEM, ITEM_HEAD, decode, encode
 from pbio_spark.wire.container import legible_id
 
@@ -58,7 +59,7 @@ MOST_FORMATS = 1000
 """How many compiled formats a deserialiser caches."""
 
 
-@suggesting_class
+@check_init_keywords
 class PbioSerializer:
     """Dicts of one type -> records, for `value.serializer` or `key.serializer` of a `SerializingProducer`.
 
@@ -72,6 +73,7 @@ class PbioSerializer:
         store: where readers find the format.
         beside: more formats for the store; the `history` of the format is stored anyway.
         settings: of the client, for a store in Kafka, as Spark names them without `kafka.`.
+        storage_options: arguments for the file system of a URL, as in pandas.
 
     Raises PBIO_BAD_TYPE, PBIO_FORMAT_CONFLICT, and what the store raises.
     """
@@ -83,9 +85,10 @@ class PbioSerializer:
         *,
         beside: Iterable[Format] = (),
         settings: Mapping[str, str] = NO_SETTINGS,
+        storage_options: Mapping[str, Any] | None = None,
     ) -> None:
         _check_type(type)
-        formats = to_store(store, settings)
+        formats = to_store(with_storage_options(store, storage_options), settings)
         self.format = type_to_format(_resolve(type, formats))
         for form in (*beside, self.format):
             formats.put(form)
@@ -108,7 +111,7 @@ class PbioSerializer:
             raise refused from None
 
 
-@suggesting_class
+@check_init_keywords
 class PbioDeserializer:
     """Records of any format that a store has -> dicts, for `value.deserializer` of a `DeserializingConsumer`.
 
@@ -120,6 +123,7 @@ class PbioDeserializer:
         type: the type that every record becomes, as for `PbioSerializer`.
         settings: of the client, for a store in Kafka.
         wait: seconds to wait for a format that the store lacks.
+        storage_options: arguments for the file system of a URL, as in pandas.
 
     Raises PBIO_BAD_TYPE, and what the store raises.
     """
@@ -131,10 +135,11 @@ class PbioDeserializer:
         *,
         settings: Mapping[str, str] = NO_SETTINGS,
         wait: Duration = 0.0,
+        storage_options: Mapping[str, Any] | None = None,
     ) -> None:
         if type is not None:
             _check_type(type)
-        self._formats = to_store(store, settings, wait)
+        self._formats = to_store(with_storage_options(store, storage_options), settings, wait)
         wanted = None if type is None else _resolve(type, self._formats)
         self._type = None if wanted is None else type_to_reader_type(wanted)
         self._own_formats = [wanted] if isinstance(wanted, Format) else []

@@ -10,6 +10,11 @@ from typing import Any, Literal, TypedDict
 from ecode.suggest import suggest_names
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import respell_keywords
+from pbio_spark.base.option_values import (
+    one_of,
+    parse_option,
+)
 from pbio_spark.formats.c.unpacking import FlexibleArray, ShortRecords, Unpacking
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.machine import MACHINES, Machine, machine_named
@@ -97,10 +102,9 @@ def make_header(
     """
     if not isinstance(struct, str | None):
         raise PbioError("PBIO_BAD_OPTION", f"struct cannot be {struct!r:.80}", hint="give the name of a struct")
-    if enums_as not in ("name", "number"):
-        raise PbioError("PBIO_BAD_OPTION", f"enums_as cannot be {enums_as!r:.80}", hint="give name or number")
+    enums_as = parse_option("enums_as", enums_as, one_of("name", "number"))
     chosen: dict[str, Any] = {"struct": struct, "machine": machine_named(machine), "enums_as": enums_as}
-    for name, given in lists.items():
+    for name, given in respell_keywords(lists, CLists.__annotations__).items():
         if name not in CLists.__annotations__:
             near = suggest_names(name, [*CLists.__annotations__, *chosen])
             raise PbioError("PBIO_BAD_OPTION", f"Format.from_c has no argument {name!r}", hint=near)

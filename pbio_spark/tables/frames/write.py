@@ -10,6 +10,10 @@ from typing import TYPE_CHECKING, Any, Unpack, overload
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.option_values import (
+    one_of,
+    parse_option,
+)
 from pbio_spark.engine.values.frames import as_batches, count_bytes, find_gaps
 from pbio_spark.engine.values.rows import rows_to_batch
 from pbio_spark.formats.arrow.tags import list_tags, mark_as_untouched
@@ -64,8 +68,7 @@ def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int
     if not isinstance(path, str | os.PathLike):
         hint = "the frame comes first, and then the path"
         raise PbioError("PBIO_BAD_PATH", f"a path cannot be of type {type(path).__name__}", hint=hint)
-    if (mode := str(mode).lower()) not in MODES:
-        raise PbioError("PBIO_BAD_OPTION", f"unknown save mode {mode!r}", hint=f"the modes are {', '.join(MODES)}")
+    mode = parse_option("mode", mode, one_of(*MODES))
     options = options_of(given, Scope.WRITE, ("mode",), os.fsdecode(path))
     if options.writes_channels:
         raise PbioError("PBIO_BAD_OPTION", "pbio.write writes files", hint="publish a frame with channel.submit(frame)")

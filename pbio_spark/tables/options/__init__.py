@@ -3,6 +3,7 @@
 options      every option in one table, and the values that follow from several
 values       strings -> values of options
 parse        options as Spark passes them -> `Options`
+printed      dicts and formats as PySpark passes them -> JSON, or an error
 session      Spark's settings -> defaults
 raw_files    `cHeader` and its options -> which files hold which struct
 raw_layouts  the options of one version -> its structs, file header and frames

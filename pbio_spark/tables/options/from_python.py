@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 import os
 from collections.abc import Iterable, Mapping
-from dataclasses import is_dataclass
+from dataclasses import fields, is_dataclass
 from datetime import datetime, timedelta
 from typing import Any
 
-from ecode.suggest import did_you_mean
 from ecode.types import Record
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import respell_keywords
 from pbio_spark.formats import Format
 from pbio_spark.formats.json_scalars import to_json_scalar
 from pbio_spark.formats.merge import marks_to_pointers
@@ -19,49 +19,64 @@ from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format, type_to_reader_type
 from pbio_spark.formats.store import FolderStore
-from pbio_spark.tables.options.options import Options, Scope
+from pbio_spark.storage.settings import STORAGE, STORAGE_OPTIONS, is_storage, merge_storage_options
+from pbio_spark.tables.options.options import Options, Scope, option_name
 from pbio_spark.tables.options.parse import STEPS_HINT, check_known, parse_options
 
-_OF_TYPES = ("readerformat", "writeformat", "transforms")
+_OF_TYPES = ("readerFormat", "writeFormat", "transforms")
+
+
+def collect_options(arguments: Mapping[str, Any], *own: str) -> dict[str, Any]:
+    """All options that a call was given: those that its signature names, and those in its `**options`.
+
+    Args:
+        arguments: the `locals()` at the start of the call.
+        own: the parameters that are no options.
+    """
+    named = {name: value for name, value in arguments.items() if name not in (*own, "options") and value is not None}
+    return {**named, **arguments["options"]}
 
 
 def options_of(options: Mapping[str, Any], scope: Scope, own: Iterable[str], path: str = "") -> Options:
     """The options of a call for a path. The call also has its own arguments, which may be misspelled."""
-    try:
-        check_known(options, scope)
-        return parse_options({**options_to_strings(options), "path": path}, scope)
-    except PbioError as error:
-        if error.code == "PBIO_UNKNOWN_OPTION" and "did you mean" not in (error.hint or ""):
-            near = (did_you_mean(name, own) for name in options if repr(name).lower() in error.reason.lower())
-            error.hint = next(filter(None, near), None) or error.hint
-        raise
+    names = [name for name in _respell(options, Options) if name != STORAGE_OPTIONS]
+    check_known(names, scope, arguments=(*own, STORAGE_OPTIONS))
+    return parse_options({**options_to_strings(options), "path": path}, scope)
 
 
-def options_to_strings(options: Mapping[str, Any]) -> dict[str, str]:
-    """Options as Spark passes them; None counts as absent. Raises PBIO_BAD_OPTION."""
-    given = {name: value for name, value in options.items() if value is not None}
-    folded: dict[str, str] = {}
-    for name in given:
-        if folded.setdefault(name.lower(), name) != name:
-            reason = f"options {folded[name.lower()]!r} and {name!r} are one option"
-            raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
+def options_to_strings(options: Mapping[str, Any], table: type[Any] = Options) -> dict[str, Any]:
+    """Options of a table as Spark spells and passes them; None counts as absent. Raises PBIO_BAD_OPTION.
+
+    Only `storage_options` does not become text, since it may hold objects such as credentials.
+
+    >>> options_to_strings({"merge_schema": False, "mode": None, "storage_options": {"use_ssl": False}})
+    {'mergeSchema': 'false', 'storage': {'use_ssl': False}}
+    """
+    given = {name: value for name, value in _respell(options, table).items() if value is not None}
+    storage_options = given.pop(STORAGE_OPTIONS, None)
     formats: list[Format] = []
-    strings = {name: _option_to_string(name, value, formats) for name, value in given.items()}
+    strings: dict[str, Any] = {name: _option_to_string(name, value, formats) for name, value in given.items()}
     if formats:
-        name = folded.get("formatbodies", "formatBodies")
         bodies = (f"{form.id.hex()}:{form.body.hex()}" for form in dict.fromkeys(formats))
-        strings[name] = ",".join(filter(None, (strings.get(name), *bodies)))
+        strings["formatBodies"] = ",".join(filter(None, (strings.get("formatBodies"), *bodies)))
+    if storage_options is not None:
+        others = {name: strings.pop(name) for name in given if is_storage(name)}
+        strings[STORAGE] = merge_storage_options(storage_options, others)
     return strings
+
+
+def _respell(options: Mapping[str, Any], table: type[Any]) -> dict[str, Any]:
+    return respell_keywords(options, (STORAGE_OPTIONS, *(option_name(entry.name) for entry in fields(table))))
 
 
 def _option_to_string(name: str, value: Any, formats: list[Format]) -> str:
     """The text of a value; `formats` receives those that it names as types by their IDs."""
-    if name.lower() in _OF_TYPES and is_spelling(value) and not isinstance(value, str | Mapping):
+    if name in _OF_TYPES and is_spelling(value) and not isinstance(value, str | Mapping):
         return _type_to_string(name, value, formats)
-    if name.lower() in ("filter", "transform", "where", "predicate") and not isinstance(value, str):
+    if name in ("filter", "transform", "where", "predicate") and not isinstance(value, str):
         hint = "give its text: path.read_text()" if isinstance(value, os.PathLike) else ""
-        hint = hint or ("give SQL text, such as x > 3" if name.lower() == "predicate" else "")
-        if name.lower() == "transform" and isinstance(value, Mapping | list | tuple):
+        hint = hint or ("give SQL text, such as x > 3" if name == "predicate" else "")
+        if name == "transform" and isinstance(value, Mapping | list | tuple):
             hint = STEPS_HINT
         raise PbioError(
             "PBIO_BAD_OPTION",
@@ -84,16 +99,16 @@ def _option_to_string(name: str, value: Any, formats: list[Format]) -> str:
         case Record():
             return record_to_json(value)
         case Format():
-            return value.id.hex() if name.lower() != "formatname" else value.name
+            return value.id.hex() if name != "formatName" else value.name
         case FolderStore():
             return value.root
         case os.PathLike():
             return str(os.fspath(value))
         case Mapping() | list() | tuple():
             try:
-                if name.lower() == "defaults" and isinstance(value, Mapping):
+                if name == "defaults" and isinstance(value, Mapping):
                     value = {path: to_json_scalar(default) for path, default in value.items()}
-                elif name.lower() in _OF_TYPES:
+                elif name in _OF_TYPES:
                     value = _spell_defaults(value)
                 return json.dumps(value, default=lambda part: _option_to_string(name, part, formats))
             except (TypeError, ValueError, RecursionError) as error:
@@ -120,12 +135,12 @@ def _spell_defaults(value: Any, key: object = None) -> Any:
 
 def _type_to_string(name: str, type_: RecordType, formats: list[Format]) -> str:
     """A type as JSON; or the ID of its format, if JSON would lose its transforms or the offsets to write."""
-    is_written = name.lower() == "writeformat"
+    is_written = name == "writeFormat"
     if isinstance(type_, Format) or (is_written and is_python_type(type_) and not is_dataclass(type_)):
         form = type_to_format(type_)
         formats += (form, *form.history)
         return form.id.hex()
     is_named = is_written and not isinstance(type_, Record)
-    is_read = name.lower() == "readerformat"
+    is_read = name == "readerFormat"
     record = type_to_format(type_).record if is_named else type_to_reader_type(type_, may_be_stored=not is_read)
     return record_to_json(marks_to_pointers(record) if is_read else record)

@@ -19,13 +19,14 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import Field, fields, replace
 from datetime import tzinfo
-from json import JSONDecodeError
 from typing import Any, TypeVar
 
-from ecode.json_text import DuplicateKeyError
 from ecode.suggest import suggest_names
-from ecode.text import TextError
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.option_values import (
+    WRONG,
+    parse_option,
+)
 from pbio_spark.base.plugins import load_plugin
 from pbio_spark.formats.open_store import is_kafka
 from pbio_spark.storage.locations import resolve_one_slash
@@ -40,8 +41,9 @@ from pbio_spark.tables.options.options import (
     Scope,
     option_name,
 )
+from pbio_spark.tables.options.printed import restore_value
 from pbio_spark.tables.options.session import STRICT_SETTING, setting_to_strict, settings_to_defaults
-from pbio_spark.tables.options.values import NotAValue, instant, predicate
+from pbio_spark.tables.options.values import instant, predicate
 
 HADOOP = "hadoopsecrets"
 """The option in which a source has Hadoop's settings, as JSON. Spark hides options of such a name."""
@@ -102,13 +104,13 @@ OF_OTHER_SOURCES = {
 }
 """Options of other sources, such as Spark's for Kafka -> their names here."""
 
+OF_CLEANING = ("cleanSource", "sourceArchiveDir")
+"""The options with which Spark's own file sources remove the files that a stream has read."""
+
 OF_PBIO = {"filter": "where"}
 """Options of the source "pbio" -> their names in the source "bp5"."""
 
 STEPS_HINT = "give steps between versions as a list in the option transforms"
-
-WRONG = (ValueError, KeyError, OverflowError, RecursionError)
-"""The errors of parsing an invalid value, including one that is too large or nested too deeply."""
 
 MAY_BE_EMPTY = ("partition_columns",)
 """Options whose empty value has a meaning: no columns."""
@@ -209,14 +211,12 @@ def parse_table(table: type[Any], given: Mapping[str, str], *scopes: Scope) -> d
             raise PbioError("PBIO_BAD_OPTION", f"option {option_name(entry.name)!r} is empty", hint=hint)
         if _is_location(entry.name, value):
             value = settings.location(value, beside=next(iter(given_paths(given)), ""))
-        try:
-            parsed[entry.name] = entry.metadata["parse"](value)
-        except (*WRONG, PbioError) as error:
-            raise _bad_value(option_name(entry.name), value, entry.metadata["parse"].__doc__, error) from None
+        name, parse = option_name(entry.name), entry.metadata["parse"]
+        parsed[entry.name] = parse_option(name, restore_value(name, value, parse), parse)
         if parsed[entry.name] == () and entry.name not in (*MAY_BE_EMPTY, "transforms"):
-            reason = f"option {option_name(entry.name)!r} names nothing: {value[:80]!r}"
+            reason = f"option {name!r} names nothing: {value[:80]!r}"
             raise PbioError("PBIO_BAD_OPTION", reason, hint="leave it out for the default")
-        if entry.metadata["parse"] is instant:
+        if parse is instant:
             times[entry.name] = value
     zone = parsed.get("time_zone")
     return parsed | {name: instant(value, zone) for name, value in times.items() if isinstance(zone, tzinfo)}
@@ -233,13 +233,19 @@ def _is_location(name: str, value: str) -> bool:
     return name in ("write_format", "transforms", "c_header") and re.match(r"(?!file:/[^/])\w+:/", value) is not None
 
 
-def check_known(names: Collection[str], *scopes: Scope) -> None:
-    """Raise PBIO_UNKNOWN_OPTION for the name of an unknown option, whatever its value."""
+def check_known(names: Collection[str], *scopes: Scope, arguments: Collection[str] = ()) -> None:
+    """Raise PBIO_UNKNOWN_OPTION for the name of an unknown option, whatever its value.
+
+    Args:
+        arguments: the other keywords of a Python call, which the hint may suggest too.
+    """
     for name in names:
-        _entry(Options, name, scopes, names)
+        _entry(Options, name, scopes, names, arguments)
 
 
-def _entry(table: type[Any], key: str, scopes: tuple[Scope, ...], given: Collection[str]) -> Field[Any] | None:
+def _entry(
+    table: type[Any], key: str, scopes: tuple[Scope, ...], given: Collection[str], arguments: Collection[str] = ()
+) -> Field[Any] | None:
     """The entry of an option in the table; None for options that Spark adds. Raises PBIO_UNKNOWN_OPTION.
 
     A table in the catalog has the options of reading and of writing together, so those of other scopes are None too.
@@ -254,27 +260,8 @@ def _entry(table: type[Any], key: str, scopes: tuple[Scope, ...], given: Collect
     if entry is not None and set(scopes) & set(entry.metadata["scopes"]):
         return entry
     if entry is None or TABLE_PROPERTY_PREFIX + name not in map(str.lower, given):
-        raise _unknown(table, key, scopes)
+        raise _unknown(table, key, scopes, arguments)
     return None
-
-
-def _bad_value(name: str, value: str, what: str, error: Exception) -> PbioError:
-    """The error for an invalid value: with the reason if known, and with the valid values."""
-    reason, hint = f"option {name!r} cannot be {value[:200]!r}", f"give {what}"
-    if isinstance(error, PbioError):
-        reason, hint = f"{reason}: {error.reason}", error.hint or hint
-        return PbioError("PBIO_BAD_OPTION", reason, file=error.file, field=error.field, hint=hint)
-    if isinstance(error, JSONDecodeError):
-        reason += f": {error.msg} at character {error.pos + 1}"
-    elif isinstance(error, DuplicateKeyError):
-        reason, hint = f"{reason}: {error}", "leave one of them out"
-    elif isinstance(error, KeyError) and value.lstrip().startswith(("[", "{")):
-        reason += f": {error.args[0]!r} is missing"
-    elif isinstance(error, NotAValue) and str(error).startswith("did you mean"):
-        hint = f"{error} {what} are possible"
-    elif isinstance(error, NotAValue | TextError) and str(error):
-        reason += f": {error}"
-    return PbioError("PBIO_BAD_OPTION", reason, hint=hint)
 
 
 def _check_programs(parsed: Mapping[str, object], scopes: Collection[Scope]) -> None:
@@ -369,22 +356,28 @@ def _check_nulls(parsed: Mapping[str, object]) -> None:
         )
 
 
-def _unknown(table_of: type[Any], key: str, scopes: tuple[Scope, ...]) -> PbioError:
+def _unknown(table_of: type[Any], key: str, scopes: tuple[Scope, ...], arguments: Collection[str]) -> PbioError:
     """The error for an option that is unknown or applies elsewhere. Spark has lower-cased its name."""
     table = {option_name(f.name): f.metadata["scopes"] for f in fields(table_of)}
     places = {name: " and ".join(its) for name, its in table.items()}
     elsewhere = OF_OTHER_SOURCES if table_of is Options else OF_PBIO
-    spelling = {name.lower(): name for name in (*elsewhere, *table)}
+    spelling = {name.lower(): name for name in (*elsewhere, *OF_CLEANING, *table)}
     spelling |= {OLDER_NAMES[f.name].lower(): option_name(f.name) for f in fields(table_of) if f.name in OLDER_NAMES}
     name, place = spelling.get(key.lower(), key), " or ".join(scopes)
     if name in table:
         reason, hint = f"option {name!r} does not apply to {place}", f"it is an option of {places[name]}"
         return PbioError("PBIO_UNKNOWN_OPTION", reason, hint=hint)
     known = [name for name, its in table.items() if set(scopes) & set(its)]
-    hint = suggest_names(key, known, "docs/reference/options.md")
+    hint = suggest_names(key, dict.fromkeys((*known, *arguments)), "docs/reference/options.md")
     if name in elsewhere:
         own = elsewhere[name]
         hint = f"it is called {own!r} here" + ("" if own in known else f", an option of {places[own]}")
+    if name in OF_CLEANING:
+        hint = (
+            "leave it out, since this source never deletes or moves files; run the stream with "
+            "trigger(availableNow=True), and after it has ended, delete or move the files that were complete "
+            "at its start"
+        )
     if key.lower() == "badrecordspath" and table_of is Options:  # an option of Databricks
         hint = "use mode=PERMISSIVE, and add the column _corrupt_record to the schema, which then holds bad records"
     return PbioError("PBIO_UNKNOWN_OPTION", f"unknown option {name!r} for {place}", hint=hint)

@@ -18,6 +18,7 @@ from morph.suspects.find import check_text
 from morph.transforms import record_to_meaning
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import respell_keywords
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CHeader, CStruct, said_header
 from pbio_spark.formats.evolve import evolve
@@ -232,14 +233,14 @@ def _entry(pattern: str, said: object) -> dict[str, str] | None:
     if said is None:
         return None
     own = {"cHeader": said} if isinstance(said, str) else said
-    spelling = {name.lower(): name for name in OF_HEADERS}
-    if not isinstance(own, dict) or "cheader" not in map(str.lower, own):
+    own = respell_keywords(own, OF_HEADERS) if isinstance(own, dict) else {}
+    if "cHeader" not in own:
         raise ValueError(f"{pattern!r} has no header")
     for name in own:
-        if name.lower() not in spelling:
+        if name not in OF_HEADERS:
             near = suggest_names(name, OF_HEADERS)
             raise ValueError(f"{pattern!r} has the unknown option {name!r}; {near}")
-    return {spelling[name.lower()]: one if isinstance(one, str) else json.dumps(one) for name, one in own.items()}
+    return {name: one if isinstance(one, str) else json.dumps(one) for name, one in own.items()}
 
 
 _Parts = Sequence[re.Pattern[str] | None]

@@ -7,8 +7,10 @@ from dataclasses import fields
 from typing import Any
 
 from pbio_spark.base.doubts import Strict
-from pbio_spark.base.errors import PbioError
-from pbio_spark.tables.options.values import strictness
+from pbio_spark.base.option_values import (
+    parse_option,
+    strictness,
+)
 
 STRICT_SETTING = "spark.pbio.strict"
 
@@ -32,8 +34,4 @@ def setting_to_strict(text: str | None) -> Strict | None:
     """The value of `spark.pbio.strict`; None if it is not set. Raises PBIO_BAD_OPTION."""
     if text is None or not text.strip():
         return None
-    try:
-        return strictness(text.strip())
-    except KeyError:
-        reason = f"{STRICT_SETTING} cannot be {text[:80]!r}"
-        raise PbioError("PBIO_BAD_OPTION", reason, hint="set it to all, true or false") from None
+    return parse_option(STRICT_SETTING, text.strip(), strictness)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, tzinfo
 from importlib import import_module
@@ -19,8 +19,12 @@ from zoneinfo import ZoneInfo
 from ecode.json_text import parse_json
 from ecode.suggest import did_you_mean, suggest_spelling
 from ecode.types import Default, Record
-from pbio_spark.base.doubts import STRICT_WORDS, Strict
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.keywords import respell_keywords
+from pbio_spark.base.option_values import NotAValue
+from pbio_spark.base.option_values import boolean as boolean
+from pbio_spark.base.option_values import one_of as one_of
+from pbio_spark.base.option_values import strictness as strictness
 from pbio_spark.base.plugins import load_plugin
 from pbio_spark.base.quantities import parse_duration, parse_size
 from pbio_spark.formats import Format
@@ -40,10 +44,6 @@ if TYPE_CHECKING:
     from ecode import Function
     from pbio_spark.engine.pushdown.predicates import Predicate
     from pbio_spark.engine.reading.walking.raw_checksums import RecordChecksum
-
-
-class NotAValue(ValueError):  # noqa: N818 - what it says
-    """A string is not a valid value of its option; the message is the reason, if known."""
 
 
 _MODULATOR = {
@@ -87,7 +87,7 @@ from `ecode.service`"""
     found: list[Function | str] = []
     for name in names(value):
         if name not in built_in and ":" not in name:
-            raise NotAValue(did_you_mean(name, built_in) or f"unknown service {name[:80]!r}")
+            raise NotAValue(f"unknown service {name[:80]!r}", suggestion=did_you_mean(name, built_in))
         found.append(name if name in built_in else _own_service(name))
     return tuple(found)
 
@@ -117,7 +117,7 @@ def _own_service(name: str) -> Function:
     found = getattr(module, attribute, None)
     if not isinstance(found, Function):
         own = [known for known, one in vars(module).items() if isinstance(one, Function)]
-        raise NotAValue(did_you_mean(attribute, own) or f"{place} has no service {attribute[:80]!r}")
+        raise NotAValue(f"{place} has no service {attribute[:80]!r}", suggestion=did_you_mean(attribute, own))
     return replace(found, call=_OfModule(place, attribute))
 
 
@@ -128,14 +128,14 @@ program, "type": {"name": {"field": "type"}}}`, with the names `filter`, `transf
     make_modulator = load_plugin("Modulator")
     if not re.match(r"\s*\{\s*(\"|\}\s*$)", value):
         return make_modulator(filter=value)
-    said = parse_json(value)
+    said = respell_keywords(parse_json(value), _MODULATOR)
     if not said:
         raise NotAValue("it is empty")
     for key in said:
         if key == "parameters":
             raise NotAValue("the values have an option of their own, parameters")
         if key not in _MODULATOR:
-            raise NotAValue(did_you_mean(key, _MODULATOR) or f"unknown key {key[:80]!r} of a modulator")
+            raise NotAValue(f"unknown key {key[:80]!r} of a modulator", suggestion=did_you_mean(key, _MODULATOR))
     made = {_MODULATOR[key]: one for key, one in said.items() if one is not None}
     if "type" in made:
         made["type"] = json_to_record(made["type"])
@@ -162,16 +162,6 @@ def format_ids(value: str) -> tuple[bytes, ...]:
         if id_length(format_id) != len(format_id):
             raise NotAValue(f"not a format ID: {format_id.hex()}")
     return ids
-
-
-def boolean(value: str) -> bool:
-    """`true` or `false`"""
-    return {"true": True, "false": False}[value.lower()]
-
-
-def strictness(value: str) -> Strict:
-    """`all`, `true` or `false`"""
-    return STRICT_WORDS[value.lower()]
 
 
 def positive(value: str) -> int:
@@ -314,26 +304,12 @@ def scalars(value: str) -> dict[str, Default]:
     return parsed
 
 
-def one_of(*words: str) -> Callable[[str], str]:
-    """One of a few words, in any case."""
-    folded = {word.casefold(): word for word in words}
-
-    def parse(value: str) -> str:
-        if value.casefold() not in folded:
-            raise NotAValue(did_you_mean(value, words))
-        return folded[value.casefold()]
-
-    quoted = [f"`{word}`" for word in words]
-    parse.__doc__ = " or ".join(filter(None, (", ".join(quoted[:-1]), quoted[-1])))
-    return parse
-
-
 def machine(value: str) -> str:
     name = value.casefold()
     try:
         machine_named(name)
     except PbioError:
-        raise NotAValue(suggest_spelling(value, MACHINES)) from None
+        raise NotAValue(suggestion=suggest_spelling(value, MACHINES)) from None
     return name
 
 

@@ -108,7 +108,7 @@ def test_what_is_not_a_number_is_not_called_negative() -> None:
 
 
 def test_an_option_that_is_none_is_not_given() -> None:
-    assert options_to_strings({"mode": None, "MODE": "FAILFAST", "limit": None}) == {"MODE": "FAILFAST"}
+    assert options_to_strings({"mode": None, "MODE": "FAILFAST", "limit": None}) == {"mode": "FAILFAST"}
     with pytest.raises(PbioError, match="are one option"):
         options_to_strings({"mode": "FAILFAST", "MODE": "FAILFAST"})
     with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_OPTION.*hint.*'mode'"):

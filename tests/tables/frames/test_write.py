@@ -83,7 +83,7 @@ def test_a_late_null_is_kept_or_else_nothing_is_written(tmp_path, target):
 @pytest.mark.parametrize(
     ("frame", "options", "message"),
     [
-        (numbers(1), {"mode": "w"}, "unknown save mode"),
+        (numbers(1), {"mode": "w"}, "'mode' cannot be"),
         (numbers(1), {"channel": "c"}, "submit"),
         (numbers(1), {"partitionColumns": "n"}, "single file"),
         ([{"n": 1}], {}, "not a table"),

@@ -8,7 +8,7 @@ from typing import Any, TypeAlias
 
 import pyarrow as pa
 
-from pbio_spark.connectors.bp5.table.options import parse_bp5_options
+from pbio_spark.connectors.bp5.table.options import Bp5Options, parse_bp5_options
 from pbio_spark.connectors.bp5.table.table import Bp5Table
 from pbio_spark.tables.api import listed_paths, query_table
 from pbio_spark.tables.options.from_python import options_to_strings
@@ -31,12 +31,13 @@ def read_bp5_batches(
     Args:
         paths: BP5 folders, folders of them, globs or openPMD patterns with `%T`; or several of these.
         schema: the wanted columns with their types, as with `.schema(...)` in Spark.
-        options: of the data source "bp5", such as `rows`, `variables`, `species`, `mesh` and `predicate`.
+        options: of the data source "bp5", such as `rows`, `variables`, `species`, `mesh` and `predicate`;
+            and `storage_options`, the arguments for the file system of a URL.
 
     Raises:
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_PATH_NOT_FOUND, PBIO_NOT_BP5, PBIO_UNFILLED and the other
             planning errors at once; errors of steps when their batch is read.
     """
-    given = options_to_strings(options)
+    given = options_to_strings(options, Bp5Options)
     table = Bp5Table(locations_of(listed_paths(paths), given), parse_bp5_options(given, Scope.READ))
     return query_table(table, schema).scan().to_reader()

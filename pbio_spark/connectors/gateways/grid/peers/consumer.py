@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.keywords import suggesting
+from pbio_spark.base.keywords import check_keywords
 from pbio_spark.connectors.gateways.grid.peers.answers import Role
 from pbio_spark.connectors.gateways.grid.peers.connecting import Connection, connect, listening
 from pbio_spark.connectors.gateways.grid.peers.events import GridEvent, item_to_event, node_to_event, to_name
@@ -89,7 +89,7 @@ class GridConsumer:
         self._plans = plans
 
     @classmethod
-    @suggesting
+    @check_keywords
     async def connect(
         cls,
         address: str,
@@ -121,7 +121,7 @@ class GridConsumer:
         return BlockingConsumer(address, types, options)
 
     @classmethod
-    @suggesting
+    @check_keywords
     def listen(
         cls,
         address: str,

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Self
 
 from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.keywords import suggesting
+from pbio_spark.base.keywords import check_keywords
 from pbio_spark.connectors.gateways.grid.peers.answers import Role, none_yet
 from pbio_spark.connectors.gateways.grid.peers.connecting import Connection, connect, listening
 from pbio_spark.connectors.gateways.grid.peers.events import to_name
@@ -86,14 +86,14 @@ class GridProducer:
         self._tasks: set[asyncio.Task[Any]] = set()
         self._published = 0
 
-    @suggesting
+    @check_keywords
     def listen(
         self, address: str, *, limits: GatewayLimits | None = None, tls: ssl.SSLContext | None = None
     ) -> AbstractAsyncContextManager[str]:
         """Listen on `HOST:PORT`; port 0 takes any free port. The value of the context is the address."""
         return listening(address, _Offering(self), limits, tls)
 
-    @suggesting
+    @check_keywords
     async def connect(
         self,
         address: str,

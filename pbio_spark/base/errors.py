@@ -164,13 +164,6 @@ class PbioError(CodedError):
         record: the ordinal of the record in the file, from 0, or words that say where it is.
     """
 
-    def __new__(cls, *args: Any, **facts: Any) -> Self:
-        # The code chooses the class, as the number of an OSError does. So a copy made from a code has it too.
-        is_missing = cls is PbioError and (args[0] if args else facts.get("code")) == "PBIO_PATH_NOT_FOUND"
-        chosen: Any = PathNotFoundError if is_missing else cls
-        error: Self = super(PbioError, chosen).__new__(chosen, *args)
-        return error
-
     def __init__(
         self,
         code: str,
@@ -234,9 +227,11 @@ class PbioError(CodedError):
 
 
 class PathNotFoundError(PbioError, FileNotFoundError):
-    """A path does not exist. Every PBIO_PATH_NOT_FOUND has this class, and so has a missing path with another code.
+    """A path does not exist. The code is PBIO_PATH_NOT_FOUND, or one that says what is missing, such as PBIO_NO_SPACE.
 
-    A handler of the system's `OSError` must let it pass, since it is already the answer for the user.
+    Only the caller of a file system knows whether a missing file is an error. So the functions that open, list or
+    locate files never raise this class, which their callers would take for the system's own `FileNotFoundError`.
+    As in Python, it is not for a loop of links, or for a folder in place of a file.
     """
 
     errno = errno.ENOENT

@@ -19,7 +19,7 @@ import typer
 
 from ecode.escaping import printable_lines as printable_lines
 from ecode.tracebacks import print_frames
-from pbio_spark.base.errors import PbioError, after_record
+from pbio_spark.base.errors import PathNotFoundError, PbioError, after_record
 from pbio_spark.base.quantities import parse_duration, parse_size
 from pbio_spark.base.remedies import fit_hint
 from pbio_spark.base.text import printable as printable
@@ -128,7 +128,7 @@ def expand(paths: list[str]) -> Iterator[str]:
             raise _space_to_error(space)
         entry = find_entry(fs, plain)
         if entry is None and "#" in plain and find_entry(fs, plain.rpartition("#")[0]) is not None:
-            raise PbioError(
+            raise PathNotFoundError(
                 "PBIO_PATH_NOT_FOUND",
                 "the path does not exist",
                 file=path,
@@ -363,9 +363,11 @@ def report(error: Exception) -> None:
 
 def coded(error: OSError) -> Exception:
     """An operating system's error as a PbioError."""
+    if isinstance(error, PbioError):
+        return error
     where = str(error.filename) if error.filename is not None else ""
     if isinstance(error, FileNotFoundError):
-        return PbioError(
+        return PathNotFoundError(
             "PBIO_PATH_NOT_FOUND",
             "the path does not exist",
             file=where or None,

@@ -10,7 +10,7 @@ from typing import Annotated
 
 import typer
 
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.name_clashes import PACKAGES, find_clash
 from pbio_spark.cli.console import printable_lines
 from pbio_spark.spark.doctor import check_adapter, check_java, check_spark, check_workers
@@ -92,7 +92,7 @@ def _check_store(path: str) -> str:
             folder_entries(fs, root)
         elif is_local(fs):  # in a bucket, a folder appears with its first file
             hint = "create the folder, or name the one above it"
-            raise PbioError("PBIO_PATH_NOT_FOUND", "the path does not exist", file=path, hint=hint)
+            raise PathNotFoundError("PBIO_PATH_NOT_FOUND", "the path does not exist", file=path, hint=hint)
         probe = f"{root}/.pbio-doctor-{uuid.uuid4().hex}"
         open_to_write(fs, probe).close()
         try:

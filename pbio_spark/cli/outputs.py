@@ -2,7 +2,7 @@
 
 import os
 
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.storage.locations import is_local, locate
 
 
@@ -21,5 +21,7 @@ def local_output(output: str) -> str:
         )
     folder = os.path.dirname(target)
     if folder and not os.path.isdir(folder):
-        raise PbioError("PBIO_PATH_NOT_FOUND", "the output's folder does not exist", file=folder, hint="make it first")
+        raise PathNotFoundError(
+            "PBIO_PATH_NOT_FOUND", "the output's folder does not exist", file=folder, hint="make it first"
+        )
     return target

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 
 import typer
 
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError
 from pbio_spark.cli.console import printable, progress_bar
 from pbio_spark.cli.formats import Name
 from pbio_spark.cli.query import TableFlags, flags_to_options, with_query
@@ -71,6 +71,6 @@ def report(
             file.write(text.encode())
     except FileNotFoundError:
         reason = "the folder of the page does not exist"
-        raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=output, hint="make it first") from None
+        raise PathNotFoundError("PBIO_PATH_NOT_FOUND", reason, file=output, hint="make it first") from None
     versions, records = sum(map(len, survey.families)), survey.inventory.records.total()
     print(f"{printable(output)}: {counted(versions, 'version')}, {counted(records, 'record')}")

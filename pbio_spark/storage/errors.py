@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from traceback import walk_tb
 from typing import TYPE_CHECKING, NoReturn, TypeVar
 
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.locations import full_path
 from pbio_spark.storage.secrets import hidden, scrub
@@ -154,7 +154,9 @@ def into_what_is_there(path: str) -> Iterator[None]:
         yield
     except FileNotFoundError as error:
         hint = "make the folder or the bucket first, or check its name"
-        raise PbioError("PBIO_PATH_NOT_FOUND", f"cannot write there: {_said(error)}", file=path, hint=hint) from None
+        raise PathNotFoundError(
+            "PBIO_PATH_NOT_FOUND", f"cannot write there: {_said(error)}", file=path, hint=hint
+        ) from None
 
 
 def uncertain(path: str, error: BaseException) -> PbioError:

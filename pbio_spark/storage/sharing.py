@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.storage.errors import translated
 
 _SHARE = "mount the folder under the same path on the driver and all executors, or use a bucket"
@@ -22,7 +22,7 @@ def check_shared(paths: Iterable[str]) -> None:
                 os.stat(path)
         except FileNotFoundError:
             reason = "the driver does not see a file that a task wrote, so nothing was committed"
-            raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint=_SHARE) from None
+            raise PathNotFoundError("PBIO_PATH_NOT_FOUND", reason, file=path, hint=_SHARE) from None
 
 
 def suggest_sharing(error: PbioError) -> None:

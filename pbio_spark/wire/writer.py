@@ -10,7 +10,7 @@ from itertools import pairwise
 from types import TracebackType
 from typing import TYPE_CHECKING, BinaryIO, Self, cast
 
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.formats import Format
 from pbio_spark.storage.codecs import CODECS, Codec, codec_of_frame, codec_of_name
 from pbio_spark.storage.compressed import FRAME, Compressing, FrameIndex, decompressed
@@ -36,7 +36,9 @@ def _check_local(file: str | os.PathLike[str], *, append: bool) -> None:
         hint = "pass fsspec.open(...).open(), or use pbio_spark.open_writer"
         raise PbioError("PBIO_BAD_PATH", "the path is not on the local disk", file=os.fsdecode(file), hint=hint)
     if append and not os.path.exists(path) and os.path.isdir(os.path.dirname(path)):
-        raise PbioError("PBIO_PATH_NOT_FOUND", "the file does not exist", file=path, hint="append=False creates it")
+        raise PathNotFoundError(
+            "PBIO_PATH_NOT_FOUND", "the file does not exist", file=path, hint="append=False creates it"
+        )
 
 
 def open_items(
@@ -66,7 +68,7 @@ def _open_output(fs: AbstractFileSystem, path: str, *, append: bool, is_hidden: 
             return open_to_write(fs, path)
     except FileNotFoundError:
         reason, hint = "the folder of the file does not exist", "make it first"
-        raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=where, hint=hint) from None
+        raise PathNotFoundError("PBIO_PATH_NOT_FOUND", reason, file=where, hint=hint) from None
 
 
 def codec_to_write(compression: str | None, path: str = "", *, indexed: bool) -> Codec | None:

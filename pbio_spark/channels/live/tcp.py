@@ -14,7 +14,7 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.keywords import check_init_keywords
 from pbio_spark.storage.errors import translated
 
@@ -61,9 +61,11 @@ class LiveTcp:
 
         folder, name = os.path.split(os.path.abspath(path))
         secret = f"{os.fspath(path)}.key_secret"
-        if os.path.lexists(secret) or not os.path.isdir(folder):
-            reason = "the key already exists" if os.path.lexists(secret) else "its folder does not exist"
-            raise PbioError("PBIO_BAD_OPTION", reason, file=secret, hint="choose another path")
+        hint = "choose another path"
+        if os.path.lexists(secret):
+            raise PbioError("PBIO_BAD_OPTION", "the key already exists", file=secret, hint=hint)
+        if not os.path.isdir(folder):
+            raise PathNotFoundError("PBIO_BAD_OPTION", "its folder does not exist", file=secret, hint=hint)
         with translated(secret):
             os.close(os.open(secret, os.O_CREAT | os.O_EXCL, 0o600))
             create_certificates(folder, name)
@@ -77,7 +79,10 @@ class LiveTcp:
             public, secret = load_certificate(self.key)
             others = {} if self.trusted is None else load_certificates(self.trusted)
         except (OSError, ValueError, TypeError) as error:
-            raise PbioError("PBIO_BAD_OPTION", f"cannot read the keys: {error}", hint=_MAKE) from None
+            paths = [path for path in (self.key, self.trusted) if path is not None]
+            is_missing = isinstance(error, OSError) and not all(map(os.path.exists, paths))
+            kind = PathNotFoundError if is_missing else PbioError
+            raise kind("PBIO_BAD_OPTION", f"cannot read the keys: {error}", hint=_MAKE) from None
         if secret is None or len(secret) != 40 or len(public) != 40:
             raise PbioError("PBIO_BAD_OPTION", "the file has no secret key", file=os.fspath(self.key), hint=_MAKE)
         return Keys(public, secret, frozenset({public, *others}))

@@ -13,7 +13,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, suppre
 from tempfile import SpooledTemporaryFile
 from typing import Any, BinaryIO, TypeAlias, TypeVar, cast
 
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.keywords import check_storage_options
 from pbio_spark.channels.layout import FOLDERS, LOG, gone_path, is_own, is_temporary, new_temporary_path
 from pbio_spark.storage.atomic import CREATING_STORES, create_file, may_create, replace_file, sync_folder
@@ -105,7 +105,9 @@ class Folder(Reconnecting):
                         sync_folder(self._path)
             except FileNotFoundError:
                 hint = "make the folder or the bucket first, or check its name"
-                raise PbioError("PBIO_PATH_NOT_FOUND", "folder not found", file=self.path(name), hint=hint) from None
+                raise PathNotFoundError(
+                    "PBIO_PATH_NOT_FOUND", "folder not found", file=self.path(name), hint=hint
+                ) from None
 
     def read(self, name: str, most: int | None = None) -> bytes | None:
         """The bytes of a file, at most `most` + 1; None if it does not exist."""
@@ -258,7 +260,7 @@ class Folder(Reconnecting):
         raise self._gone()
 
     def _gone(self) -> PbioError:
-        return PbioError(
+        return PathNotFoundError(
             "PBIO_NO_SPACE",
             "the space is gone",
             file=self.root,

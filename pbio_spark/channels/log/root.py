@@ -7,7 +7,7 @@ import time
 import uuid
 
 from pbio_spark.base import stored_formats
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.channels.commits.checked import parse, typed
 from pbio_spark.channels.layout import FOLDERS, SPACE
 from pbio_spark.channels.log.files import Folder
@@ -48,7 +48,9 @@ def make_root(folder: Folder) -> str | None:
         if error.code != "PBIO_NO_SPACE":
             raise
         hint = "make the bucket first, or check its name"
-        raise PbioError("PBIO_PATH_NOT_FOUND", "the bucket does not exist", file=folder.root, hint=hint) from None
+        raise PathNotFoundError(
+            "PBIO_PATH_NOT_FOUND", "the bucket does not exist", file=folder.root, hint=hint
+        ) from None
     return space if is_made or folder.read(SPACE) == made else None
 
 
@@ -95,10 +97,9 @@ def no_space_to_error(folder: Folder) -> PbioError:
     elif folder.is_file:
         reason, hint = "the path is a file, and a channel space is a folder", "`pbio cat` and `read` take files"
     elif not folder.is_there:
-        reason, hint = (
-            f"folder not found{from_where(folder.root)}",
-            "check the path; `pbio space init` makes a new space",
-        )
+        reason = f"folder not found{from_where(folder.root)}"
+        hint = "check the path; `pbio space init` makes a new space"
+        return PathNotFoundError("PBIO_NO_SPACE", reason, file=folder.root, hint=hint)
     elif _others(folder):
         reason = "the folder holds other files and is not a channel space"
         hint = "check the path; `pbio space init` makes a new space, in an empty folder"

@@ -16,7 +16,7 @@ from typing import Any, TypeVar, get_args, get_type_hints
 import msgspec
 
 from ecode.suggest import suggest_names
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.connectors.gateways.access import OPEN, Access
 from pbio_spark.connectors.gateways.evpath.settings import Stone, ThinSettings
 from pbio_spark.connectors.gateways.grid import GridSettings
@@ -54,7 +54,8 @@ class Tls:
                 made.verify_mode = ssl.CERT_REQUIRED
         except (OSError, ValueError) as error:  # an SSLError is an OSError
             named = f"{self.certificate}, {self.key}" + (f", {self.clients}" if self.clients else "")
-            raise PbioError(
+            kind = PathNotFoundError if isinstance(error, FileNotFoundError) else PbioError
+            raise kind(
                 "PBIO_BAD_OPTION",
                 f"[tls] of the gateway's configuration: {error} ({named})",
                 hint="certificate, key and clients must be PEM files, and the key must belong to the certificate",
@@ -83,7 +84,7 @@ def read_config(path: str) -> Config:
         with translated(path), open(path, "rb") as file:
             text = saved_text(file, path)
     except FileNotFoundError:
-        raise PbioError(
+        raise PathNotFoundError(
             "PBIO_PATH_NOT_FOUND",
             "the gateway's configuration does not exist",
             file=path,

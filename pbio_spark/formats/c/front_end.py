@@ -7,7 +7,7 @@ import os
 import re
 
 from ecode.suggest import did_you_mean
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.formats.c.header import CHeader
 from pbio_spark.formats.c_parser.declarations import CSource, Declarations, Declared
 from pbio_spark.formats.machine import compiler_flags
@@ -24,7 +24,9 @@ def header_to_source(header: CHeader, *flags: str) -> CSource:
     for folder in folders:
         if not os.path.isdir(folder):
             hint = "name folders on the local disk of the driver"
-            raise PbioError("PBIO_PATH_NOT_FOUND", "the folder of headers does not exist", file=folder, hint=hint)
+            raise PathNotFoundError(
+                "PBIO_PATH_NOT_FOUND", "the folder of headers does not exist", file=folder, hint=hint
+            )
     macros = map(_macro_to_flag, header.defines)
     return CSource(header.text, header.name, header.path, compiler_flags(header.machine), folders, (*macros, *flags))
 

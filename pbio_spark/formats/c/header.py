@@ -9,7 +9,7 @@ from typing import Any, Literal, TypedDict
 
 from ecode.suggest import suggest_names
 from pbio_spark.base.doubts import Doubt
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.keywords import respell_keywords
 from pbio_spark.base.option_values import (
     one_of,
@@ -131,7 +131,7 @@ def said_header(said: str | os.PathLike[str]) -> CHeader:
             data = source.read(LARGEST_HEADER + 1)
     except FileNotFoundError:
         hint = "give the path of a header, or its text"
-        raise PbioError("PBIO_PATH_NOT_FOUND", "the header does not exist", file=path, hint=hint) from None
+        raise PathNotFoundError("PBIO_PATH_NOT_FOUND", "the header does not exist", file=path, hint=hint) from None
     if len(data) > LARGEST_HEADER or b"\0" in data:
         raise PbioError("PBIO_BAD_HEADER", "the file is not a C header", file=path, hint="name a text file in UTF-8")
     try:

@@ -16,7 +16,7 @@ from typing import Any, BinaryIO
 
 import msgspec
 
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.tables.file_stream.digest import DIGITS, HEAD_DIGITS, Mark, read_marks
 from pbio_spark.tables.file_stream.folders import Folders
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress, parsing
@@ -82,7 +82,9 @@ def migrate(offset: Mapping[str, Any], before: Mapping[str, Any], folders: Folde
     stats = folders.look(progress)
     for path in folders.absent:  # all its files would count as new when it returns
         reason = "the folder is needed to migrate the checkpoint of release 0.1.0"
-        raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint="put it back, or an empty one if it is gone")
+        raise PathNotFoundError(
+            "PBIO_PATH_NOT_FOUND", reason, file=path, hint="put it back, or an empty one if it is gone"
+        )
     try:
         for file, stat, source in _find(entries, stats):
             files[file.key] = _digested(file, stat, source, formats)

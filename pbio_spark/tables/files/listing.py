@@ -17,7 +17,7 @@ from itertools import chain
 from typing import TYPE_CHECKING, Protocol
 
 from ecode.suggest import did_you_mean
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.plugins import load_plugin
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import FrameIndex
@@ -106,7 +106,7 @@ class ListingOptions(Protocol):
 def vanished_to_error(path: str) -> PbioError:
     """The error for a listed file that is no longer there."""
     hint = "read again; write to folders other than those being read"
-    return PbioError("PBIO_PATH_NOT_FOUND", "the file has vanished since it was listed", file=path, hint=hint)
+    return PathNotFoundError("PBIO_PATH_NOT_FOUND", "the file has vanished since it was listed", file=path, hint=hint)
 
 
 def list_files(
@@ -251,7 +251,7 @@ class _Lister:
             hint = self._near() or "check the spelling of the path, and whether this machine can reach it"
             if "%" in self.path and find_entry(self.fs, unescape_name(self.path)) is not None:
                 hint = f"a % is literal in a path; {unescape_name(self.path)} exists"
-            raise PbioError(
+            raise PathNotFoundError(
                 "PBIO_PATH_NOT_FOUND", f"file or folder not found{from_where(self.given)}", file=self.given, hint=hint
             )
         try:
@@ -266,7 +266,7 @@ class _Lister:
             hint = "check the spelling of the glob; * does not match names that begin with _ or ."
             if "**" in self.path:
                 hint = "** means * in Spark's globs; name the folder before it, and give recursiveFileLookup=true"
-            raise PbioError(
+            raise PathNotFoundError(
                 "PBIO_PATH_NOT_FOUND",
                 "nothing matches this path",
                 file=self.given,

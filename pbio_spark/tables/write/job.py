@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pyarrow as pa
 
-from pbio_spark.base.errors import PbioError, path_to_text
+from pbio_spark.base.errors import PathNotFoundError, PbioError, path_to_text
 from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.pushdown.predicates import TRUE, Predicate, required
 from pbio_spark.engine.reading.ranges import defer_ranges_kernel
@@ -198,7 +198,7 @@ class WriteJob:
         self._is_new = place is None
         if place is None and is_local(fs) and os.path.islink(root):
             hint = "remove the link, or make the folder that it leads to"
-            raise PbioError("PBIO_PATH_NOT_FOUND", "the path is a broken link", file=path, hint=hint)
+            raise PathNotFoundError("PBIO_PATH_NOT_FOUND", "the path is a broken link", file=path, hint=hint)
         if place is not None and place.kind != "folder" and (place.version.size or bucket_of(fs) is None):
             reason = "the path is a file, but must be a folder"
             raise PbioError("PBIO_PATH_NOT_FOUND", reason, file=path, hint="choose another path, or remove the file")

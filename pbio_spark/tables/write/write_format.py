@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 
 from ecode.types import Record
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.engine.reading.version_names import is_end
 from pbio_spark.formats import Format
 from pbio_spark.formats.chosen import chosen_format, split_choice
@@ -82,7 +82,7 @@ def _find(options: Options, said: str, target: str | None) -> tuple[Format, tupl
     if not is_there(path):
         reason = f"option 'writeFormat' does not name a file: {said!r}"
         hint = 'give NAME@N, latest, FILE, FILE#NAME, the ID of a format, or JSON {"name": {"field": "type"}}'
-        raise PbioError("PBIO_PATH_NOT_FOUND", reason, hint=hint)
+        raise PathNotFoundError("PBIO_PATH_NOT_FOUND", reason, hint=hint)
     file_indexes = index_files(list_files((path,), Options()), Options(), all_formats=True)
     known, with_records = indexes_to_formats(file_indexes), {form.id for form in formats_with_records(file_indexes)}
     return chosen_format(known, with_records, which, path), known

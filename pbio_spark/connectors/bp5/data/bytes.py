@@ -9,7 +9,7 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.connectors.bp5.data.places import Places, subfile_name
 from pbio_spark.connectors.bp5.errors import bad
 from pbio_spark.connectors.bp5.folder import Bytes, DatasetFolder
@@ -60,7 +60,7 @@ def read_each(
         name = subfile_name(number)
         size = folder.size(name)
         if size is None:
-            error = PbioError(
+            error = PathNotFoundError(
                 "PBIO_PATH_NOT_FOUND",
                 f"{name} is missing",
                 file=folder.file(name),

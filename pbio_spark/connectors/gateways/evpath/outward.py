@@ -115,7 +115,7 @@ class ThinSender:
             except StoppedError:
                 return self.sent
             except (PbioError, OSError) as error:
-                is_passing = isinstance(error, OSError) or error.code in _PASSING
+                is_passing = not isinstance(error, PbioError) or error.code in _PASSING
                 if not follow or is_first or not is_passing:
                     raise
                 if self.sent > before:

@@ -76,6 +76,8 @@ class Arrivals:
         for _ in range(_LAST_LOOKS):
             try:
                 await self.acknowledge(0.0)
+            except PbioError:
+                raise
             except OSError:  # the connection has ended: what has not arrived is sent again later
                 return
             if not self._marks:

@@ -124,7 +124,7 @@ class Answers:
             if not isinstance(error, OSError | PbioError):
                 log.error("grid: %s: a defect; the connection ends", self._session.link.address, exc_info=error)
                 error = PbioError("PBIO_DISCONNECTED", f"this side has a defect: {error!r}", hint=LOGGED)
-            elif isinstance(error, OSError):
+            elif not isinstance(error, PbioError):
                 error = PbioError("PBIO_DISCONNECTED", f"the connection broke: {error}")
             self._session.fail(error)
 

@@ -98,6 +98,8 @@ class Session:
         except TimeoutError:
             reason = f"the peer did not answer a {make.__name__} in {self._reply_time:g} s"
             raise PbioError("PBIO_NO_REPLY", reason, file=self.link.address, hint=self._doubt) from None
+        except PbioError:
+            raise
         except OSError as error:
             raise self._lost(str(error)) from None
         finally:
@@ -199,7 +201,7 @@ class Session:
             if self._failure is not None:
                 raise self._failure
         except OSError as raised:
-            error = self._failure or raised
+            error = raised if isinstance(raised, PbioError) else self._failure or raised
             raise error from None
         except BaseException as raised:
             error = raised

@@ -25,7 +25,6 @@ from morph.errors import MorphError
 from morph.graphs import list_components
 from morph.grouping.finder import VersionFinder
 from morph.grouping.results import join_results
-from morph.meanings.frozen import seems_same
 from morph.meanings.table import MeaningTable
 from morph.transforms import ComposedTransform, Key, Route, Transform, TransformGraph, find_priors, list_hops
 from morph.versions import Version
@@ -191,7 +190,7 @@ class History:
             routes, group = self.find_routes(version.key), list[Version]()
             earlier = (equal for equal in reversed(self._equals[version]) if equal in groups and equal in routes)
             with suppress(MorphError):  # a route that needs the program reports it
-                group = next((groups[equal] for equal in earlier if seems_same(self.graph, routes[equal])), group)
+                group = next((groups[equal] for equal in earlier if self.meanings.seems_same(routes[equal])), group)
             groups.setdefault(version, group).append(version)
         return groups
 

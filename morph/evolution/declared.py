@@ -20,8 +20,7 @@ from morph.evolution.changes import OF_MEANING, ChangeKind, FieldChange, field_c
 from morph.evolution.formulas import line_to_formula, program_to_formulas
 from morph.evolution.moves import find_successors, with_moves
 from morph.evolution.renames import known_renames
-from morph.meanings.frozen import GuessedLink, guess_links
-from morph.meanings.table import MeaningTable
+from morph.meanings.table import GuessedLink, MeaningTable
 from morph.meanings.trials import TrialResult
 from morph.transforms import Transform, TransformGraph
 from morph.units import Path, record_to_fields, record_to_leaves
@@ -36,8 +35,9 @@ def declared_changes(graph: TransformGraph, transform: Transform) -> tuple[Field
     Raises what `TransformGraph.effects` raises.
     """
     old, new = graph.known(transform.target), graph.known(transform.source)
-    links, effects = guess_links(graph, transform).links, graph.effects((transform,))
     table = MeaningTable(graph, {})
+    links = table.find_seeming_links(transform)
+    effects = graph.effects((transform,))
     origins = {link.path: origin for origin, link in links.items()}
     changes = field_changes(old, new, known_renames(graph, transform.target, transform.source))
     changes = tuple(with_moves(changes, origins, old, new))

@@ -2,7 +2,7 @@
 
 `evolve` writes the guess into formats, and `morph.grouping` finds versions by it. Any change of its answers would
 therefore change stored IDs or numbers. It sees programs as they are stored, and takes doubt for "the same", so no value
-passes on its word alone. `table` asks it which claims to try, and doubts ask it whether they are new.
+passes on its word alone. `table` asks it which claims to try, and all other code asks `table`.
 
 1. Each step is reduced to its *links*: for a field before it, the field that seems to have its values afterwards.
 2. The field is followed from link to link. If it arrives under its name, and the scalings nearly cancel, it is the

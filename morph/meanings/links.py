@@ -34,7 +34,8 @@ from morph.effects import (
     program_to_value_effects,
 )
 from morph.linear import Operations, constant_to_fraction, narrowest, to_coefficients
-from morph.meanings.frozen import find_origin, is_given_up
+from morph.meanings.frozen import find_origin
+from morph.meanings.frozen import is_given_up as is_given_up
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import SAME, Scale, units_to_scale
 from morph.shortform.numbers import count_decimals, notes_to_scale

@@ -20,6 +20,9 @@ note INTERRUPTED
 
 Fields with different roots may still be one, as after `x * x` and `sqrt(x)`. Where release 1.5.0 took them for one
 (`frozen`), that claim is tried on values (`trials`). The table adds no claim of its own.
+
+The methods that begin with `seems` give such a claim untried. They keep the choices of that release, and the levels of
+its doubts; no value may pass on their word alone.
 """
 
 from __future__ import annotations
@@ -32,7 +35,9 @@ from typing import NamedTuple
 
 from morph.effects import Copy, program_to_value_effects
 from morph.errors import MorphError
-from morph.meanings.frozen import Equivalence, guess_equivalence, guess_links, seems_to_arrive
+from morph.meanings.frozen import Equivalence as Equivalence
+from morph.meanings.frozen import GuessedLink as GuessedLink
+from morph.meanings.frozen import guess_equivalence, guess_equivalences, guess_links, seems_same, seems_to_arrive
 from morph.meanings.links import MAX_ROUNDING, FieldLink, link_step
 from morph.meanings.trials import TrialResult, try_route
 from morph.shortform.factors import SAME, Scale
@@ -163,6 +168,30 @@ class MeaningTable:
         is_kept = link.find_conversion() is not None if link.units else link.scale == SAME
         return TrialResult.HOLDS if is_kept else TrialResult.FAILS
 
+    def list_changed(self, step: Transform) -> list[Path]:
+        """List the fields on both sides of a step of which it changes more than the storage or the unit."""
+        guess = guess_links(self.graph, step)
+        shared = (path for path in guess.after if path in guess.before)
+        return [
+            path for path in shared if guess.changes(path) or self.check_step(step, path, path) > TrialResult.REPLACES
+        ]
+
+    def find_seeming_links(self, step: Transform) -> Mapping[Path, GuessedLink]:
+        """Return the links that the code of a step suggests, proven or not, to describe the step to people."""
+        return guess_links(self.graph, step).links
+
+    def seems_same(self, route: Route) -> bool:
+        """Whether no step of a route plainly gives a name another meaning."""
+        return seems_same(self.graph, route)
+
+    def seems_idle(self, route: Route) -> bool:
+        """Whether a route seems neither to redefine nor to rebuild any field that both its ends have."""
+        return guess_equivalences(self.graph, route) <= {Equivalence.SAME, Equivalence.INTERRUPTED}
+
+    def seems_to_arrive(self, route: Route, origin: Path, path: Path) -> bool:
+        """Whether a route seems only to rename or retype the field `origin` to the field `path`."""
+        return seems_to_arrive(self.graph, route, origin, path)
+
     def _locate(self, key: Key) -> Hashable:
         """An intermediate schema belongs to no version."""
         return self._versions.get(key, key)
@@ -263,7 +292,7 @@ class RouteMeanings:
     def _arrives(self, origin: Path, path: Path) -> bool:
         if self._share_root(origin, path):
             return self._share_scale(origin, path)
-        if not seems_to_arrive(self.table.graph, self.route, origin, path):
+        if not self.table.seems_to_arrive(self.route, origin, path):
             return False
         return (self._try(origin, path) or self._check_steps(origin)) <= TrialResult.REPLACES
 

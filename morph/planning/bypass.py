@@ -18,8 +18,7 @@ from ecode.types import Basic, Field, Kind
 from morph.comparison.convertible import shape
 from morph.effects import Copy, effect_at, list_changed, program_to_value_effects
 from morph.linear import holds, is_exact
-from morph.meanings.frozen import is_given_up
-from morph.meanings.links import FieldLink, link_inverse
+from morph.meanings.links import FieldLink, is_given_up, link_inverse
 from morph.meanings.table import RouteMeanings
 from morph.shortform.factors import SAME
 from morph.transforms import Transform

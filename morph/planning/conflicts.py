@@ -13,7 +13,6 @@ from typing import NamedTuple
 from morph.effects import Computed, Linear, effect_to_assignment
 from morph.errors import MorphError, Problem
 from morph.history import History
-from morph.meanings.frozen import seems_same
 from morph.transforms import Key, Route, Transform, TransformGraph
 from morph.units import Path, record_to_leaves
 
@@ -45,7 +44,7 @@ def find_circle_conflicts(history: History, key: Key) -> Iterator[CircleConflict
     """Report the routes that lead from a format back to its own type, and redefine a field on the way."""
     for circle in history.find_circles(key):
         with suppress(MorphError):  # a route that needs the program reports it
-            if not seems_same(history.graph, circle):
+            if not history.meanings.seems_same(circle):
                 yield CircleConflict("MORPH_TRANSFORMS_DISAGREE", CIRCLE, key)
 
 

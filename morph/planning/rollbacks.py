@@ -14,7 +14,7 @@ from collections.abc import Callable
 
 from morph.effects import effect_at
 from morph.history import History
-from morph.meanings.frozen import Equivalence, guess_equivalences
+from morph.meanings.table import Equivalence
 from morph.meanings.trials import TrialResult
 from morph.planning.conflicts import find_carrier
 from morph.transforms import WAYPOINT, Key, Route, Transform
@@ -45,7 +45,7 @@ def _is_idle_loop(history: History, steps: Route, check: Callable[[Transform], o
         return False
     for step in steps:
         check(step)
-    return guess_equivalences(history.graph, steps) <= {Equivalence.SAME, Equivalence.INTERRUPTED}
+    return history.meanings.seems_idle(steps)
 
 
 def judge_jumps(history: History, start: Key, shortcut: Route, end: Key, column: Path) -> TrialResult:

@@ -21,9 +21,8 @@ from morph.comparison.convertible import field_to_look, shape
 from morph.effects import Computed, Copy, Effect, Linear, Unwritten, effect_at, effect_to_assignment, find_exact_source
 from morph.grafts import Donor, graft
 from morph.linear import Operation, holds, may_overflow_float32
-from morph.meanings.frozen import Equivalence
 from morph.meanings.links import is_dropped
-from morph.meanings.table import RouteMeanings
+from morph.meanings.table import Equivalence, RouteMeanings
 from morph.meanings.trials import TrialResult
 from morph.planning.bypass import has_cast, has_own_upgrade, is_narrower, steps_deliver_all
 from morph.planning.columns import field_to_kind, fold, record_to_folded

@@ -21,7 +21,6 @@ from ecode.types import FLOAT32, FLOAT64, Record
 from morph.comparison.convertible import shape
 from morph.effects import unwritten_paths
 from morph.field_map import fills_by_name
-from morph.meanings.frozen import Equivalence, guess_equivalence
 from morph.planning.binding import BoundColumns
 from morph.planning.format_plan import FormatPlan, RouteEnd
 from morph.planning.partial_types import without_fields
@@ -172,7 +171,7 @@ class TypeMatcher:
         """Whether release 1.5.0 passed a field by name. Its step then keeps no forgotten field from passing."""
         composed = self._to_nearest
         fits = _fills_exactly(self.route_finder.direct.record, composed.record, path)
-        return fits and guess_equivalence(self.scorer.graph, composed.route, path) is Equivalence.SAME
+        return fits and self.route_finder.meanings.seems_to_arrive(composed.route, path, path)
 
     # Stage 3
 

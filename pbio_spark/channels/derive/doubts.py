@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from morph.meanings.frozen import seems_to_arrive
 from morph.meanings.table import Certainty
 from morph.units import Path, record_to_leaves
 from pbio_spark.base.doubts import Doubt
@@ -151,7 +150,7 @@ def _list_converted(seen: ChannelInfo, earlier: str, store: FormatStore, certain
         if not route:
             return path in fields
         if certainty is Certainty.ESTABLISHED:
-            return any(seems_to_arrive(history.graph, route, origin, path) for origin in fields)
+            return any(history.meanings.seems_to_arrive(route, origin, path) for origin in fields)
         return history.meanings.along(route).find_original(path, fields) is not None
 
     return [field for field in lost if not is_renamed(tuple(field.split(".")))]

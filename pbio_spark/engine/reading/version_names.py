@@ -12,7 +12,6 @@ from ecode.escaping import valid_text
 from ecode.suggest import did_you_mean
 from morph import Key
 from morph.history import History
-from morph.meanings.frozen import seems_same
 from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.twins import count_nullable
@@ -86,7 +85,7 @@ def _order_by_extension(ends: list[Version], history: History, *, is_latest: boo
     def is_inside(end: Version) -> bool:
         """Whether an unlinked type belongs to a version before the end of the steps."""
         routes = history.find_routes(linked[0].stem.key)
-        if reaches(end, linked[0].stem) and seems_same(history.graph, routes.get(joined[end], ())):
+        if reaches(end, linked[0].stem) and history.meanings.seems_same(routes.get(joined[end], ())):
             return False
         return any(reaches(end, version) or reaches(version, end) for version in routes)
 

@@ -20,8 +20,7 @@ from ecode.types import Record
 from morph import MorphError, compile_transform
 from morph.effects import Computed, programs_to_effects
 from morph.history import History
-from morph.meanings.frozen import Equivalence, seems_same
-from morph.meanings.table import Certainty
+from morph.meanings.table import Certainty, Equivalence
 from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.transforms import Route, record_to_meaning
@@ -203,7 +202,7 @@ class KnownVersions:
         if is_implied and not carries_implied_step(form):
             return None
         route = self.history.find_routes(form.id.hex()).get(self.locate(parent), ())
-        return parent if seems_same(self.history.graph, route) else None
+        return parent if self.history.meanings.seems_same(route) else None
 
     def _is_told_by(self, record: Record, version: Version | None) -> bool:
         """Whether a bare type means a version, in whichever order readers meet the files."""

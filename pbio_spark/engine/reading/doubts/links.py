@@ -12,9 +12,6 @@ from contextlib import suppress
 
 from morph.effects import effect_at
 from morph.errors import MorphError
-from morph.meanings.frozen import guess_links
-from morph.meanings.table import MeaningTable
-from morph.meanings.trials import TrialResult
 from morph.planning.flaws import FlawedStepError
 from morph.planning.routes import ComposedRoute, RouteFinder
 from morph.transforms import Route, Transform, is_in_link
@@ -42,7 +39,7 @@ def _find_skipped(query: ReadQuery, taken: ComposedRoute, other: Route, columns:
     for place, step in enumerate(other):
         if is_in_link(step) or step in taken.route:
             continue
-        changed = _list_changed(query.planner.history.meanings, step)
+        changed = query.planner.history.meanings.list_changed(step)
         if column := find_reached(graph, changed, other[place + 1 :], filled) or _find_reused(query, step, filled):
             source = next(filter(is_in_link, taken.route)).source
             labels = query.label(source), query.label(taken.route[-1].target)
@@ -52,13 +49,6 @@ def _find_skipped(query: ReadQuery, taken: ComposedRoute, other: Route, columns:
             )
             hint = f"add an entry between {labels[0]} and its neighbour, with the ID {source} as its `from` or `to`"
             yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels)
-
-
-def _list_changed(table: MeaningTable, step: Transform) -> list[Path]:
-    """The fields that are on both sides of a step, and of which it changes more than the storage or the unit."""
-    guess = guess_links(table.graph, step)
-    shared = (path for path in guess.after if path in guess.before)
-    return [path for path in shared if guess.changes(path) or table.check_step(step, path, path) > TrialResult.REPLACES]
 
 
 def _find_reused(query: ReadQuery, step: Transform, columns: Sequence[Path]) -> str | None:

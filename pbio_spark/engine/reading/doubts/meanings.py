@@ -19,8 +19,7 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
-from morph.meanings.frozen import Equivalence
-from morph.meanings.table import Certainty
+from morph.meanings.table import Certainty, Equivalence
 from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ, units_match
 from morph.versions import Version

@@ -12,7 +12,6 @@ from dataclasses import dataclass, replace
 from ecode.caching import cached_property
 from morph.errors import MorphError
 from morph.history import History
-from morph.meanings.frozen import seems_same
 from morph.transforms import Route
 from morph.units import record_to_leaves
 from morph.versions import Version
@@ -218,5 +217,5 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
 def _is_established(history: History, route: Route) -> bool:
     """Whether release 1.5.0 had a doubt about the meanings along a route."""
     with suppress(MorphError):
-        return not seems_same(history.graph, route)
+        return not history.meanings.seems_same(route)
     return True

@@ -42,7 +42,7 @@ from pbio_spark.base.name_clashes import refuse_foreign_packages
 refuse_foreign_packages()
 
 from ecode.exports import lazy_exports  # noqa: E402
-from pbio_spark.base.text import escape_logs  # noqa: E402
+from pbio_spark.base.text import prepare_logs  # noqa: E402
 
 __version__ = "1.7.0.dev0"
 
@@ -135,7 +135,7 @@ if TYPE_CHECKING:
     from pbio_spark.wire.encode import encode as encode
     from pbio_spark.wire.writer import FileWriter as FileWriter
 else:
-    escape_logs()
+    prepare_logs()
     sys.meta_path.insert(0, MovedModules())
     __all__, _exported, __dir__ = lazy_exports(__name__)
     _SPARK = ("spark_session", "register", "from_pbio", "to_pbio", "schema_of_pbio", "format_id_of")

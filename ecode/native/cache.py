@@ -94,6 +94,7 @@ def _warn(why: str) -> None:
             "compiled kernels cannot be kept, so each process compiles them again: %s; set ECODE_CACHE_DIR to a folder "
             "that this user alone can write, or to nothing to do without",
             why,
+            extra={"code": None},
         )
 
 

@@ -111,7 +111,13 @@ def report_doubt(
         reported.add(doubt)
     where = f"{place}: " if place else ""
     outcome = f". {doubt.outcome}" if doubt.outcome else ""
-    log.log(doubt.level, "[%s] %s", doubt.code, printable(f"{where}{doubt.reason}{outcome}; {doubt.hint}"))
+    log.log(
+        doubt.level,
+        "[%s] %s",
+        doubt.code,
+        printable(f"{where}{doubt.reason}{outcome}; {doubt.hint}"),
+        extra={"code": doubt.code},
+    )
 
 
 @contextmanager

@@ -14,10 +14,18 @@ LOGGERS = (
 LONGEST = 700
 
 
-def escape_logs() -> None:
-    """Make the strings of this package's loggers printable and short, whatever handlers a program has."""
+def prepare_logs() -> None:
+    """Give each record of this package's loggers a `code`, and short printable strings, whatever its handlers."""
     for name in LOGGERS:
+        logging.getLogger(name).addFilter(_add_code)
         logging.getLogger(name).addFilter(_escape_arguments)
+
+
+def _add_code(record: logging.LogRecord) -> bool:
+    """Unless `extra` gives the code, it is that of the error which the message quotes, or else None."""
+    codes = (getattr(argument, "code", None) for argument in record.args or ())
+    vars(record).setdefault("code", next((code for code in codes if isinstance(code, str)), None))
+    return True
 
 
 def _escape_arguments(record: logging.LogRecord) -> bool:

@@ -46,6 +46,7 @@ def check_table_files(files: Iterable[str]) -> None:
                     "%s is an Iceberg table, whose Parquet files may hold deleted or replaced rows; for the table's "
                     "rows, read it with Spark, and write it with format('pbio')",
                     full_path(fs, folder),
+                    extra={"code": "PBIO_DELETED_ROWS"},
                 )
 
 
@@ -91,4 +92,4 @@ def _check_delta(fs: AbstractFileSystem, root: str, log_names: Sequence[str], pa
         risk = f"files that its log does not name are converted too, such as {posixpath.relpath(unknown[0], root)}"
     else:
         risk = "its files are converted as plain Parquet, without the table's schema"
-    log.warning("%s is a Delta table: %s; %s", table, risk, hint)
+    log.warning("%s is a Delta table: %s; %s", table, risk, hint, extra={"code": "PBIO_DELETED_ROWS"})

@@ -50,7 +50,12 @@ def batches_to_rows(read: Callable[..., pa.RecordBatchReader], options: Mapping[
         count += batch.num_rows
     if dropped:
         first = f"{dropped[0].reason} (field {dropped[0].field})"
-        log.warning("%s dropped, of which Python cannot hold a value: %s", numbered(len(dropped), "record"), first)
+        log.warning(
+            "%s dropped, of which Python cannot hold a value: %s",
+            numbered(len(dropped), "record"),
+            first,
+            extra={"code": dropped[0].code},
+        )
 
 
 def _permitted(batch: pa.RecordBatch, error: PbioError, corrupt: str) -> dict[str, Any]:

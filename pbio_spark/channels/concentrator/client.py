@@ -230,7 +230,12 @@ class ConcentratorClient:
     def _refuse(self, reason: str) -> None:
         self._refused_until = time.monotonic() + _AGAIN
         self._why = reason
-        log.warning("publishing without the concentrator of %s: %s", self._place.root, reason)
+        log.warning(
+            "publishing without the concentrator of %s: %s",
+            self._place.root,
+            reason,
+            extra={"code": "PBIO_CONCENTRATOR"},
+        )
 
     def required(self) -> PbioError:
         """The error if a concentrator is required but none is there."""

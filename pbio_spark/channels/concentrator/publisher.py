@@ -157,7 +157,11 @@ class ConcentratorPublisher:
             attempts: the batches as which it may be published.
             since: a version before which it cannot be.
         """
-        log.warning("a concentrator does not answer; publishing to %s without it", self._publisher.folder.root)
+        log.warning(
+            "a concentrator does not answer; publishing to %s without it",
+            self._publisher.folder.root,
+            extra={"code": "PBIO_CONCENTRATOR"},
+        )
         seen = since
 
         def unless(state: State) -> Published | None:

@@ -65,6 +65,7 @@ class Derivatives:
                 child.name,
                 tally.trapped,
                 tally.reason,
+                extra={"code": "PBIO_TRAP"},
             )
 
     def refuse(self, child: ChannelInfo, error: Exception, events: Iterable[Prepared]) -> None:

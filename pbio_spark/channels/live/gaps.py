@@ -66,4 +66,4 @@ class GapReporter:
         if may_raise:
             self._consumer.options.loss_policy.report(message)
         else:
-            log.warning("%s", message)
+            log.warning("%s", message, extra={"code": "PBIO_EVENTS_GONE"})

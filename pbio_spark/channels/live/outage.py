@@ -67,7 +67,7 @@ class OutageGuard:
             with self._lock:
                 if not self.is_out:
                     message = "%s: the space is out of reach (%s); live events go on between the peers that have met"
-                    log.warning(message, self._folder.root, error.reason)
+                    log.warning(message, self._folder.root, error.reason, extra={"code": error.code})
                 self.is_out = True
             return None
 

@@ -31,4 +31,4 @@ class LossPolicy:
             doubt = Doubt("PBIO_EVENTS_GONE", reason, LOSS_HINT)
             report_doubt(doubt, self.strict, reported=None if warns else {doubt}, log=log)
         elif warns:
-            log.warning("%s", reason)
+            log.warning("%s", reason, extra={"code": "PBIO_EVENTS_GONE"})

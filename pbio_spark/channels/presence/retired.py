@@ -56,12 +56,12 @@ def _report_losses(history: CommitHistory, subscriber: Subscriber, subscribed: i
     expired = f"the subscriber {subscriber.name!r} had expired"
     not_derived = f"{expired}, and sources stopped deriving its events: some may be lost"
     if info is None:  # It may still catch up on the events of the parent.
-        log.warning("%s", not_derived)
+        log.warning("%s", not_derived, extra={"code": "PBIO_EVENTS_GONE"})
     elif info.derivation is not None and not info.is_derived:
         if has_events(history, info.derivation.parent, position, history.last_version() + 1):
             policy.report(not_derived)
         else:
-            log.warning("%s", not_derived)
+            log.warning("%s", not_derived, extra={"code": "PBIO_EVENTS_GONE"})
     source = info or history.channel(subscribed)
     if source is not None and position < source.gone:
         reason = f"{expired}, and its events from {position} to {source.gone} are no longer kept"

@@ -114,7 +114,12 @@ def next_transaction(
     if is_known:
         return None
     if not fail_on_loss:
-        log.warning("taking batch %d of %s as published, though its events differ", number, application)
+        log.warning(
+            "taking batch %d of %s as published, though its events differ",
+            number,
+            application,
+            extra={"code": "PBIO_OTHER_BATCH"},
+        )
         return None
     raise _other_batch(application, number, contents, published, last, history.cut > 0)
 

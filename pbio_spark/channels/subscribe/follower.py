@@ -473,5 +473,5 @@ class LogFollower:
 
     def _warn(self, channel: int, reason: str) -> None:
         if channel not in self._warned:
-            log.warning("%s: %s", self._folder.root, reason)
+            log.warning("%s: %s", self._folder.root, reason, extra={"code": "PBIO_EVENTS_GONE"})
             self._warned.add(channel)

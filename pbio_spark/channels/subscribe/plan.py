@@ -168,6 +168,7 @@ class SubscriberPlanner:
                 "channel %s: events of the format %s (%s) lack %s of the type %s, which are null there",
                 self.channel.name,
                 *map(valid_text, (form.name, form.id.hex(), ", ".join(lacking), type_)),
+                extra={"code": "PBIO_UNFILLED"},
             )
         return plan, type_
 

@@ -51,9 +51,9 @@ def too_large(reason: str) -> LimitError:
 
 
 @lru_cache(4096)
-def warn_once(text: str) -> None:
+def warn_once(text: str, code: str | None = None) -> None:
     """Log what a stream meets again at each poll. Names in the text must be printable."""
-    log.warning(text)
+    log.warning(text, extra={"code": code})
 
 
 def placed(reason: str, step: int | None, writer: int | None) -> str:

@@ -47,7 +47,14 @@ class Refusals:
             self._reasons.add(error.reason)
         if is_new or self.count & (self.count - 1) == 0 or now - self._warned >= 1:
             self._warned, level = now, logging.WARNING
-        log.log(level, "%s: %s (so far: %d)", self._protocol, one_line(f"{what} refused: {error}"), self.count)
+        log.log(
+            level,
+            "%s: %s (so far: %d)",
+            self._protocol,
+            one_line(f"{what} refused: {error}"),
+            self.count,
+            extra={"code": error.code},
+        )
 
 
 @contextmanager

@@ -216,7 +216,7 @@ class Server:
             return
         except PbioError as error:
             REFUSALS.labels(half.name, error.code).inc()
-            log.warning("%s: %s: %s", half.name, peer, one_line(error))
+            log.warning("%s: %s: %s", half.name, peer, one_line(error), extra={"code": error.code})
         except OSError as error:
             log.info("%s: %s: the connection broke: %s", half.name, peer, error)
         except Exception:

@@ -509,22 +509,27 @@ class _LeftOut:
     def log(self, name: str) -> None:
         """Log what a file leaves out."""
         if self.bad:
-            log.warning("%s: %s dropped", name, numbered(self.bad, "bad record"))
+            log.warning("%s: %s dropped", name, numbered(self.bad, "bad record"), extra={"code": "PBIO_BAD_RECORD"})
         if self.tail is not None:
             log.warning(
                 "%s ends inside an item: truncatedTail leaves out its last %s",
                 name,
                 numbered(self.tail, "byte"),
+                extra={"code": "PBIO_TRUNCATED"},
             )
         if self.other_tags:
             log.warning("%s: %s with other tags left out", name, numbered(self.other_tags, "record"))
         if self.junk.any():
             places, size = self.junk.tolist()
             log.warning(
-                "%s: %s between records left out, in %s", name, numbered(size, "byte"), numbered(places, "place")
+                "%s: %s between records left out, in %s",
+                name,
+                numbered(size, "byte"),
+                numbered(places, "place"),
+                extra={"code": "PBIO_BAD_ITEM"},
             )
         if self.damages:
-            log.warning("%s: %s", name, damage_to_text(self.damages))
+            log.warning("%s: %s", name, damage_to_text(self.damages), extra={"code": "PBIO_BAD_ITEM"})
         if self.rejected:
             count = "1 record that reaches" if self.rejected == 1 else f"{self.rejected} records that reach"
-            log.warning("%s: %s no reader schema left out", name, count)
+            log.warning("%s: %s no reader schema left out", name, count, extra={"code": "PBIO_REJECTED"})

@@ -62,6 +62,6 @@ class Folders:
                 error.hint = RETURNS
             raise
         for path in sorted(absent - self.absent):
-            log.warning("%s is gone: waiting for it to return", path)
+            log.warning("%s is gone: waiting for it to return", path, extra={"code": "PBIO_PATH_NOT_FOUND"})
         self.absent = frozenset(absent)
         return sorted(stats, key=lambda stat: (stat.file.modified, stat.path))

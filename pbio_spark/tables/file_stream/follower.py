@@ -517,7 +517,12 @@ class FileFollower:
         is_renamed = origin is not None and origin.key != stat.key
         if is_renamed or time.time() - stat.file.modified > ABANDONED:
             self._told.add(key)
-            log.warning("%s ends inside a record, of which %d bytes have been written", stat.path, size)
+            log.warning(
+                "%s ends inside a record, of which %d bytes have been written",
+                stat.path,
+                size,
+                extra={"code": "PBIO_TRUNCATED"},
+            )
 
 
 def refuse_loss(file: FileProgress, options: Options) -> None:

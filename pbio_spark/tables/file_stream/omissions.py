@@ -76,7 +76,7 @@ class Omissions:
             doubt = Doubt("PBIO_LEFT_OUT", reason, _LATE_HINT)
             report_doubt(doubt, self._options.strict, reported=None if new else {doubt})
         elif new:
-            log.warning("%s. Raise it to read them", reason)
+            log.warning("%s. Raise it to read them", reason, extra={"code": "PBIO_LEFT_OUT"})
 
     def note_rest(self, stat: FileStat, step: Advance) -> None:
         """Note why a walk has ended before the end of its file."""

@@ -101,7 +101,7 @@ def _plan_tables(scan: FileScan, track: _Track, on_refusal: _OnRefusal) -> dict[
         reason = f"the change of {min(unused)!r} in the option transforms fits no record type"
         if len(plans) == len(names):
             raise PbioError("PBIO_UNFILLED", reason, hint="check the names of its fields")
-        log.warning("%s, unless it is of a table that is left out", reason)
+        log.warning("%s, unless it is of a table that is left out", reason, extra={"code": "PBIO_UNFILLED"})
     return plans
 
 

@@ -143,7 +143,7 @@ def read_split(
     except FileNotFoundError:
         if not options.ignore_missing_files:
             raise vanished_to_error(path) from None
-        log.warning("%s has vanished since it was listed", path)
+        log.warning("%s has vanished since it was listed", path, extra={"code": "PBIO_PATH_NOT_FOUND"})
         COUNTERS["missingFiles"] += 1
     except StillOpenError:
         if is_stream or not tolerates_tail(options):

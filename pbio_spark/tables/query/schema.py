@@ -120,7 +120,12 @@ def announce(format: Format, options: Options) -> None:  # noqa: A002
         is_foreseen = carries_transforms(format) and _names_version(options, format.name)
         fields = ", ".join(field.name for field in format.record.fields if not field.notes.hidden)
         title = printable(f"{format.name} ({format.id.hex()}) with {fields}")
-        log.log(logging.INFO if is_foreseen else logging.WARNING, "a new format appeared in the stream: %s", title)
+        log.log(
+            logging.INFO if is_foreseen else logging.WARNING,
+            "a new format appeared in the stream: %s",
+            title,
+            extra={"code": "PBIO_NEW_FORMAT"},
+        )
 
 
 def _names_version(options: Options, record_name: str) -> bool:

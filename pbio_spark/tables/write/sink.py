@@ -208,7 +208,7 @@ def _refuse_other_batch(
         report_doubt(doubt, options.strict, place=path, log=log)
         return
     if last == number or not options.fail_on_data_loss:
-        log.warning("%s: taking the batch as written: %s", path, reason)
+        log.warning("%s: taking the batch as written: %s", path, reason, extra={"code": "PBIO_OTHER_BATCH"})
         return
     raise PbioError(
         "PBIO_OTHER_BATCH",

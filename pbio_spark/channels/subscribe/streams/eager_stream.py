@@ -116,7 +116,7 @@ class EagerStream:
                 hint = "under a name, with the option subscriber, the code stays while the stream is stopped; "
                 hint += "failOnDataLoss=false continues without these events"
                 raise PbioError("PBIO_EVENTS_GONE", reason, file=self._space.root, hint=hint)
-            log.warning("%s: %s", self._space.root, reason)
+            log.warning("%s: %s", self._space.root, reason, extra={"code": "PBIO_EVENTS_GONE"})
         start = max(Position(self.info.id), offset.position)
         return replace(LogOffset.of({self.info.id: start}, start), formats=offset.formats)
 

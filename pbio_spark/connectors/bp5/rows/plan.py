@@ -161,7 +161,7 @@ class Bp5ReadPlan:
         if self.mode != "FAILFAST":
             return False
         if self.ignore_corrupt and is_damage(error):
-            warn_once(f"left out: {error}")
+            warn_once(f"left out: {error}", error.code)
             return False
         return True
 

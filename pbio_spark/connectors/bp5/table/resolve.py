@@ -51,4 +51,4 @@ def _unfilled(name: str, variables: Mapping[str, str], options: Bp5Options, *, m
         hint = did_you_mean(name, variables) or "rows=variables lists the variables;"
         raise PbioError("PBIO_UNFILLED", reason, field=name, hint=f"{hint} onUnfilled=warn or ignore accepts it")
     if action == "warn":
-        log.warning("%s", reason)
+        log.warning("%s", reason, extra={"code": "PBIO_UNFILLED"})

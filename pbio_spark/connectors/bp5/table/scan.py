@@ -132,12 +132,12 @@ def is_ignored(path: str, options: Bp5Options) -> bool:
     with DatasetFolder(path) as folder:
         if not options.ignore_missing_files or folder.size(NAME) is not None:
             return False
-    log.warning("%s has vanished since it was listed", path)
+    log.warning("%s has vanished since it was listed", path, extra={"code": "PBIO_PATH_NOT_FOUND"})
     return True
 
 
 def _warn(error: PbioError) -> None:
-    warn_once(f"left out: {error}")
+    warn_once(f"left out: {error}", error.code)
 
 
 def _is_skipped(error: PbioError, options: Bp5Options) -> bool:

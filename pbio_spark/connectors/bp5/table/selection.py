@@ -87,7 +87,7 @@ def _refuse(name: str, known: Sequence[str], scan: DatasetScan, *, is_stream: bo
         hint = f"{near} {later}" if near else f"rows=variables lists the variables; {later}"
         raise PbioError("PBIO_BAD_PROGRAM", f"where: no dataset has a variable {name!r}", hint=hint)
     if action == "warn":
-        log.warning("where: no dataset has a variable %r yet", name)
+        log.warning("where: no dataset has a variable %r yet", name, extra={"code": "PBIO_UNFILLED"})
 
 
 def _given(scan: DatasetScan, index: Sequence[str], parts: Sequence[ColumnOf]) -> Iterator[Given]:

@@ -249,7 +249,12 @@ class EntryPublisher:
                 if error.code not in PASSING or is_ending:
                     raise
                 pause = backoff.pause()
-                log.warning("evpath: events wait, and are tried again in %g s: %s", pause, one_line(error))
+                log.warning(
+                    "evpath: events wait, and are tried again in %g s: %s",
+                    pause,
+                    one_line(error),
+                    extra={"code": error.code},
+                )
             self._ending.wait(pause)
 
 

@@ -99,7 +99,7 @@ class ThinGateway:
                 self._check(stone)
             except PbioError as error:
                 if error.code != "PBIO_UNKNOWN_CHANNEL" or not self._settings.create:
-                    log.warning("evpath: stone %d: %s", number, one_line(error))
+                    log.warning("evpath: stone %d: %s", number, one_line(error), extra={"code": error.code})
 
     def _check(self, stone: Stone, formats: Sequence[Format] = ()) -> None:
         """Raise the error of a stone's channel; create the channel from the first format, if configured."""

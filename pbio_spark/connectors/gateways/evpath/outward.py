@@ -122,7 +122,13 @@ class ThinSender:
                     backoff.reset()
                 pause = backoff.pause()
                 said = one_line(error) if isinstance(error, PbioError) else str(error)
-                log.warning("evpath: %s: %s; trying again in %g s", self.name, said, pause)
+                log.warning(
+                    "evpath: %s: %s; trying again in %g s",
+                    self.name,
+                    said,
+                    pause,
+                    extra={"code": getattr(error, "code", None)},
+                )
             stop.wait(pause)
         return self.sent
 

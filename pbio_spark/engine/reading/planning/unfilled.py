@@ -265,7 +265,7 @@ class Unfilled:
     def _warn(self, key: str, message: str) -> None:
         if key not in self.told:
             self.told.add(key)
-            log.warning("%s", valid_text(message))
+            log.warning("%s", valid_text(message), extra={"code": "PBIO_UNFILLED"})
 
 
 def _quoted(paths: Sequence[str]) -> str:

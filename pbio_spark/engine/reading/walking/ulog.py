@@ -71,7 +71,9 @@ class ULogChunker:
         for first, stop in pairwise(sorted({0, min(start, end), *self._find_appended(end), end})):
             reached, ordinal = yield from self._walk(first, stop, ordinal, is_read=first >= start)
             if start <= reached < stop < end:
-                log.warning("%s: a torn message before appended data is left out", name)
+                log.warning(
+                    "%s: a torn message before appended data is left out", name, extra={"code": "PBIO_TRUNCATED"}
+                )
         error = truncated_frame(source, name, reached) if end == size else None
         if error is None and reached < end:
             reason = f"the file ends inside a record, after {end - reached} of its bytes"

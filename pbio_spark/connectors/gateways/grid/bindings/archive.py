@@ -79,7 +79,12 @@ class Inflow:
         """Report that no more events are accepted, if so."""
         if self.error is not None and self.failed is not None:
             failed, self.failed = self.failed, None
-            log.warning("grid: %s: nothing more is archived: %s", self.producer, self.error.reason)
+            log.warning(
+                "grid: %s: nothing more is archived: %s",
+                self.producer,
+                self.error.reason,
+                extra={"code": self.error.code},
+            )
             failed()
 
     def said(self) -> str | None:

@@ -77,7 +77,7 @@ class News:
             try:
                 self.tell(await asyncio.to_thread(self.look))
             except PbioError as error:  # readers will also find and report it
-                log.warning("grid: the log cannot be read: %s", error.reason)
+                log.warning("grid: the log cannot be read: %s", error.reason, extra={"code": error.code})
                 self.tell(self.version + 1)
                 await asyncio.sleep(1)
             except Exception:

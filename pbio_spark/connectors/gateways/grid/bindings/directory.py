@@ -125,7 +125,7 @@ class DirectoryEntry:
         try:
             await asyncio.to_thread(self._enter, 0.0)
         except PbioError as error:
-            log.warning("grid: the directory still has %s: %s", self._address, error.reason)
+            log.warning("grid: the directory still has %s: %s", self._address, error.reason, extra={"code": error.code})
 
     async def _renew(self) -> None:
         while True:
@@ -133,7 +133,9 @@ class DirectoryEntry:
             try:
                 await asyncio.to_thread(self._enter, self._seconds)
             except PbioError as error:
-                log.warning("grid: the entry in the directory cannot be renewed: %s", error.reason)
+                log.warning(
+                    "grid: the entry in the directory cannot be renewed: %s", error.reason, extra={"code": error.code}
+                )
 
     def _enter(self, seconds: float) -> None:
         channel = self._space.create_channel(DIRECTORY, _ENTRY, keep=_KEPT, exist_ok=True)

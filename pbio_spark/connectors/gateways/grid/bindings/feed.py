@@ -184,7 +184,9 @@ class Feed:
 
     async def _end(self, error: PbioError) -> None:
         """Tell the consumer why no more events will come."""
-        log.warning("grid: %s: a subscription ends: %s", self._session.link.address, error.reason)
+        log.warning(
+            "grid: %s: a subscription ends: %s", self._session.link.address, error.reason, extra={"code": error.code}
+        )
         try:
             await self._session.send(Event(self._outgoing.theirs, None, error.code, error.reason))
             await self._session.unsubscribe(self._outgoing)

@@ -60,7 +60,7 @@ class GridGateway(Role):
         await self._news.start()
         self._archive.start()
         for name, error in await asyncio.to_thread(self._catalog.lacking):
-            log.warning("grid: events %s: %s", name.name, one_line(error))
+            log.warning("grid: events %s: %s", name.name, one_line(error), extra={"code": error.code})
         if not self._settings.entry:
             return
         entered = self._settings.entry_address(address)

@@ -20,6 +20,9 @@ SET_UP, COMMANDS = (text for language, text in blocks(README) if language == "sh
 INSTALLS = re.findall(r"pip install '[^']*'", TEXT)
 
 SOURCES_OF_FIGURES = {
+    ("C structs of three firmwares", "numpy by hand"): ("Three firmwares", "an .*", "against numpy"),
+    ("the same", "Parquet or Avro for each firmware, with SQL"): ("Three firmwares", "an .*", "against (Parquet|Avro)"),
+    ("its first run", "all three"): ("Three firmwares", "the first run.*", "against .*"),
     ("six Spark queries", "Parquet"): ("Queries", ".*", "with the adapter"),
     ("the same", "Avro"): ("Queries", ".*", "against Avro"),
     ("decoding records", "the FFS library in C"): ("Records", "records of (100 B to Arrow|10 kB)", "ratio"),

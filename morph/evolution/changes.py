@@ -20,11 +20,12 @@ from types import MappingProxyType
 from typing import Any
 
 from ecode.semantics.arithmetic import limits
-from ecode.types import CHAR, Basic, Field, Kind, Record, Struct, references
+from ecode.types import CHAR, Array, Basic, Field, Kind, Record, Ref, Struct, references
 from morph.comparison.convertible import DECIMAL, field_to_look, shape
 from morph.errors import check_paths
 from morph.evolution.renames import MOST_GUESSED, Renames, renamed_fields
 from morph.field_map import can_fill
+from morph.type_names import name_type
 from morph.units import Path, units_differ, units_match
 
 NO_VALUE = "old readers get no value"
@@ -175,11 +176,12 @@ def value_changes(path: Path, old: Field, new: Field) -> Iterator[FieldChange]:
 def type_text(field: Field) -> str:
     """Without the names of counts and structures, which mean nothing to readers."""
     looks, notes = shape(field.type), field.notes
-    core = "structure" if isinstance(looks.core, str) else str(looks.core)
-    text = "*" * str(field.type).startswith("*") + core + "".join(f"[{dim or ''}]" for dim in looks.dims)
+    core = Ref("structure") if isinstance(looks.core, str) else looks.core
+    dims = tuple(dim or "any_count" for dim in looks.dims)
+    text = "*" * str(field.type).startswith("*") + name_type(Array(core, dims) if dims else core, notes, "any")
     text += f" : {notes.bits}" if notes.bits else ""
-    said = notes.logical or ", ".join(f"{name}={number}" for name, number in notes.symbols or notes.constants)
-    return f"{text} ({said})" if said else text
+    symbols = ", ".join(f"{name}={number}" for name, number in notes.symbols or notes.constants)
+    return f"{text} ({symbols})" if symbols and not notes.logical else text
 
 
 def _type_loss(old: Field, new: Field) -> str:

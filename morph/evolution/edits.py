@@ -18,49 +18,56 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, field, fields
 from typing import TypeAlias
 
 from ecode.escaping import printable
 from ecode.types import Field, Notes, Record, Struct, Type, references
 from morph.errors import check_pairs
+from morph.type_names import name_type
 
 
 @dataclass(frozen=True, slots=True)
-class Unchanged:
+class _Named:
+    declared: str = field(default="", kw_only=True, compare=False, repr=False)
+    """The type, or its change, as users declare it. Its notes decide that, and an edit does not keep them."""
+
+
+@dataclass(frozen=True, slots=True)
+class Unchanged(_Named):
     """A field that stays as it is, with all fields in it."""
 
     path: str
     type: Type
 
     def __str__(self) -> str:
-        return f"  {self.path}: {self.type}"
+        return f"  {self.path}: {self.declared or self.type}"
 
 
 @dataclass(frozen=True, slots=True)
-class Insert:
+class Insert(_Named):
     """A field that only the new type has."""
 
     path: str
     type: Type
 
     def __str__(self) -> str:
-        return f"+ {self.path}: {self.type}"
+        return f"+ {self.path}: {self.declared or self.type}"
 
 
 @dataclass(frozen=True, slots=True)
-class Remove:
+class Remove(_Named):
     """A field that only the old type has."""
 
     path: str
     type: Type
 
     def __str__(self) -> str:
-        return f"- {self.path}: {self.type}"
+        return f"- {self.path}: {self.declared or self.type}"
 
 
 @dataclass(frozen=True, slots=True)
-class Move:
+class Move(_Named):
     """A field that is in another structure in the new type."""
 
     path: str
@@ -68,11 +75,11 @@ class Move:
     type: Type
 
     def __str__(self) -> str:
-        return f"> {self.path} -> {self.to}: {self.type}"
+        return f"> {self.path} -> {self.to}: {self.declared or self.type}"
 
 
 @dataclass(frozen=True, slots=True)
-class Update:
+class Update(_Named):
     """A field whose type or notes changed; `notes` names the changed notes."""
 
     path: str
@@ -82,7 +89,7 @@ class Update:
 
     def __str__(self) -> str:
         change = f"{self.old} -> {self.new}" if self.old != self.new else str(self.old)
-        return f"~ {self.path}: {change}" + (f" ({', '.join(self.notes)})" if self.notes else "")
+        return f"~ {self.path}: {self.declared or change}" + (f" ({', '.join(self.notes)})" if self.notes else "")
 
 
 Edit: TypeAlias = Unchanged | Insert | Remove | Move | Update
@@ -116,7 +123,9 @@ def edit_script(old: Record, new: Record) -> EditScript:
     origins = {_what(e): e.path for e in edits if isinstance(e, Remove) and _what(e) in moved}
     return EditScript(
         tuple(
-            Move(origins[_what(e)], e.path, e.type) if isinstance(e, Insert) and _what(e) in moved else e
+            Move(origins[_what(e)], e.path, e.type, declared=e.declared)
+            if isinstance(e, Insert) and _what(e) in moved
+            else e
             for e in edits
             if not (isinstance(e, Remove) and _what(e) in moved)
         )
@@ -145,7 +154,7 @@ def _compared(old: Record, new: Record) -> Iterator[Edit]:
             here = path + f.name
             before = have.pop(f.name, None)
             if before is None:
-                steps.append(Insert(here, f.type))
+                steps.append(Insert(here, f.type, declared=name_type(f.type, f.notes, f.name)))
                 continue
             steps.append(_met(here, before, f))
             for pair in zip(references(before.type), references(f.type), strict=False):
@@ -153,12 +162,13 @@ def _compared(old: Record, new: Record) -> Iterator[Edit]:
                     met.add(pair)
                     check_pairs(len(met))
                     steps.append((mine[pair[0]], theirs[pair[1]], f"{here}."))
-        steps += (Remove(path + f.name, f.type) for f in have.values())
+        steps += (Remove(path + f.name, f.type, declared=name_type(f.type, f.notes, f.name)) for f in have.values())
         stack += reversed(steps)
 
 
 def _met(path: str, old: Field, new: Field) -> Edit:
+    before, after = (name_type(end.type, end.notes, end.name) for end in (old, new))
     if old.type == new.type and old.notes == new.notes:
-        return Unchanged(path, new.type)
+        return Unchanged(path, new.type, declared=after)
     changed = tuple(f.name for f in fields(Notes) if getattr(old.notes, f.name) != getattr(new.notes, f.name))
-    return Update(path, old.type, new.type, changed)
+    return Update(path, old.type, new.type, changed, declared=after if before == after else f"{before} -> {after}")

@@ -21,6 +21,7 @@ from morph.places import Spot, quote
 from morph.refusals import TRAP
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import SAME, Scale, units_to_scale
+from morph.type_names import name_type
 
 _AMOUNTS = {Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT, Kind.BOOLEAN}
 CODES = {Kind.CHAR, Kind.ENUMERATION}
@@ -104,9 +105,10 @@ def convert_value(source: Spot, target: Spot, scale: Scale | None) -> str:
     if is_converted and have.kind in CODES and want.kind in (Kind.INTEGER, Kind.UNSIGNED) and plain(have):
         source = replace(source, text=_to_unsigned(source), type=(have := Basic(Kind.UNSIGNED, have.size)))
     if not (plain(have) and plain(want) and (have.kind is want.kind or {have.kind, want.kind} <= _AMOUNTS)):
-        raise NotExpressibleError(f"E-code does not convert {have} to {want}")
+        reason = f"E-code does not convert {name_type(have, source.notes)} to {name_type(want, target.notes)}"
+        raise NotExpressibleError(reason)
     if scale != SAME and have.kind not in _AMOUNTS:
-        raise NotExpressibleError(f"E-code does not scale {source.notes.logical or have}")
+        raise NotExpressibleError(f"E-code does not scale {name_type(have, source.notes)}")
     if want.kind is Kind.FLOAT:
         return scale_number(source.value, scale)
     if have.kind is not Kind.FLOAT and not scale.offset and 1 in (scale.factor.numerator, scale.factor.denominator):

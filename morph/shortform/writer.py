@@ -40,6 +40,7 @@ from morph.shortform.numbers import (
     type_to_c,
 )
 from morph.twins import to_nullable_twin
+from morph.type_names import name_type
 from morph.units import Path
 
 if TYPE_CHECKING:
@@ -559,7 +560,8 @@ def _means_same(source: Spot, target: Spot) -> bool:
 
 
 def _unlike(source: Spot, target: Spot) -> NotExpressibleError:
-    return NotExpressibleError(f"E-code does not convert {source.type} to {target.type}")
+    have, want = (name_type(end.type, end.notes, *end.path[-1:]) for end in (source, target))
+    return NotExpressibleError(f"E-code does not convert {have} to {want}")
 
 
 def _is_text(spot: Spot) -> bool:

@@ -12,6 +12,7 @@ import typer
 from ecode.escaping import valid_text
 from ecode.suggest import did_you_mean
 from ecode.types import Notes, Struct
+from morph.type_names import name_type
 from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, each_file, expand, items, printable, printable_lines, table
 from pbio_spark.cli.query import TableFlags, scan_files, with_query
@@ -166,19 +167,18 @@ def schema(
 
 def struct_to_text(struct: Struct) -> str:
     """A structure with one line for each field and its notes."""
-    width = max((len(f"{f.name}: {f.type}") for f in struct.fields), default=0)
-    lines = [f"  {f'{f.name}: {f.type}':{width}}  {', '.join(_said(f.notes))}".rstrip() for f in struct.fields]
+    declared = {f"{field.name}: {name_type(field.type, field.notes)}": field.notes for field in struct.fields}
+    width = max(map(len, declared), default=0)
+    lines = [f"  {text:{width}}  {', '.join(_said(notes))}".rstrip() for text, notes in declared.items()]
     return "\n".join(map(printable, [f"{struct.name} {{", *lines, "}"]))
 
 
 def _said(notes: Notes) -> Iterator[str]:
     """Notes in words.
 
-    >>> list(_said(Notes(logical="timestamp", units="kPa", default=0.5, symbols=(("red", 0),))))
-    ['timestamp', 'unit kPa', 'default 0.5', 'red = 0']
+    >>> list(_said(Notes(units="kPa", default=0.5, symbols=(("red", 0),))))
+    ['unit kPa', 'default 0.5', 'red = 0']
     """
-    if notes.logical is not None:
-        yield notes.logical
     if notes.units is not None:
         yield f"unit {notes.units}"
     if notes.accuracy is not None:

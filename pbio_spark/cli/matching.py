@@ -18,10 +18,9 @@ from typing import Annotated
 import typer
 
 from ecode.json_text import parse_json
-from ecode.types import NO_NOTES, Record, references
+from ecode.types import Record
 from morph import FFS, Policy, Rejection, Resolution, Resolver, compare, edit_script
 from morph import lineage as graph_to_lineage
-from morph.evolution.edits import Edit, Move, Remove
 from morph.evolution.renames import suspected_renames
 from morph.explain import describe
 from morph.history import History
@@ -30,7 +29,7 @@ from morph.planning.reader import ReaderSpec
 from morph.transforms import record_to_meaning
 from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, each_file, printable, printable_lines, said_text, said_type, table
-from pbio_spark.cli.formats import FoundFormats, logical
+from pbio_spark.cli.formats import FoundFormats
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CHeader, make_header
 from pbio_spark.formats.c_parser.declarations import CPP_SUFFIXES
@@ -57,22 +56,9 @@ def diff(
     """
     old, new = one_format(a).record, one_format(b).record
     for edit in edit_script(old, new).edits:
-        print(printable(f"{edit}{_logical_at(old if isinstance(edit, Remove) else new, edit)}"))
+        print(printable(str(edit)))
     print(f"A read as B: {describe(compare(old, new))}")
     print(f"B read as A: {describe(compare(new, old))}")
-
-
-def _logical_at(record: Record, edit: Edit) -> str:
-    """The logical type of the field of an edit."""
-    struct, notes = record.structs[0], NO_NOTES
-    for name in (edit.to if isinstance(edit, Move) else edit.path).split("."):
-        found = struct.find(name)
-        if found is None:  # a name that holds a dot
-            return ""
-        notes = found.notes
-        if (inner := next(references(found.type), None)) is not None:
-            struct = record.struct(inner)
-    return logical(notes)
 
 
 def match(

@@ -23,6 +23,7 @@ from typing import TypeAlias, TypeVar
 from ecode.types import CHAR, INT64, STRING, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Struct, Type
 from morph.comparison.convertible import DECIMAL, shape
 from morph.twins import without_nulls
+from morph.type_names import name_type
 from morph.units import Path, record_to_fields, units_differ
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.schema import VOID
@@ -194,9 +195,12 @@ class _Merger:
         if old is not None and new is not None:
             if (decimal := _wider_decimal(old, new, path)) is not None:
                 return decimal
+            if old.notes.logical != new.notes.logical:
+                raise _type_conflict(old, new, path)
             if STRING in (old.type, new.type) and _is_text(old) and _is_text(new):
                 return Field(old.name, STRING, replace(_union_of_notes(old.notes, new.notes, path), symbols=()))
-            return Field(old.name, self._union(old.type, new.type, path), _union_of_notes(old.notes, new.notes, path))
+            union = self._union(old.type, new.type, path, (old, new))
+            return Field(old.name, union, _union_of_notes(old.notes, new.notes, path))
         if old is not None:
             return Field(old.name, self._copy(old.type, True, path), old.notes)
         assert new is not None
@@ -213,24 +217,24 @@ class _Merger:
             case Basic():
                 return type_
 
-    def _union(self, old: Type, new: Type, path: str) -> Type:
+    def _union(self, old: Type, new: Type, path: str, fields: tuple[Field, Field]) -> Type:
         match old, new:
             case Pointer(a), Pointer(b):
-                return Pointer(self._union(a, b, path))
+                return Pointer(self._union(a, b, path, fields))
             case Pointer(a), b:
-                return Pointer(self._union(a, b, path))
+                return Pointer(self._union(a, b, path, fields))
             case a, Pointer(b):
-                return Pointer(self._union(a, b, path))
+                return Pointer(self._union(a, b, path, fields))
             case Array(a, extents), Array(b, others) if len(extents) == len(others):
                 dims = tuple(_extent(one, other) for one, other in zip(extents, others, strict=True))
-                return Array(self._union(a, b, path + "[]"), dims)
+                return Array(self._union(a, b, path + "[]", fields), dims)
             case Ref(a), Ref(b):
                 return Ref(self._pair(a, b, path))
             case Basic(), Basic():
                 wider = _wider(old, new)
                 if wider is not None:
                     return wider
-        raise _conflict(f"the type is {shorten(str(old))} in one version, {shorten(str(new))} in another", path)
+        raise _type_conflict(*fields, path)
 
 
 def _is_text(field: Field) -> bool:
@@ -262,8 +266,6 @@ def _wider(old: Basic, new: Basic) -> Basic | None:
 
 
 def _union_of_notes(old: Notes, new: Notes, path: str) -> Notes:
-    if old.logical != new.logical:
-        raise _conflict(f"the logical type is {old.logical} in one version, {new.logical} in another", path)
     if units_differ(old.units, new.units):
         raise _conflict(f"the unit is {old.units} in one version, {new.units} in another", path)
     return Notes(
@@ -368,6 +370,11 @@ def _check_counts(fields: Iterable[Field], path: str) -> None:
                         f"the count {shorten(str(dim))} is not an integer in all versions", f"{path}.{field.name}"
                     )
             type_ = type_.element if isinstance(type_, Array) else type_.target
+
+
+def _type_conflict(old: Field, new: Field, path: str) -> PbioError:
+    one, other = (shorten(name_type(field.type, field.notes, field.name)) for field in (old, new))
+    return _conflict(f"the type is {one} in one version, {other} in another", path)
 
 
 def _conflict(reason: str, path: str) -> PbioError:

@@ -70,7 +70,7 @@ def test_logical_types_are_shown(pbio: Pbio, tmp_path: Path) -> None:
     with FileWriter(path) as writer:
         for type_ in (old, new):
             writer.describe(record_to_format(type_))
-    assert pbio("diff", f"{path}#r@1", f"{path}#r@2").out.splitlines()[0] == "  at: int64 (timestamp)"
+    assert pbio("diff", f"{path}#r@1", f"{path}#r@2").out.splitlines()[0] == "  at: timestamp"
     fields = [json.loads(line)["fields"]["at"] for line in pbio("formats", "--json", path).out.splitlines()]
     assert fields == ["int64 (timestamp)"] * 2
 

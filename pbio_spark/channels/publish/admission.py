@@ -17,6 +17,8 @@ from morph import Rejection, field_fits
 from morph.evolution.edits import Insert, Move, Update, edit_script
 from morph.explain import FIELDS_SHOWN
 from morph.meanings.table import Certainty
+from morph.type_names import name_type
+from morph.units import field_at
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.datafiles.prepared import Prepared
@@ -237,7 +239,7 @@ def _lacking(form: Format, own: Format, channel: str) -> tuple[str, str]:
     hidden = {field.name for struct in own.record.structs for field in struct.fields if field.notes.hidden}
     edits = edit_script(form.record, own.record).edits
     absent = [
-        (edit.path if isinstance(edit, Insert) else edit.to, edit.type)
+        (edit.path if isinstance(edit, Insert) else edit.to, edit.declared)
         for edit in edits
         if isinstance(edit, Insert | Move)
     ]
@@ -258,17 +260,18 @@ def _lacking(form: Format, own: Format, channel: str) -> tuple[str, str]:
 
 def _misfit(edit: Update, mine: Record, theirs: Record) -> str:
     """A field whose values do not fit the channel's, with both types; empty if they do."""
-    has, wants = Field(edit.path, edit.old), Field(edit.path, edit.new)
-    if "." not in edit.path:
-        has, wants = (
-            next(field for field in record.structs[0].fields if field.name == edit.path) for record in (mine, theirs)
-        )
+    has = _find_field(mine, edit.path) or Field(edit.path, edit.old)
+    wants = _find_field(theirs, edit.path) or Field(edit.path, edit.new)
     structures = [any(True for _ in references(field.type)) for field in (has, wants)]
     if all(structures) or (not any(structures) and field_fits(has, wants)):
         return ""
     return f"{edit.path} is {_type_text(has)} instead of {_type_text(wants)}"
 
 
+def _find_field(record: Record, path: str) -> Field | None:
+    return record.structs[0].find(path) or field_at(record, tuple(path.split(".")))
+
+
 def _type_text(field: Field) -> str:
-    notes = [note for note in (field.notes.logical, field.notes.units) if note]
-    return f"{field.type} ({', '.join(notes)})" if notes else str(field.type)
+    name = name_type(field.type, field.notes, field.name)
+    return f"{name} ({field.notes.units})" if field.notes.units else name

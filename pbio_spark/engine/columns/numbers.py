@@ -62,7 +62,7 @@ def field_to_conversion(basic: Basic, notes: Notes, want: pa.DataType, unsigned_
     if pa.types.is_binary(want) and basic == UINT64 and unsigned_long_as == "binary":
         return Conversion("binary", want)
     if wanted is None or not meaning_fits(source, wanted) or (basic.kind is Kind.FLOAT and basic.size == 16):
-        return f"{logical or basic} cannot become {want}"
+        return f"{notes.logical if is_known(notes.logical) else basic} cannot become {want}"
     if wanted.kind is Kind.STRING:
         return Conversion("symbol", want, is_checked=True)
     if wanted.logical is not None and not wanted.is_decimal:

@@ -41,6 +41,7 @@ from ecode.types import (
     Type,
 )
 from morph.linear import Operations
+from morph.type_names import name_type
 from pbio_spark.base.errors import PbioError, step_to_text
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.names import Names, Path, ambiguous_name, dims_of
@@ -319,6 +320,8 @@ class _Reading(_Mapper):
 
     def refuse(self, node: Mapped, what: str) -> NoReturn:
         hint = "ask for STRING, or leave the column out" if node.type == STRING else WIDEN
+        if node.type is not None and node.notes.logical not in (None, ITEM):
+            what = name_type(node.type, node.notes, *node.path[-1:])
         refuse_type(node.where, f"{what} cannot become {node.arrow}", hint)
 
 
@@ -376,7 +379,8 @@ def refuse_type(where: str, reason: str, hint: str = WIDEN) -> NoReturn:
 
 def refuse_written(node: Mapped) -> NoReturn:
     """Raise PBIO_INCOMPATIBLE_TYPE for a column that cannot be written."""
-    what = f"{node.type} ({node.notes.logical})" if node.notes.logical else str(node.type)
+    assert node.type is not None
+    what = name_type(node.type, node.notes, *node.path[-1:])
     raise PbioError(
         "PBIO_INCOMPATIBLE_TYPE",
         f"a column of type {node.arrow} cannot be written as {what}",

@@ -188,7 +188,7 @@ TEXTS = [Struct("point", (Field("x", STRING),))]
     ("wanted", "given", "values_", "said", "hint"),
     [
         ([Field("who", INT32)], Field("who", STRING), "p", "who is string instead of int32", "give the fields"),
-        ([AT], Field("at", INT64), 5, "at is int64 instead of int64 (timestamp)", "give the fields"),
+        ([AT], Field("at", INT64), 5, "at is int64 instead of timestamp", "give the fields"),
         (
             [Field("p", Ref("point"))],
             Field("p", Ref("point")),

@@ -79,7 +79,7 @@ def _check_names(known: list[str], path: str, options: Bp5Options, *, is_series:
         if action == "fail":
             raise PbioError("PBIO_UNFILLED", reason, file=path, hint=hint)
         if action == "warn":
-            warn_once(printable(f"{reason}; {hint}"))
+            warn_once(printable(f"{reason}; {hint}"), "PBIO_UNFILLED")
 
 
 def with_free_names(iterations: Iterations, asked: Collection[str]) -> Iterations:

@@ -18,6 +18,7 @@ import pyarrow as pa
 
 from ecode.defaults import find_counted_bytes, stored_default
 from ecode.types import CHAR, Array, Basic, Field, Kind, Notes, Pointer, Ref, Struct, Type, references
+from morph.type_names import name_type
 from pbio_spark.base.errors import PbioError, step_to_text
 from pbio_spark.engine.columns.decode.plan import Load, number_at, slot_at
 from pbio_spark.engine.columns.encode.null_value import NullValue
@@ -311,7 +312,7 @@ class _Planner:
             try:
                 return self._default(field, place)
             except (ValueError, PbioError):
-                type_ = field.notes.logical or field.type
+                type_ = name_type(field.type, field.notes, field.name)
                 reason = f"the field's default {field.notes.default!r} cannot be written as {type_}"
                 raise PbioError("PBIO_BAD_VALUE", reason, field=where.text, hint="add the column") from None
         if isinstance(field.type, Ref):
@@ -324,7 +325,7 @@ class _Planner:
         if self.is_complete and not ends and not field.notes.hidden:
             raise PbioError(
                 "PBIO_UNKNOWN_COLUMN",
-                f"no column fills this field, {field.type}",
+                f"no column fills this field, {name_type(field.type, field.notes, field.name)}",
                 field=where.text,
                 hint="the format needs all of its fields: add the column",
             )
@@ -332,7 +333,7 @@ class _Planner:
         if null is None:
             raise PbioError(
                 "PBIO_CANNOT_BE_NULL",
-                f"no column fills this field, and {field.type} cannot be null",
+                f"no column fills this field, and {name_type(field.type, field.notes, field.name)} cannot be null",
                 field=where.text,
                 hint="add the column, or set the option nullValue",
             )
@@ -357,7 +358,7 @@ class _Planner:
         if column in self.said_null:
             return self._zeros(type_)
         if of.nullable and self.nulls.is_unfit(type_, notes, of.names):
-            self.without_null.append((column, notes.logical or str(type_)))
+            self.without_null.append((column, name_type(type_, notes)))
         return self.nulls.image(type_, notes, of.names)
 
     def _column(

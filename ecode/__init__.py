@@ -27,6 +27,7 @@ How a program is processed, in order:
 
 All of it uses `semantics` (what C does), `outcome` (what a call leaves), `limits`, `errors` and `suggest`; `json_text`
 reads JSON, `exports` imports a package's names at their first use, `tracebacks` shows errors without our frames,
+`remedies` has the hints that name options,
 `escaping` makes untrusted text printable, `caching` has properties that a fork cannot block, and `pipe` serves commands
 whose reader may go away.
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ecode.environment import Function, Mode, Param
+from ecode.remedies import Remedy
 from ecode.semantics.arithmetic import limits, promote, usual
 from ecode.semantics.layout import C_LAYOUT
 from ecode.suggest import did_you_mean
@@ -381,7 +382,7 @@ def _unset(context: Context, node: syntax.Call) -> Unset:
     field = context.structs[where.struct].find(where.name)
     assert field is not None
     if field.notes.null_bit is None and field.type != STRING and not isinstance(field.type, Pointer):
-        hint = "write the format of the output with nulls=mask or nulls=pointer"
+        hint = Remedy("write the format of the output with {nulls}=mask or {nulls}=pointer")
         raise context.wrong_type(node.at, f"{place_text(where)} cannot be null", hint)
     return Unset(node.at, None, where)
 

@@ -20,6 +20,7 @@ from dataclasses import replace
 from functools import lru_cache
 
 import ecode
+from ecode.remedies import Remedies, Remedy
 from ecode.types import FLOAT32, Kind, Record, Struct
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.chains.record_route import ColumnGapError, NamedProgram, RecordRoute
@@ -203,5 +204,9 @@ def _check_gaps(draft: ProgramDraft, target: Record, among: Mapping[Path, object
     for path, gap in draft.gaps.items():
         if among is None or path[:1] in among:
             reason = f"a program needs fields of several versions together, and cannot get this one: {gap.reason}"
-            hint = "name the version to read with readerFormat, or test the column with the option predicate"
+            hint = Remedies(
+                Remedy("name the version to read with {readerFormat}"),
+                Remedy("test the column with the option {predicate}"),
+                by=", or ",
+            )
             raise ColumnGapError(target.name, path, reason, hint)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import replace
 
+from ecode.remedies import Remedy
 from ecode.types import Field, Notes, Record
 from morph.chains.record_route import ColumnGapError, NamedProgram, RecordRoute
 from morph.comparison.convertible import DECIMAL
@@ -40,7 +41,7 @@ def renumber(route: RecordRoute, record: Record, fields: Collection[str]) -> Rec
     for path, gap in draft.gaps.items():
         if path[0] in fields:
             reason = f"a program reads a field whose numbers differ between versions: {gap.reason}"
-            hint = "test the column with the option predicate, or in Spark"
+            hint = Remedy("test the column with the option {predicate}, or in Spark")
             raise ColumnGapError(record.name, path, reason, hint)
     step = NamedProgram("conversion to the reader's numbers", compile_transform(draft.render(), source, target))
     return replace(route, transforms=(*route.transforms, step), reached=target)

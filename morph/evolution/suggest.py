@@ -19,6 +19,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple, TypeAlias
 
+from ecode.remedies import Remedies, Remedy
 from ecode.types import Record
 from morph.analysis.slots import list_prefixes
 from morph.errors import MorphError
@@ -99,19 +100,19 @@ def entries_to_hint(entries: Sequence[SuggestedEntry], purpose: str, *, has_entr
     """Word the remedies that some entries make. `has_entries` says that the query has others already."""
     linked = spell_entries({entry.step: entry.linked for entry in entries})
     unrelated = spell_entries({entry.step: entry.unrelated for entry in entries})
-    hint = f"to {purpose}, give {linked}"
+    parts = [Remedy("to {}, give {}", purpose, linked)]
     if linked != unrelated:
-        hint += f"; or, if the changed fields are unrelated, give {unrelated}"
+        parts.append(Remedy("or, if the changed fields are unrelated, give {}", unrelated))
     if any(None in entry.linked.values() for entry in entries):
-        hint += "; a null in the option transforms leaves its field empty, unless you replace it by an expression"
-    if has_entries:
-        hint += "; keep the entries that the query has"
-    return hint
+        parts.append(
+            Remedy("a null in the option {transforms} leaves its field empty, unless you replace it by an expression")
+        )
+    return Remedy("{}{}", Remedies(*parts), "; keep the entries that the query has" if has_entries else "")
 
 
 def spell_entries(steps: Mapping[MissingStep, _Changes]) -> str:
     entries = ({"from": step.source, "to": step.target, "changes": changes} for step, changes in steps.items())
-    return f"transforms=[{', '.join(map(changes_to_json, entries))}]"
+    return Remedy("{transforms}=[{}]", ", ".join(map(changes_to_json, entries)))
 
 
 def suggest_changes(

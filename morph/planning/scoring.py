@@ -12,6 +12,7 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import NamedTuple
 
+from ecode.remedies import Remedies, Remedy
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph.errors import Problem
@@ -88,7 +89,7 @@ class Scorer:
                 reason += f"; no transform writes {', '.join(names[:FIELDS_SHOWN])}"
             if names and considered[0].verdict is Verdict.MISMATCH_RATIO:
                 entry = "upgrade" if route and route[-1].is_derived else "changes"
-                hint = f"fill them with `{entry}`; or {_suggest_threshold(considered[0])}"
+                hint = Remedies(f"fill them with `{entry}`", _suggest_threshold(considered[0]), by="; or ")
             return Rejection(*common, reason, hint)
         best = considered[0]
         return Resolution(
@@ -120,10 +121,11 @@ class Scorer:
         conflict = units.conflict(self.graph.known(best.reached))
         transform = f"add a transform from {reached} to {wanted}"
         if conflict:
-            return _Explanation(str(conflict), f"{transform}, which converts the unit; or leave the field out")
+            hint = Remedies(f"{transform}, which converts the unit", "leave the field out", by="; or ")
+            return _Explanation(str(conflict), hint)
         reason = f"the nearest reader schema is {wanted} with {describe(best.comparison)}: {best.verdict}"
-        threshold = "raise diffThreshold" if best.verdict is Verdict.DIFF else _suggest_threshold(best)
-        return _Explanation(reason, f"{transform}; or {threshold}")
+        threshold = Remedy("raise {diffThreshold}") if best.verdict is Verdict.DIFF else _suggest_threshold(best)
+        return _Explanation(reason, Remedies(transform, threshold, by="; or "))
 
     def _explain_name(self, name: str) -> _Explanation:
         names = sorted({record.name for record in self.matcher.wanted.values()})
@@ -143,7 +145,7 @@ class Scorer:
 
 def _suggest_threshold(candidate: Candidate) -> str:
     ratio = math.ceil(candidate.comparison.mismatch_ratio * 100) / 100
-    return f"accept the empty fields with mismatchThreshold={ratio:g}"
+    return Remedy("accept the empty fields with {mismatchThreshold}={}", f"{ratio:g}")
 
 
 def is_accepted(considered: tuple[Candidate, ...]) -> bool:

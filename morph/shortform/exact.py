@@ -19,6 +19,7 @@ from functools import partial, reduce
 from typing import NamedTuple
 
 from ecode import CompileError, library
+from ecode.remedies import Remedies, Remedy
 from ecode.semantics.arithmetic import Number, is_floating, limits, plain, promote, wrap
 from ecode.syntax import tree as syntax
 from ecode.syntax.text_to_syntax import text_to_syntax
@@ -87,7 +88,8 @@ def make_exact(text: str, source: Record, prefix: str, target: Field) -> Exact:
     if term is _NULL:
         term = replace(_NULL, nulls=()) if core == STRING else replace(_NULL, text="0")
     if reader.says_null and term.nulls and not reader.has_room_for_null:
-        hint = f'let the field be null, as in "*{core}" or with nulls=mask; or give None to leave it out in all records'
+        ways = Remedies(f'as in "*{core}"', Remedy("with {nulls}=mask"), by=" or ")
+        hint = Remedy("let the field be null, {}; or give None to leave it out in all records", ways)
         raise NotExpressibleError("the expression may give NULL, but the field cannot be null", hint)
     doubts = (_doubt_fraction(text, reader, source, target),) if reader.cuts_fraction else ()
     exact = Exact(text, term.line, reader.has_names, tuple(reader.warnings), doubts)

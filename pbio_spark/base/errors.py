@@ -15,6 +15,7 @@ from typing import Any, Self
 
 from ecode.escaping import printable, printable_lines
 from ecode.tracebacks import CodedError
+from pbio_spark.base.remedies import spell_hint
 
 CODES: dict[str, str] = {
     # formats
@@ -219,7 +220,7 @@ class PbioError(CodedError):
         reason = printable_lines(self.reason) if self.code.endswith(_QUOTING) else printable(self.reason)
         lines = [f"[{self.code}] {reason}"]
         lines += [f"  at: {printable(known)}"] if known else []
-        lines += [f"  hint: {printable(self.hint)}"] if self.hint else []
+        lines += [f"  hint: {printable(spell_hint(self.hint))}"] if self.hint else []
         return "\n".join(lines)
 
     def __reduce__(self) -> tuple[Callable[..., PbioError], tuple[Any, ...]]:

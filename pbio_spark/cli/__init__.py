@@ -19,6 +19,7 @@ bp5        `pbio bp5`: ADIOS2's BP5 folders
 space      `pbio space`: channel spaces and the events in them; `derive`: derived channels
 query      the flags that read files as one table: --columns, --predicate, --c-header
 storage    the flag --storage of all commands
+hints      the options in hints, as the flags of each command
 jar        the JVM adapter as a file
 doctor     `pbio doctor`: checks this machine and a store
 gateway    `pbio gateway`: events to and from other programs, over the network
@@ -53,6 +54,7 @@ from pbio_spark.cli import (
     space,
     verify,
 )
+from pbio_spark.cli.hints import spell_hints_as_flags
 from pbio_spark.cli.storage import add_storage_flag
 
 app = typer.Typer(
@@ -87,6 +89,7 @@ app.add_typer(gateway.app, name="gateway")
 app.add_typer(bp5.app, name="bp5")
 app.add_typer(generate.app, name="generate")
 add_storage_flag(app)
+spell_hints_as_flags(app)
 
 
 def _version(wanted: bool) -> None:

@@ -21,7 +21,6 @@ from ecode.escaping import printable_lines as printable_lines
 from ecode.tracebacks import print_frames
 from pbio_spark.base.errors import PathNotFoundError, PbioError, after_record
 from pbio_spark.base.quantities import parse_duration, parse_size
-from pbio_spark.base.remedies import fit_hint
 from pbio_spark.base.text import printable as printable
 from pbio_spark.base.text import table as table
 from pbio_spark.storage.compressed import decompressed
@@ -338,26 +337,10 @@ def name_damage(scanner: Scanner, error: PbioError) -> PbioError:
     return error
 
 
-FOR_SHELLS = {
-    "`ChannelSpace.open(path)` opens it": "`pbio space ls` lists its channels",
-    "`ChannelSpace.channel` opens it, and so does exist_ok=True": "`pbio space describe` shows it; choose another name",
-    "the option mode decides what becomes of bad records": "`pbio cat --skip-bad` leaves bad records out",
-    "evolve(channel.format, new, changes=...)": """--transform '{"changes": {...}}'""",
-    "evolve(..., upgrade={field: expression})": '"upgrade" in --transform',
-    "`ChannelSpace.evolve_channel`": "`pbio space evolve`",
-    "or a datetime": "or a time such as 2026-01-31T12:00:00Z",
-}
-"""Hints for programs -> hints for a shell."""
-
-
 def report(error: Exception) -> None:
     """Prints an error on standard error, after flushing standard output."""
     sys.stdout.flush()
     print_frames(error)
-    if isinstance(error, PbioError):
-        for pythonic, in_a_shell in FOR_SHELLS.items():
-            error.hint = (error.hint or "").replace(pythonic, in_a_shell) or None
-        error.hint = error.hint and fit_hint(error.hint)
     print(printable_lines(str(coded(error) if isinstance(error, OSError) else error)), file=sys.stderr)
 
 

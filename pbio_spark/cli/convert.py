@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated, Any, cast
 import typer
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.remedies import EntryOptions, fitting_hints
+from pbio_spark.base.remedies import hints_for, without_options
 from pbio_spark.cli.console import Files, TypeText, expand, printable, progress_bar, said_type
 from pbio_spark.cli.formats import Depth, Name
 from pbio_spark.cli.matching import formats_beside, one_format
@@ -54,7 +54,7 @@ _POINTERS = (
     "a type has nulls if it is a pointer, such as '*date', '*double' or '*(string[])' in --type; --null-value says "
     "what nulls become instead"
 )
-_OF_ALL = EntryOptions({}, ("formatName", "columns", "predicate", "readerFormat"), "for one table without --all")
+_OF_ALL = without_options("formatName", "columns", "predicate", "readerFormat", elsewhere="for one table without --all")
 
 NullsOption = Annotated[
     NullsWay | None,
@@ -209,7 +209,7 @@ def _convert_all(
 
     if kind is not FileKind.PARQUET or query.keys() & {"format_name", "columns", "predicate", "reader_format"}:
         raise typer.BadParameter("--all writes Parquet, without --name, --columns, --predicate and --reader-format")
-    with open_input(files, query, skip_bad, options, reads_all=True) as given, fitting_hints(lambda: _OF_ALL):
+    with open_input(files, query, skip_bad, options, reads_all=True) as given, hints_for(_OF_ALL):
         tables = write_tables(*given, Path(local_output(output)), skip_bad=skip_bad)
     return tables.total(), f"{len(tables)} table{'s' * (len(tables) != 1)}"
 

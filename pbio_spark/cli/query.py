@@ -5,10 +5,9 @@ from __future__ import annotations
 import inspect
 import json
 import os
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
-from dataclasses import fields
-from functools import partial, wraps
+from functools import wraps
 from shutil import copyfileobj
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
@@ -16,8 +15,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 import typer
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.remedies import GIVEN_SCHEMA, EntryOptions, fitting_hints
-from pbio_spark.cli.console import FOR_SHELLS, expand, opened, said_text
+from pbio_spark.cli.console import expand, opened, said_text
 
 if TYPE_CHECKING:
     from pbio_spark.tables.api import TableQuery
@@ -60,12 +58,7 @@ _FLAGS = {
     "transforms": ("JSON", "The transforms between versions, or @FILE."),
 }
 _MAY_BE_FILES = ("c_header", "c_struct", "c_checksum", "reader_format", "transforms")
-_OWN_FLAGS = {
-    "name": ("formatName", "--name"),
-    "depth": ("recursiveFieldMaxDepth", "--depth"),
-    "skip_bad": ("mode=DROPMALFORMED", "--skip-bad"),
-}
-"""By a command's own parameter, the option that it stands for, and its flag."""
+
 
 _OF_TYPES = ("c_struct", "machine", "c_include_path", "c_defines", "c_union_members", "c_skip_fields", "c_enums_as")
 OF_TABLES = tuple(name for name in _FLAGS if name not in _OF_TYPES)
@@ -84,8 +77,7 @@ def with_query(*without: str) -> Callable[[Callable[..., None]], Callable[..., N
         @wraps(command)
         def run(**given: Any) -> None:
             query = {name: value for name in flags if (value := given.pop(name)) is not None}
-            with fitting_hints(partial(_find_options, {*flags, *given})):
-                command(**given, query=query)
+            command(**given, query=query)
 
         own = [one for one in inspect.signature(command, eval_str=True).parameters.values() if one.name != "query"]
         keyword = inspect.Parameter.KEYWORD_ONLY
@@ -95,17 +87,6 @@ def with_query(*without: str) -> Callable[[Callable[..., None]], Callable[..., N
         return run
 
     return decorate
-
-
-def _find_options(parameters: Collection[str]) -> EntryOptions:
-    """The flags of a command with some parameters, in place of the options that hints name."""
-    from pbio_spark.tables.options.options import Options, option_name
-
-    names = [field.name for field in fields(Options)]
-    spellings = {option_name(name): _flag(name) for name in names if name in parameters}
-    spellings |= {option: flag for name, (option, flag) in _OWN_FLAGS.items() if name in parameters}
-    lacking = [option for option in map(option_name, names) if option not in spellings]
-    return EntryOptions(FOR_SHELLS | spellings, (*lacking, GIVEN_SCHEMA), "in Python or Spark")
 
 
 def with_name(query: TableFlags, name: str | None) -> TableFlags:

@@ -14,7 +14,9 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.parquet as pq
 
+from ecode.remedies import Remedies
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import spell_hint
 from pbio_spark.cli.console import progress_bar, report
 from pbio_spark.tables.files.by_name import read_by_name
 from pbio_spark.tables.options.from_python import options_of, options_to_strings
@@ -58,7 +60,7 @@ def _report_table(name: str, error: PbioError) -> None:
 
 
 def _stop_at_table(name: str, error: PbioError) -> None:
-    error.hint = "; ".join(filter(None, (error.hint, f"--skip-bad converts the tables other than {name!r}")))
+    error.hint = Remedies(spell_hint(error.hint or ""), f"--skip-bad converts the tables other than {name!r}")
     raise error
 
 

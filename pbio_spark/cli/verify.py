@@ -8,6 +8,7 @@ from typing import Annotated, BinaryIO, cast
 
 import typer
 
+from ecode.remedies import Remedies
 from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, each_file, items, name_damage, name_record, printable, report
 from pbio_spark.storage.listing import find_entry
@@ -124,7 +125,7 @@ class Walk:
             f"valid items follow at offset {offset}" if place else "",
             error.hint,
         ]
-        error.hint = "; ".join(filter(None, said))
+        error.hint = Remedies(*said)
         scanner.offset, self._index.is_counted = offset, ordinal is not None
         scanner.ordinal = scanner.ordinal if ordinal is None else ordinal
         index.resume(offset)

@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from ecode.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import oldest_first, with_history
@@ -109,7 +110,9 @@ def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | 
     if isinstance(place, ChannelSpace):
         _add_space(inventory, place, parsed, advance)
     elif parsed.reads_channels and (not paths or any(map(is_kafka, paths))):
-        raise PbioError("PBIO_BAD_OPTION", "a format store has no channels", hint="choose formats with formatName")
+        raise PbioError(
+            "PBIO_BAD_OPTION", "a format store has no channels", hint=Remedy("choose formats with {formatName}")
+        )
     elif not paths:
         _add_store(inventory, place)  # type: ignore[arg-type]
     for path in paths:
@@ -287,11 +290,14 @@ def _count_file(inventory: Inventory, file: ListedFile, origin: Origin, store: F
                         inventory.declared.add(chunker.formats[chunker.find_number(topic)].id)
             inventory.add(chunker.formats)
             if other_tags:
-                reason, hint = f"{other_tags:,} of its records have tags without a struct", "add them to cStruct"
+                reason, hint = (
+                    f"{other_tags:,} of its records have tags without a struct",
+                    Remedy("add them to {cStruct}"),
+                )
                 inventory.problems.append((name, PbioError("PBIO_UNKNOWN_FORMAT", reason, file=file.path, hint=hint)))
             if junk:
-                reason, hint = f"{junk:,} of its bytes are no records", "mode=DROPMALFORMED passes over them"
+                reason, hint = f"{junk:,} of its bytes are no records", Remedy("{mode=DROPMALFORMED} passes over them")
                 inventory.problems.append((name, PbioError("PBIO_BAD_ITEM", reason, file=file.path, hint=hint)))
     if unknown:
-        hint = "name the store that has it: the option formatStore, or --format-store"
+        hint = Remedy("name the store that has it: the option {formatStore}")
         raise PbioError("PBIO_UNKNOWN_FORMAT", f"{unknown:,} of its records have no known format", hint=hint)

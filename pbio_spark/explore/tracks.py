@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from ecode.remedies import Remedy
 from ecode.suggest import did_you_mean
 from morph.evolution.changes import OF_MEANING, ChangeKind
 from morph.evolution.lineages import Relative
@@ -41,7 +42,9 @@ def find_track(survey: FormatSurvey, field: str, among: Sequence[list[Relative]]
         raise PbioError("PBIO_UNKNOWN_COLUMN", "no version has such a field", field=field, hint=hint)
     if len(families) > 1:
         reason = f"several record types have the field: {', '.join(family[-1].name for family in families)}"
-        raise PbioError("PBIO_SEVERAL_FORMATS", reason, field=field, hint="choose one with the option formatName")
+        raise PbioError(
+            "PBIO_SEVERAL_FORMATS", reason, field=field, hint=Remedy("choose one with the option {formatName}")
+        )
     (family,) = families
     versions = [version for version in family if field in names[version]]
     start = versions[-1 if survey.inventory.places["channel"] else 0]

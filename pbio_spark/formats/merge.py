@@ -20,6 +20,7 @@ from functools import reduce
 from itertools import count
 from typing import TypeAlias, TypeVar
 
+from ecode.remedies import Remedies, Remedy
 from ecode.types import CHAR, INT64, STRING, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Struct, Type
 from morph.comparison.convertible import DECIMAL, shape
 from morph.twins import without_nulls
@@ -179,7 +180,10 @@ class _Merger:
                     "PBIO_CANNOT_MERGE",
                     f"the union has more than {MAX_STRUCTS} structures",
                     field=path,
-                    hint="read the versions in parts, with the option formatName or .schema(...)",
+                    hint=Remedy(
+                        "read the versions in parts, with {}",
+                        Remedies(Remedy("the option {formatName}"), Remedy("{schema}"), by=" or "),
+                    ),
                 )
             wanted, number = (old if old is not None else new) or "", 2
             name, taken = wanted, set(self._names.values())
@@ -382,6 +386,10 @@ def _conflict(reason: str, path: str) -> PbioError:
         "PBIO_CANNOT_MERGE",
         reason,
         field=path,
-        hint="link the versions with a transform (pbio.evolve or the option transforms); or name the reader schema "
-        "with readerFormat; or read one version with formatId",
+        hint=Remedies(
+            Remedy("link the versions with a transform (pbio.evolve or the option {transforms})"),
+            Remedy("name the reader schema with {readerFormat}"),
+            Remedy("read one version with {formatId}"),
+            by="; or ",
+        ),
     )

@@ -12,6 +12,7 @@ import struct
 from collections.abc import Mapping
 from functools import cache, lru_cache
 
+from ecode.remedies import Remedy
 from ecode.types import CHAR, FLOAT32, FLOAT64, INT8, INT64, UINT8, UINT64, Array, Basic, Kind, Ref
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
@@ -122,4 +123,4 @@ def _value_to_text(type_: Basic | None, value: bytes) -> str:
 
 
 def _refusal(topic: str, reason: str) -> PbioError:
-    return PbioError("PBIO_BAD_BODY", reason, format=topic, hint="ignoreCorruptFiles=true leaves the log out")
+    return PbioError("PBIO_BAD_BODY", reason, format=topic, hint=Remedy("{ignoreCorruptFiles}=true leaves the log out"))

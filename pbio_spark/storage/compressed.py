@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, BinaryIO, cast
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.storage.codecs import (
     CODECS,
@@ -254,7 +255,9 @@ class Decompressed(ViewFile):
             self.stored.seek(-len(head.lstrip(b"\0")), os.SEEK_CUR)
 
     def _corrupt(self, why: str) -> PbioError:
-        hint = "restore the file from a copy; ignoreCorruptFiles=true leaves out what cannot be read"
+        hint = Remedies(
+            "restore the file from a copy", Remedy("{ignoreCorruptFiles}=true leaves out what cannot be read")
+        )
         return PbioError("PBIO_BAD_COMPRESSION", f"cannot decompress the file: {why}", file=self.name, hint=hint)
 
 

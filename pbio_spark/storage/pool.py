@@ -16,6 +16,8 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 from functools import cache, partial
 from typing import Any, ParamSpec, TypeVar
 
+from pbio_spark.base.remedies import with_entries_kept
+
 P = ParamSpec("P")
 T = TypeVar("T")
 R = TypeVar("R")
@@ -32,7 +34,7 @@ class Threads(ThreadPoolExecutor):
     """
 
     def submit(self, function: Callable[P, R], /, *given: P.args, **named: P.kwargs) -> Future[R]:
-        work = partial(function, *given, **named)
+        work = with_entries_kept(partial(function, *given, **named))
         queued = [work]
         submitting = threading.Lock()
 

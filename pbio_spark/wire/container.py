@@ -25,6 +25,7 @@ from enum import IntEnum
 from functools import partial
 from typing import NoReturn
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.lookup3 import id_length
@@ -45,13 +46,20 @@ LARGEST_ITEM = 2**31 - 1
 MOST_SEARCHED = 1 << 24
 """How many bytes of a truncated item at the file's end are searched for sound items."""
 
-GO_ON = (
-    "everything before this offset is valid; to continue after the corruption, set resync=true and mode=DROPMALFORMED "
-    "or PERMISSIVE in a batch, or use `pbio cat --skip-bad`; or have the file sent again"
+GO_ON = Remedies(
+    "everything before this offset is valid",
+    Remedies(
+        Remedy("to continue after the corruption, set {resync}=true and {mode}=DROPMALFORMED or PERMISSIVE in a batch"),
+        "use `pbio cat --skip-bad`; or have the file sent again",
+        by=", or ",
+    ),
 )
-_REPLACE = "remove it or have it sent again, or give ignoreCorruptFiles=true to skip it"
-NO_DATA_HINT = f"or, if the file is no data, {_REPLACE}"
-_TAIL = "everything before this offset is valid; truncatedTail=ignore reads only that"
+_REPLACE = Remedies("remove it or have it sent again", Remedy("give {ignoreCorruptFiles}=true to skip it"), by=", or ")
+NO_DATA_HINT = Remedy("if the file is no data, {}", _REPLACE)
+_TAIL = Remedies(
+    "everything before this offset is valid",
+    Remedy("{truncatedTail}=ignore reads only that", shell="`pbio cat --truncated-tail=ignore` reads only that"),
+)
 LONGEST_HEAD = 20
 """Bytes of the longest head of an item, including the ID at the start of a record."""
 
@@ -241,7 +249,9 @@ class Scanner:
             reason, hint = _what_it_is(self.window.read(0, LONGEST_HEAD), self.window.name)
             if (kind := archive_of(self.window)) is not None:
                 reason, hint = f"this is an archive ({kind})", UNPACK
-            raise PbioError("PBIO_NOT_FFS", reason, file=self.window.name, offset=0, hint=f"{hint}; {NO_DATA_HINT}")
+            raise PbioError(
+                "PBIO_NOT_FFS", reason, file=self.window.name, offset=0, hint=Remedies(hint, NO_DATA_HINT, by="; or, ")
+            )
         if len(head) < len(MAGIC):
             self._end_early(0, len(MAGIC), size)
         self.offset = len(MAGIC)
@@ -283,8 +293,14 @@ class Scanner:
                     f"an index block at offset {offset} is still being written",
                     file=self.window.name,
                     offset=offset,
-                    hint="truncatedTail=ignore reads up to here. If a power cut left these zeros, the record before "
-                    "them may end in zeros too, and resync=true with mode=DROPMALFORMED reads what follows them",
+                    hint=Remedies(
+                        Remedy("{truncatedTail}=ignore reads up to here"),
+                        Remedy(
+                            "If a power cut left these zeros, the record before them may end in zeros too, and "
+                            "{resync}=true with {mode=DROPMALFORMED} reads what follows them"
+                        ),
+                        by=". ",
+                    ),
                 )
             case unknown:
                 self._fail(offset, f"unknown kind of item {unknown:#04x}")
@@ -312,7 +328,7 @@ class Scanner:
             return Format.from_body(body, item.format_id)
         except PbioError as error:
             if not isinstance(error, LimitError):
-                error.hint = "; or, ".join(filter(None, (error.hint, f"if the file is corrupt, {_REPLACE}")))
+                error.hint = Remedies(error.hint, Remedy("if the file is corrupt, {}", _REPLACE), by="; or, ")
             raise error.at(file=self.window.name, offset=item.offset) from None
 
     def _fail(self, offset: int, reason: str) -> NoReturn:
@@ -364,7 +380,7 @@ class Scanner:
 _BP_FILES = frozenset({"md.idx", "md.0", "mmd.0", "data.0"})
 _BP_HINT = 'read its folder with spark.read.format("bp5"), or look into it with `pbio bp5 ls`'
 _FFS_HEAD = "an FFS file starts with 43 56 ff a9"
-_RAW = f"{_FFS_HEAD}; for C structs as fwrite stores them, give their header with cHeader"
+_RAW = Remedies(_FFS_HEAD, Remedy("for C structs as fwrite stores them, give their header with {cHeader}"))
 _STRAY = f"{_FFS_HEAD}; to leave other files out, name the wanted ones with a glob, such as 'logs/*.ffs'"
 AVRO = b"Obj\1"
 _BY_TABLE = "{} makes a table of it that open_writer takes"
@@ -395,8 +411,10 @@ def _what_it_is(head: bytes, name: str) -> tuple[str, str]:
         )
     if head[:2] == b"\2\0" and len(legible_id(head[:12])) == 12:
         return f"this is a stream of records without a file head: it starts with the format ID {head[:12].hex()}", (
-            "the records' formats are elsewhere: decode each record with from_pbio, and name the folder that has the "
-            "formats with formatStore"
+            Remedy(
+                "the records' formats are elsewhere: decode each record with from_pbio, and name the folder that "
+                "has the formats with {formatStore}"
+            )
         )
     for start, (what, hint) in _OTHERS.items():
         if head.startswith(start):

@@ -10,6 +10,7 @@ from math import prod
 from operator import itemgetter
 from typing import Any, NoReturn, TypeAlias
 
+from ecode.remedies import Remedy
 from ecode.semantics.values import nest
 from ecode.types import Array, Basic, Kind, Pointer, Ref, Type
 from pbio_spark.base.errors import PbioError, path_to_text
@@ -25,7 +26,9 @@ few bytes can describe a huge tree; but honest records share too, such as a hub 
 VALUE_COST = 32
 """The bytes that each structure and array counts beside its content, because it costs memory itself."""
 
-_ENCODING = "name the encoding of strings: the option encoding, or text= of decode, where None keeps the bytes"
+_ENCODING = Remedy(
+    "name the encoding of strings: the option {encoding}, or text= of decode, where None keeps the bytes"
+)
 
 
 def room_of(length: int) -> int:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ecode.escaping import valid_text
+from ecode.remedies import Remedies
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.layouts import body_length
@@ -82,7 +83,7 @@ def unknown_format(data: bytes, hint: str, *, file: str | None = None, offset: i
     'no format is known with the ID that the record begins with: it would be 3f3f3f3f3f3f3f3f3f3f3f3f'
     """
     if data[:12] == bytes(12):
-        hint = f"zeros are no ID: if the file is damaged, have it sent again to its path; or {hint}"
+        hint = Remedies("zeros are no ID: if the file is damaged, have it sent again to its path", hint, by="; or ")
     looks, hint = name_frame(data) or (f"it would be {data[:12].hex()}", hint)
     reason = f"no format is known with the ID that the record begins with: {looks}"
     return PbioError("PBIO_UNKNOWN_FORMAT", reason, file=file, offset=offset, hint=hint)

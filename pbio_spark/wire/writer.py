@@ -10,6 +10,7 @@ from itertools import pairwise
 from types import TracebackType
 from typing import TYPE_CHECKING, BinaryIO, Self, cast
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.formats import Format
 from pbio_spark.storage.codecs import CODECS, Codec, codec_of_frame, codec_of_name
@@ -79,7 +80,11 @@ def codec_to_write(compression: str | None, path: str = "", *, indexed: bool) ->
     codec = codec_of_name(path) if compression is None else CODECS.get(compression)
     if codec is not None and indexed:
         reason = f"FFS's index blocks are filled in afterwards, which a file compressed with {codec.name} cannot be"
-        hint = "leave out the index: a sidecar index splits compressed files; or give compression=none"
+        hint = Remedies(
+            "leave out the index: a sidecar index splits compressed files",
+            Remedy("give {compression}=none"),
+            by="; or ",
+        )
         raise PbioError("PBIO_BAD_OPTION", reason, file=path or None, hint=hint)
     return codec
 

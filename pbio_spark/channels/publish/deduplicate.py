@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import bad
@@ -177,8 +178,14 @@ def _other_batch(
     return PbioError(
         "PBIO_OTHER_BATCH",
         f"batch {number} of {application[:80]!r} {was}; the last one published is {last}",
-        hint="nothing is published. Either the checkpoint is older than the space (restored, or files were lost), "
-        "or the query makes different rows each time (rand, uuid). Start it with a new checkpoint, from the first "
-        "event that the space does not have; failOnDataLoss=false takes the batch as published, for one run. If the "
-        "query has changed since a crash, run the earlier one once",
+        hint=Remedies(
+            Remedies(
+                "nothing is published. Either the checkpoint is older than the space (restored, or files were lost), "
+                "or the query makes different rows each time (rand, uuid). Start it with a new checkpoint, from the "
+                "first event that the space does not have",
+                Remedy("{failOnDataLoss}=false takes the batch as published, for one run"),
+            ),
+            "If the query has changed since a crash, run the earlier one once",
+            by=". ",
+        ),
     )

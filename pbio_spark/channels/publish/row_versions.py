@@ -20,6 +20,7 @@ import numpy as np
 import pyarrow as pa
 
 from ecode.caching import cached_property
+from ecode.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
 from pbio_spark.base.doubts import Doubt
@@ -173,7 +174,7 @@ class RowVersions:
                 if not is_settled and choice.ambiguity is None:
                     self._doubt_rivals(rows.untagged, (form, *choice.versions))
                 return form
-        hint = f"give all columns of the version that you mean, or {self._suggest_name(form)}"
+        hint = Remedies("give all columns of the version that you mean", self._suggest_name(form), by=", or ")
         raise ambiguity_to_error(self._channel, self._versions, Ambiguity(tuple(redefined), meant, form), hint)
 
     def _columns_to_evidence(self, schema: pa.Schema) -> RowEvidence:
@@ -247,11 +248,15 @@ class RowVersions:
 
     def _refuse(self, ambiguity: Ambiguity) -> PbioError:
         earlier = min(ambiguity.first, ambiguity.second, key=self._versions.number)
-        hint = f"{self._suggest_name(earlier)}; or give the columns their units, in Spark with withMetadata"
+        hint = Remedies(
+            self._suggest_name(earlier), "give the columns their units, in Spark with withMetadata", by="; or "
+        )
         return ambiguity_to_error(self._channel, self._versions, ambiguity, hint)
 
     def _suggest_name(self, form: Format) -> str:
-        return f"name the version with format=, in Spark with writeFormat, such as {self._versions.name(form)}"
+        return Remedy(
+            "name the version with format=, in Spark with {writeFormat}, such as {}", self._versions.name(form)
+        )
 
     @cached_property
     def _paths(self) -> set[Path]:

@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
+from ecode.remedies import Remedy
 from morph.meanings.table import Certainty
 from morph.units import record_to_leaves
 from pbio_spark.base.doubts import Doubt
@@ -111,8 +112,9 @@ def _as_readers_know(form: Format, versions: ChannelVersions) -> KnownVersions:
 
 
 def _suggest(tags: ColumnTags, conflict: TagConflict, chosen: Format, versions: ChannelVersions) -> str:
-    return (
-        "name the version of the values with format=, in Spark with writeFormat: "
-        f"{tags.known.name(conflict.tag)} if they are as they were read, or {versions.name(chosen)} to store them "
-        "unconverted"
+    return Remedy(
+        "name the version of the values with format=, in Spark with {writeFormat}: {} if they are as they "
+        "were read, or {} to store them unconverted",
+        tags.known.name(conflict.tag),
+        versions.name(chosen),
     )

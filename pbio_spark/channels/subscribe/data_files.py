@@ -15,6 +15,7 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
+from ecode.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.commit import Data
@@ -29,7 +30,7 @@ from pbio_spark.storage.errors import translated
 
 log = logging.getLogger("pbio_spark.channels")
 
-_CONTINUE = "fail_on_loss=False, in Spark failOnDataLoss=false, continues after them"
+_CONTINUE = Remedy("fail_on_loss=False, in Spark {failOnDataLoss}=false, continues after them")
 
 
 class DataFiles:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypedDict
 
+from ecode.remedies import Remedy
 from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import (
@@ -108,7 +109,10 @@ def checked_start(start: Start) -> Literal["earliest", "latest"] | Position | in
     raise PbioError(
         "PBIO_BAD_OPTION",
         f"cannot start from {repr(start)[:80]}",
-        hint="use earliest, latest, a position such as 12.0.7, or a datetime",
+        hint=Remedy(
+            "use earliest, latest, a position such as 12.0.7, or {}",
+            Remedy("a {datetime}", shell="a time such as 2026-01-31T12:00:00Z"),
+        ),
     )
 
 

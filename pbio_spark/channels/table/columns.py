@@ -14,6 +14,7 @@ from typing import NamedTuple
 import pyarrow as pa
 
 from ecode.caching import cached_property
+from ecode.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ
 from pbio_spark.base.doubts import Doubt
@@ -139,9 +140,12 @@ class ChannelColumns:
                     f"the column {column!r} has one meaning in the channels of {labels[0]} and another in those of "
                     f"{labels[1]}, and the read names neither. The earlier one counts, even if its channels are idle"
                 )
-                hint = (
-                    f"for {labels[0]}, give readerFormat={conflict.bound.id.hex()}; for {labels[1]}, give "
-                    f"readerFormat={conflict.channel_type.id.hex()}"
+                hint = Remedy(
+                    "for {}, give {readerFormat}={}; for {}, give {readerFormat}={}",
+                    labels[0],
+                    conflict.bound.id.hex(),
+                    labels[1],
+                    conflict.channel_type.id.hex(),
                 )
                 return Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels)
         return None
@@ -150,7 +154,11 @@ class ChannelColumns:
         reason = (
             "the channels have types in which a field has different meanings, so filter and transform need one type"
         )
-        hint = f"name it with readerFormat={self.known.name(version)}, or select the rows with a predicate"
+        hint = Remedies(
+            Remedy("name it with {readerFormat}={}", self.known.name(version)),
+            "select the rows with a predicate",
+            by=", or ",
+        )
         return PbioError("PBIO_CANNOT_MERGE", reason, field=path_to_text(path), hint=hint)
 
 

@@ -10,6 +10,7 @@ from typing import Annotated, Any, TypeAlias
 import msgspec
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import Units, record_to_leaves
 from pbio_spark.base.doubts import Doubt
@@ -135,9 +136,10 @@ def keep_bound(log: ChannelLog, types: KeptTypes, *, is_projection: bool) -> dic
 
 
 def _refuse_restart(reason: str, column: str, kept_id: str, inferred_id: str) -> PbioError:
-    hint = (
-        f"keep the meaning with readerFormat={kept_id} or by giving the columns with .schema(...); or change to the "
-        f"new one with readerFormat={inferred_id}"
+    hint = Remedies(
+        Remedy("keep the meaning with {readerFormat}={} or by giving the columns with {schema}", kept_id),
+        Remedy("change to the new one with {readerFormat}={}", inferred_id),
+        by="; or ",
     )
     return PbioError("PBIO_CANNOT_MERGE", reason, field=column, hint=hint)
 
@@ -149,7 +151,7 @@ def find_outdated_tag(kept: Format, inferred: Format, catalogue: Catalogue) -> D
     known = link_aliases(catalogue.with_stored())
     changes = StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), known)
     for change in sorted(changes, key=lambda change: not change.is_established):
-        return change.doubt_tag("PBIO_TAG_CONFLICT", f"give readerFormat={KnownVersions(known).name(kept)}")
+        return change.doubt_tag("PBIO_TAG_CONFLICT", Remedy("give {readerFormat}={}", KnownVersions(known).name(kept)))
     return None
 
 

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Literal
 
 from ecode.caching import cached_property
+from ecode.remedies import Remedy
 from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import (
@@ -123,7 +124,7 @@ def choose_channels(channels: Mapping[int, ChannelInfo], options: Options, root:
                 "PBIO_UNKNOWN_CHANNEL",
                 f"unknown channel {name!r}",
                 file=root,
-                hint="to read several channels, use the option channels"
+                hint=Remedy("to read several channels, use the option {channels}")
                 if name == options.channel and "," in name
                 else did_you_mean(name, by_name) or channels_hint(by_name),
             )

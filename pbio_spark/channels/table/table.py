@@ -9,6 +9,7 @@ from functools import partial
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import EVENT_TYPE, OF_BATCHES, EventRange, Position, doubt_moved_root
@@ -75,8 +76,10 @@ class ChannelTable:
                 "PBIO_NO_SCHEMA",
                 f"no channel matches {options.channel_pattern!r}",
                 file=self._root,
-                hint="give the columns with .schema(...) or readerFormat; "
-                + channels_hint([info.name for info in space.channels()]),
+                hint=Remedies(
+                    Remedy("give the columns with {schema} or {readerFormat}"),
+                    channels_hint([info.name for info in space.channels()]),
+                ),
             )
         catalogue = Catalogue((*options.format_bodies, *formats), space.formats)
         self._types = replace(self._types, inferred=self._types.look_up(catalogue, formats))

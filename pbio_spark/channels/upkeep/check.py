@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from os import SEEK_END
 from typing import TYPE_CHECKING, BinaryIO
 
+from ecode.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import LaterVersionError
 from pbio_spark.channels.commits.checked import COPY, PUT_BACK, VERIFY, bad
@@ -204,7 +205,9 @@ def _footer_problems(where: str, source: BinaryIO) -> Iterator[PbioError]:
     found = file_to_footer(source, where, int(footer.offsets[-1]), footer.offsets[:-1].tolist())
     if found is None:
         return
-    hint = "filters may miss events: read with skipBlocks=false, and restore the file from a copy of the space"
+    hint = Remedy(
+        "filters may miss events: read with {skipBlocks}=false, and restore the file from a copy of the space"
+    )
     if footer.ordinals.tolist() != found.ordinals.tolist() or not set(footer.formats) <= set(found.formats):
         reason = "the footer and the file disagree on its events"
         yield PbioError("PBIO_BAD_INDEX", reason, file=where, hint=hint)

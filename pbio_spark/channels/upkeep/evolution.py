@@ -11,6 +11,7 @@ from dataclasses import replace
 from functools import cache
 
 from ecode.caching import cached_property
+from ecode.remedies import Remedy
 from morph import PAPER, Policy, Rejection
 from morph.meanings.table import Certainty
 from pbio_spark.base.doubts import Doubt
@@ -138,13 +139,14 @@ class Evolution:
         """Publishers and subscribers of the present version may still be running; the others go through it."""
         if versions.only_adds(old, new):
             return
-        name, link = f"version {versions.label(old)}", "evolve(channel.format, new, changes=...)"
+        name = f"version {versions.label(old)}"
+        link = Remedy("{evolve}(channel.format, new, changes=...)", shell="""--transform '{"changes": {...}}'""")
         # Without the implied step, which must convert nothing that a match by name would refuse.
         down = self._resolve(new, find_alias(old, new), versions.formats, WHOLE)
         up = self._resolve(old, new, versions.describe())
         if isinstance(down, Rejection):
             reason = f"subscribers of {name} could not read the new events\n{replace(down, hint='').explain()}"
-            raise self._refusal(reason, f"say what changes: {link}")
+            raise self._refusal(reason, Remedy("say what changes: {}", link))
         if isinstance(up, Rejection) or not has_events:  # an event of which nothing arrives is an error for its reader
             return
         waived = {name for step in new.transforms for name, text in step.upgrade if text is None}
@@ -153,7 +155,8 @@ class Evolution:
         unfilled = (paths for paths in sources if all(is_below(path, empty) for path in paths))
         if lost := sorted(set[str]().union(*unfilled)):
             reason = f"events of {name} would lose values: their fields are made from {some(lost)}, and not the reverse"
-            hint = "say how old events fill the new fields: evolve(..., upgrade={field: expression}), or None for null"
+            upgrade = Remedy("{evolve}(..., upgrade={{field: expression}})", shell='"upgrade" in --transform')
+            hint = Remedy("say how old events fill the new fields: {}, or None for null", upgrade)
             if not _list_refuted(versions, new).issuperset(lost):
                 raise self._refusal(reason, hint)
             outcome = "Subscribers of the new version get null there"

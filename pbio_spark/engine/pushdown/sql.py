@@ -14,6 +14,7 @@ from functools import cache
 
 from lark import Lark, Token, Transformer, UnexpectedInput, UnexpectedToken, v_args
 
+from ecode.remedies import Remedies, Remedy
 from ecode.syntax.tables import make_parser
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.predicates import Condition, Path, Predicate, all_of, any_of, compared, negated
@@ -48,9 +49,11 @@ STRING: /'([^'\\]|\\.|'')*'/s | /"([^"\\]|\\.|"")*"/s
 %ignore /\s+/
 """
 
-_HINT = (
+_HINT = Remedies(
     "compare columns with constants by =, <>, <, <=, >, >=, <=>, IN, BETWEEN, IS NULL and LIKE 'prefix%', and join "
-    "them by AND, OR and NOT; write other names in `backticks`, and other conditions in where() or the option filter"
+    "them by AND, OR and NOT; write other names in `backticks`",
+    Remedy("other conditions in where() or the option {filter}"),
+    by=", and ",
 )
 _TURNED = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
 _ESCAPED = {"0": "\0", "b": "\b", "n": "\n", "r": "\r", "t": "\t", "Z": "\x1a", "%": "\\%", "_": "\\_"}

@@ -14,8 +14,10 @@ import pyarrow as pa
 
 from ecode.escaping import valid_text
 from ecode.native.table import address_of
+from ecode.remedies import Remedies, Remedy
 from morph import Rejection
 from pbio_spark.base.errors import PbioError, after_record
+from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.columns import AnyDecoder, Decoded, explain, take_rows
 from pbio_spark.engine.reading.counters import COUNTERS
 from pbio_spark.engine.reading.decoders import Decoders, KeptDecoders
@@ -33,10 +35,16 @@ from pbio_spark.wire.resync import damage_to_text, numbered
 
 log = logging.getLogger("pbio_spark.columns")
 
-MODE_HINT = "the option mode decides what becomes of bad records"
-WIDEN_HINT = (
-    'to widen a column of integers, change its "type" in the last file at pbio.schemaLocation, as to "long" '
-    f'or "double", and in the target table; then run the job again. Otherwise {MODE_HINT}'
+MODE_HINT = Remedy(
+    "the option {mode} decides what becomes of bad records", shell="`pbio cat --skip-bad` leaves bad records out"
+)
+WIDEN_HINT = Remedies(
+    Remedy(
+        'to widen a column of integers, change its "type" in the last file at {pbio.schemaLocation}, as to '
+        '"long" or "double", and in the target table; then run the job again'
+    ),
+    Remedy("Otherwise {}", MODE_HINT),
+    by=". ",
 )
 CORRUPT_BYTES = 1 << 20
 """The most bytes of a bad record that its row keeps, unless the record is sound and only of the wrong type."""
@@ -234,7 +242,7 @@ class BatchMaker:
                 "PBIO_SEVERAL_FORMATS",
                 f"besides records of {only}, the file holds records of {form.name}",
                 file=self.part.name,
-                hint="say which to read with the option formatName",
+                hint=Remedy("say which to read with the option {formatName}"),
             )
         return self.plan.selection.has(form)
 
@@ -281,7 +289,9 @@ class BatchMaker:
                     "the record has no value where the schema has NOT NULL",
                     format=f"{form.name} ({form.id.hex()})",
                     field=path,
-                    hint="leave NOT NULL out, or give the column a value with the option defaults",
+                    hint=Remedies(
+                        "leave NOT NULL out", Remedy("give the column a value with the option {defaults}"), by=", or "
+                    ),
                 )
         return replace(decoded, errors=errors)
 
@@ -512,8 +522,9 @@ class _LeftOut:
             log.warning("%s: %s dropped", name, numbered(self.bad, "bad record"), extra={"code": "PBIO_BAD_RECORD"})
         if self.tail is not None:
             log.warning(
-                "%s ends inside an item: truncatedTail leaves out its last %s",
+                "%s ends inside an item: %s leaves out its last %s",
                 name,
+                spell_hint(Remedy("{truncatedTail}", shell="the command")),
                 numbered(self.tail, "byte"),
                 extra={"code": "PBIO_TRUNCATED"},
             )

@@ -13,6 +13,7 @@ from dataclasses import replace
 from itertools import product
 from typing import NamedTuple, TypeVar
 
+from ecode.remedies import Remedies, Remedy
 from ecode.types import NO_NOTES, Record, Struct
 from morph import Transform
 from morph.history import History
@@ -174,7 +175,9 @@ class Catalogue:
             raise PbioError(
                 "PBIO_BAD_OPTION",
                 f"{name!r} may mean another record type when the next files of the stream come",
-                hint="name the type by its ID or as JSON, or keep all formats in a formatStore",
+                hint=Remedies(
+                    "name the type by its ID or as JSON", Remedy("keep all formats in a {formatStore}"), by=", or "
+                ),
             )
 
     def _settle_name(self, record: Record, read: Iterable[Format], wanted: Iterable[Format] = ()) -> Record:

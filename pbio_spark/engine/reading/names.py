@@ -10,8 +10,10 @@ from functools import lru_cache
 import pyarrow as pa
 
 from ecode.escaping import valid_text
+from ecode.remedies import Remedies, Remedy
 from morph.units import Path
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import spell_hint
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.nesting import list_parts, with_parts
 from pbio_spark.formats.arrow.schema import Presentation, record_to_arrow
@@ -55,9 +57,8 @@ def warn_of_dropped(paths: Sequence[Path]) -> None:
     """Warn of the columns that a stream had before its restart, and now lacks."""
     if paths:
         names = ", ".join(repr(".".join(path)) for path in paths)
-        log.warning(
-            "the stream no longer has these columns: %s. The option pbio.schemaLocation keeps all columns", names
-        )
+        hint = Remedy("The option {pbio.schemaLocation} keeps all columns")
+        log.warning("the stream no longer has these columns: %s. %s", names, spell_hint(hint))
 
 
 def warn_of_new_columns(
@@ -75,8 +76,9 @@ def warn_of_new_columns(
         told.update(new)
         log.warning(
             "%s has fields that the query's columns lack, because planning stopped before them: %s (format %s); they "
-            "are left out. Raise scanLimit, or name the columns with .schema(...)",
+            "are left out. %s",
             *map(valid_text, (file, ", ".join(new), form.name)),
+            spell_hint(Remedies(Remedy("Raise {scanLimit}"), Remedy("name the columns with {schema}"), by=", or ")),
         )
 
 

@@ -13,6 +13,7 @@ from typing import BinaryIO
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.engine.reading.batches import BatchMaker
@@ -65,7 +66,7 @@ def decode_chunks(maker: BatchMaker, chunks: Iterable[Chunk]) -> Iterator[pa.Rec
     except MemoryError as error:
         reason, hint = (
             f"there is not enough memory for a record: {error}",
-            "give the process more, or lower maxBatchBytes",
+            Remedies("give the process more", Remedy("lower {maxBatchBytes}"), by=", or "),
         )
         raise LimitError("PBIO_RECORD_TOO_LARGE", reason, file=part.name, hint=hint) from None
     if part.records not in (None, records):

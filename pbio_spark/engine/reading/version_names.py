@@ -9,6 +9,7 @@ from collections.abc import Collection, Mapping, Sequence
 from itertools import combinations
 
 from ecode.escaping import valid_text
+from ecode.remedies import Remedies, Remedy
 from ecode.suggest import did_you_mean
 from morph import Key
 from morph.history import History
@@ -63,8 +64,13 @@ def find_end(word: str, stored: History, linked: History, read: Collection[Key])
         raise PbioError(
             "PBIO_SEVERAL_FORMATS",
             f"the transforms do not say which version is the {word}; it may be " + show_versions(ends, linked),
-            hint="name one of them with readerFormat, or link them with pbio.evolve(old, new, changes={...}) "
-            "or the option transforms",
+            hint=Remedies(
+                Remedy("name one of them with {readerFormat}"),
+                Remedies(
+                    "link them with pbio.evolve(old, new, changes={...})", Remedy("the option {transforms}"), by=" or "
+                ),
+                by=", or ",
+            ),
         )
     return ends[0]
 
@@ -142,12 +148,17 @@ def _suggest_name(label: str, labelled: Mapping[str, Version]) -> str:
     names = [version.name for version in labelled.values()]
     name, _, number = label.rpartition("@")
     if name in names and number.isdigit():
-        return "give that version as the result of evolve, or name a formatStore that has it"
+        return Remedies(
+            "give that version as the result of evolve", Remedy("name a {formatStore} that has it"), by=", or "
+        )
     digits = re.search(r"\d+\s*$", label)
     same_number = [other for other in labelled if digits and other.endswith(f"@{digits[0].strip()}")]
     return did_you_mean(label, same_number if name else [*same_number, *names, LATEST, OLDEST]) or (
-        f"name a version, {LATEST} or {OLDEST}; describe the record type as JSON, "
-        '{"name": {"field": "type"}}; or name a formatStore'
+        Remedies(
+            f'name a version, {LATEST} or {OLDEST}; describe the record type as JSON, {{"name": {{"field": "type"}}}}',
+            Remedy("name a {formatStore}"),
+            by="; or ",
+        )
     )
 
 

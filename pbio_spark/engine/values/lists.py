@@ -10,6 +10,7 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 
 Lengths = npt.NDArray[np.integer[Any]]
@@ -75,7 +76,9 @@ def nest(leaf: pa.Array, levels: Sequence[Lengths], type_: pa.DataType, present:
         if offsets[-1] > MOST:
             reason = f"a batch would have {offsets[-1]} elements in one column"
             raise PbioError(
-                "PBIO_ARRAY_TOO_LARGE", reason, hint="set maxBatchBytes lower, or read it with rows=elements"
+                "PBIO_ARRAY_TOO_LARGE",
+                reason,
+                hint=Remedies(Remedy("set {maxBatchBytes} lower"), "read it with rows=elements", by=", or "),
             )
         buffers = [bitmap(present) if level == 0 else None, pa.py_buffer(offsets.astype(np.int32))]
         found = pa.Array.from_buffers(types[level], len(lengths), buffers, children=[found])

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import NamedTuple, TypeAlias
 
+from ecode.remedies import Remedies, Remedy
 from ecode.types import Array, Field, Pointer, Record, Ref, Struct, Type, flat, references
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.formats.arrow.schema import check_expansion, shown
@@ -143,5 +144,5 @@ def ambiguous_name(name: str, near: Sequence[Field], where: str) -> PbioError:
         f"{name!r} could be any of {', '.join(repr(f.name) for f in near)}, which "
         + ("are shown alike" if are_alike else "differ only in case"),
         field=where,
-        hint="write the name exactly, or say which with the option fieldAliases",
+        hint=Remedies("write the name exactly", Remedy("say which with the option {fieldAliases}"), by=", or "),
     )

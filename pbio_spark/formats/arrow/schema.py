@@ -23,6 +23,7 @@ from typing import Final, Literal, TypeAlias
 
 import pyarrow as pa
 
+from ecode.remedies import Remedy
 from ecode.types import CHAR, INT32, INT64, STRING, UINT64, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Type
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats.arrow.metadata import notes_to_metadata
@@ -223,7 +224,7 @@ class _Presenter:
                 "PBIO_SCHEMA_TOO_LARGE",
                 f"the record type expands to more than {MAX_COLUMNS} columns or {MAX_NESTING} levels of them",
                 field=path[:200],
-                hint="name the fields that you want with .schema()",
+                hint=Remedy("name the fields that you want with {schema}"),
             )
         target = type_
         while isinstance(target, Pointer):
@@ -261,7 +262,7 @@ class _Presenter:
                 "PBIO_UNSUPPORTED_TYPE",
                 "a long double of 16 bytes means different numbers on different machines",
                 field=path,
-                hint="leave the field out with .schema()",
+                hint=Remedy("leave the field out with {schema}"),
             )
         raise _misfit(field, type_, path)
 
@@ -332,7 +333,9 @@ class _Presenter:
                 "PBIO_RECURSIVE_FORMAT",
                 f"structure {shorten(struct)} contains itself",
                 field=path,
-                hint="option recursiveFieldMaxDepth: 1 drops the fields that recur, 2 lets them recur once, up to 15",
+                hint=Remedy(
+                    "option {recursiveFieldMaxDepth}: 1 drops the fields that recur, 2 lets them recur once, up to 15"
+                ),
             )
         if depth and depth >= limit:
             return None
@@ -374,5 +377,5 @@ def _misfit(field: Field, type_: Type, path: str) -> PbioError:
         "PBIO_BAD_OPT_INFO",
         f"the logical type {shorten(str(field.notes.logical))} does not fit the type {shorten(str(type_))}",
         field=path,
-        hint="leave the field out with .schema()",
+        hint=Remedy("leave the field out with {schema}"),
     )

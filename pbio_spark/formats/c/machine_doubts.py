@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
+from ecode.remedies import Remedy
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c.header import CHeader, CStruct
@@ -26,7 +27,9 @@ def find_char_doubts(struct: CStruct, expressions: str) -> Iterator[Doubt]:
             f"{path} of {struct.name} is a plain char, which is signed on x86 and unsigned on ARM Linux, and it is "
             "read as on this machine"
         )
-        hint = "name the machine that wrote the records, as in machine=x86-64, machine=aarch64 or machine=native"
+        hint = Remedy(
+            "name the machine that wrote the records, as in {machine}=x86-64, {machine}=aarch64 or {machine}=native"
+        )
         is_in_expression = re.search(rf"\b{re.escape(path)}\b", expressions)
         yield Doubt(_CODE, reason, hint, "" if is_in_expression else path, error_from="true")
 
@@ -46,5 +49,8 @@ def find_system_doubts(struct: CStruct, header: CHeader) -> Iterator[Doubt]:
         processor = header.machine.flags[0].removeprefix("--target=")
         reason = f"{struct.name} is read as without an operating system, and has another layout on Linux"
         yield Doubt(
-            _CODE, reason, f"give machine={processor}-linux-gnu or machine={processor}-none-elf", error_from="true"
+            _CODE,
+            reason,
+            Remedy("give {machine}={}-linux-gnu or {machine}={}-none-elf", processor, processor),
+            error_from="true",
         )

@@ -1,6 +1,7 @@
 """A declared struct -> its format. Every size and offset is the compiler's.
 
 Members of anonymous structs and unions belong to the struct around them, as in C. A member's path is how C reaches it
+from ecode.remedies import Remedies, Remedy
 from the record, without indices: `payload.gps.lat`.
 """
 
@@ -38,7 +39,6 @@ _KINDS = {
 }
 _PLAIN_CHARS = ("CHAR_S", "CHAR_U")
 _DEEPEST = 30
-_SKIP = "cSkipFields"
 
 
 def header_to_declared(header: CHeader) -> Declared:
@@ -133,7 +133,7 @@ def other_sizes(header: CHeader) -> Iterator[tuple[str, int]]:
     tried = {"packed": header_to_source(header, "-fpack-struct=1")}
     for name, machine in MACHINES.items():
         if machine.flags:
-            tried[f"machine={name}"] = header_to_source(replace(header, machine=machine))
+            tried[Remedy("{machine}={}", name)] = header_to_source(replace(header, machine=machine))
     try:
         results = parse_headers(list(tried.values()))
     except PbioError:  # all of them together take too long
@@ -242,8 +242,11 @@ class _Walk:
             file=declared.place,
             format=self._name,
             field=f"$.{prefix[:-1]}" if prefix else None,
-            hint=f"choose with cUnionMembers, such as {left[0][1][0]}; or leave it out "
-            f"with {_SKIP}: {prefix[:-1] if is_named else ','.join(every)}",
+            hint=Remedies(
+                Remedy("choose with {cUnionMembers}, such as {}", left[0][1][0]),
+                Remedy("leave it out with {cSkipFields}: {}", prefix[:-1] if is_named else ",".join(every)),
+                by="; or ",
+            ),
         )
 
     def _member(self, field: CField, path: str, bit: int) -> _Member | None:
@@ -318,7 +321,7 @@ class _Walk:
             file=field.place,
             format=self._name,
             field=f"$.{path}",
-            hint=f"leave it out with {_SKIP}: {path}",
+            hint=Remedy("leave it out with {cSkipFields}: {}", path),
         )
 
 

@@ -10,6 +10,7 @@ from typing import Literal
 from clang import cindex
 from clang.cindex import Cursor, TranslationUnit
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c_parser.compiler import (
     RECORDS,
@@ -140,7 +141,7 @@ class Structs:
         """Of a class that is no plain struct, and of what gcc and clang lay out differently."""
         refuse = self._compilation.refuse
         if self._compilation.setting.is_cpp and (flaw := _flaw_of_class(struct, bases)):
-            hint = "name a struct of plain data, or leave this one out with cSkipFields"
+            hint = Remedies("name a struct of plain data", Remedy("leave this one out with {cSkipFields}"), by=", or ")
             yield refuse(f"{struct.spelling} is no plain struct: it has {flaw}", struct, hint)
         start, end = struct.extent.start, struct.extent.end
         if start.line < end.line and _PACK.search(

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 
 from clang.cindex import Cursor, Diagnostic
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c_parser.compiler import PACKS, RECORDS, Compilation, declarations_in, defined_record, kind_of
 from pbio_spark.formats.c_parser.standard import VENDOR_PACKING
@@ -107,7 +108,11 @@ def _undefined_in_conditions(compilation: Compilation) -> Iterator[HeaderDoubt]:
         for file, text in texts.items():
             for start, end in sorted(spans[file], reverse=True):
                 texts[file] = b"%s !(%s)%s" % (texts[file][:start], text[start:end], texts[file][end:])
-        hint = f"include the header that defines it, or give it with cDefines; {name}=0 if the compiler lacked it too"
+        hint = Remedies(
+            "include the header that defines it",
+            Remedy("give it with {cDefines}; {}=0 if the compiler lacked it too", name),
+            by=", or ",
+        )
         reason = f"the layout depends on {name}, which #if compares but nothing defines"
         yield HeaderDoubt(compilation.refuse(reason, warning, hint), texts=texts)
 
@@ -138,7 +143,7 @@ def _macros_as_names(compilation: Compilation) -> Iterator[HeaderDoubt]:
 
 def _suggest_definition(macro: str, example: str) -> str:
     """The example has no comma, at which `cDefines` would split it."""
-    return f"define it with cDefines, such as {macro}={example}; or as nothing, {macro}="
+    return Remedy("define it with {cDefines}, such as {}={}; or as nothing, {}=", macro, example, macro)
 
 
 def _suspect(one: Cursor, compilation: Compilation) -> str | None:
@@ -179,7 +184,7 @@ def _macros_alone(compilation: Compilation) -> Iterator[HeaderDoubt]:
         is_first = not text[text.rfind(b"\n", 0, at) + 1 : at].strip()
         is_alone = re.match(rb";|(typedef|struct|union)\b", rest)
         if re.match(rb"\(\s*(typedef\s+)?(struct|union)[\w\s]*\{", rest):
-            hint = f"define it with cDefines, such as {name}(x)=x {_PACKED}"
+            hint = Remedy("define it with {cDefines}, such as {}(x)=x {}", name, _PACKED)
             raise compilation.refuse(f"the macro {name} is not defined", message, hint)
         if name and is_first and not _HARMLESS.search(name) and (is_alone or _OPENS.search(name) or PACKS.search(name)):
             macro = name + "(...)" * rest.startswith(b"(")
@@ -240,5 +245,7 @@ def _other_compilers(compilation: Compilation) -> Iterator[HeaderDoubt]:
     for macro in ("__LITTLE_ENDIAN__", "__BIG_ENDIAN__"):
         is_settled = re.search("apple|darwin|powerpc|ppc", target) or any(macro in flag for flag in source.flags)
         if not is_settled and any(macro.encode() in text for text in texts):
-            hint = f"give {macro} with cDefines if the compiler defined it, as clang does, and otherwise -U{macro}"
+            hint = Remedy(
+                "give {} with {cDefines} if the compiler defined it, as clang does, and otherwise -U{}", macro, macro
+            )
             yield doubt(f"{macro}, on which the layout depends", hint, f"-U{macro}")

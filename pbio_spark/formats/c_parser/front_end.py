@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c_parser.compiler import OWN_TARGET, Compilation, Setting, system_folders
 from pbio_spark.formats.c_parser.cursors import Structs, struct_names
@@ -155,7 +156,7 @@ def _default(
 ) -> Declared | PbioError:
     """The only one of some structs that no other contains."""
     for cause in (lost[spelling] for spelling in candidates if spelling in lost):
-        hint = f"{cause.hint}; with cStruct, other structs may use unknown names"
+        hint = Remedies(cause.hint, Remedy("with {cStruct}, other structs may use unknown names"))
         return PbioError(cause.code, cause.reason, file=cause.file, hint=hint)
     records: dict[CRecord, str] = {}
     for spelling in candidates:  # a typedef is preferred to a tag
@@ -169,7 +170,7 @@ def _default(
         hint = "give the text of a header with the definition of the struct, or its path"
         return PbioError("PBIO_BAD_HEADER", "the header defines no struct", file=source.name, hint=hint)
     reason = f"the header defines several structs: {', '.join(one.rpartition(' ')[2] for one in outer[:_SHOWN])}"
-    return PbioError("PBIO_BAD_HEADER", reason, file=source.name, hint="name one with cStruct")
+    return PbioError("PBIO_BAD_HEADER", reason, file=source.name, hint=Remedy("name one with {cStruct}"))
 
 
 def _parts(record: CRecord) -> Iterator[CRecord]:

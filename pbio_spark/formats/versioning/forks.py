@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from ecode.remedies import Remedies, Remedy
 from morph.history import History
 from morph.versions import Version
 from pbio_spark.base.doubts import Doubt
@@ -25,7 +26,7 @@ from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.versioning.history import KnownVersions
 
-_ACCEPT = "or, once all jobs name types or IDs, accept it by this one call without strict=all"
+_ACCEPT = Remedy("once all jobs name types or IDs, accept it by this one call without {strict}=all")
 
 
 def doubt_fork(stored: Iterable[Format], added: Iterable[Format]) -> Doubt | None:
@@ -52,7 +53,9 @@ def _doubt_predecessor(before: History, after: History) -> Doubt | None:
         if is_no_longer_root or after.fixed_numbers.get(moved, number) != number:
             label = before.label(version)
             reason = f"the new history puts a version before {label}, so its number or `oldest` means another type"
-            hint = f"convert the older records in their read, and write them as the ID {version.key}; {_ACCEPT}"
+            hint = Remedies(
+                f"convert the older records in their read, and write them as the ID {version.key}", _ACCEPT, by="; or, "
+            )
             return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,))
     return None
 
@@ -64,7 +67,7 @@ def _doubt_successor(before: History, after: History) -> Doubt | None:
             parent = before.label(version.parents[0].stem)
             label = before.label(version)
             reason = f"the new version is a second successor of {parent}, so {label} can mean two types"
-            hint = f"evolve it from the latest version; or give its records another name; {_ACCEPT}"
+            hint = Remedies("evolve it from the latest version; or give its records another name", _ACCEPT, by="; or, ")
             return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,))
     return None
 

@@ -21,6 +21,7 @@ from typing import NamedTuple
 import pyarrow as pa
 
 from ecode.caching import cached_property
+from ecode.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
 from pbio_spark.base.doubts import Doubt
@@ -36,7 +37,7 @@ LOST_CORRECTION = Doubt(
     "PBIO_TWO_PROGRAMS",
     "the rows were read with the option transforms, but their history has the stored programs, by which readers of the "
     "target would convert them",
-    "make the version again with evolve and the right changes, and give the result as writeFormat or format=",
+    Remedy("make the version again with evolve and the right changes, and give the result as {writeFormat} or format="),
     error_from="true",
 )
 
@@ -97,9 +98,14 @@ class TagConflict(NamedTuple):
             target_option: the option that names the target's version.
         """
         in_spark = f"withMetadata({self.path[0]!r}, {{'comment': ''}})"  # Spark 4.0 optimises empty metadata away.
-        hint = (
-            f"if the values are as they were read, {if_untouched}; or, if the job has converted them, drop the "
-            f"metadata of such columns, in Spark by {in_spark}, and give {target_option}"
+        hint = Remedies(
+            Remedy("if the values are as they were read, {}", if_untouched),
+            Remedy(
+                "if the job has converted them, drop the metadata of such columns, in Spark by {}, and give {}",
+                in_spark,
+                target_option,
+            ),
+            by="; or, ",
         )
         return replace(self.to_doubt(hint), error_from="all", outcome="Its values are converted")
 

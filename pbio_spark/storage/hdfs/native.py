@@ -14,6 +14,7 @@ from typing import Any
 
 from hdfs_native import FileStatus, WriteOptions
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.download import Download
@@ -177,7 +178,9 @@ class _NativeReader:
         self._reader, self._size = self._connection.call(open_file)
         if len(self._reader) < self._size:
             reason = "a sender still has the file open, and its last block cannot be read until it is closed"
-            hint = "wait until it is closed, as a stream does; in a query, truncatedTail=ignore leaves it out"
+            hint = Remedies(
+                "wait until it is closed, as a stream does", Remedy("in a query, {truncatedTail}=ignore leaves it out")
+            )
             raise StillOpenError("PBIO_FILE_CHANGED", reason, file=full_path(fs, path), hint=hint)
 
     def read(self, path: str, span: range) -> tuple[bytes, FileVersion]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.locations import for_reading, full_path, locate
@@ -13,9 +14,9 @@ from pbio_spark.tables.file_stream.stat import FileStat, key_of, stat_files
 from pbio_spark.tables.files.raw import list_with_layouts
 from pbio_spark.tables.options.options import Options
 
-RETURNS = (
-    "put it back, and the query, started again, resumes where it left off; with ignoreMissingFiles=true a stream "
-    "waits for folders to return"
+RETURNS = Remedies(
+    "put it back, and the query, started again, resumes where it left off",
+    Remedy("with {ignoreMissingFiles}=true a stream waits for folders to return"),
 )
 
 log = logging.getLogger("pbio_spark.source")

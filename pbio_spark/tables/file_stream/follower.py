@@ -17,6 +17,7 @@ from typing import Any
 
 from cachetools import FIFOCache
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.engine.reading.planner import InputSummary
 from pbio_spark.engine.reading.planning.own_transforms import list_linked_names
@@ -538,7 +539,11 @@ def refuse_loss(file: FileProgress, options: Options) -> None:
         "PBIO_ROWS_GONE",
         f"{rows} had not been read yet: the file was removed, truncated or overwritten, and no other file has them",
         file=file.path or None,
-        hint="put the file back, under any name; or continue without these rows, with ignoreMissingFiles=true",
+        hint=Remedies(
+            "put the file back, under any name",
+            Remedy("continue without these rows, with {ignoreMissingFiles}=true"),
+            by="; or ",
+        ),
     )
     if not options.ignore_missing_files:
         raise error

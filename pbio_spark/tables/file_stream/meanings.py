@@ -9,12 +9,14 @@ from dataclasses import replace
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from ecode.types import STRING, Basic, Field, Record, record
 from morph.comparison.convertible import shape
 from morph.planning.columns import fold
 from morph.units import Path, path_to_column, record_to_leaves
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.reading.names import warn_of_dropped
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.nesting import find_element, list_parts, nested_fields
@@ -57,12 +59,12 @@ def warn_of_changed_types(before: Progress, after: Progress, known: Sequence[For
     for path, old in earlier.items():
         if types.get(path, old) != old:
             log.warning(
-                "the column %r has changed its type from %s%s to %s. Check that the sink takes it; .schema(...) or "
-                "pbio.schemaLocation keeps a type",
+                "the column %r has changed its type from %s%s to %s. Check that the sink takes it; %s keeps a type",
                 ".".join(path),
                 old,
                 "" if before.column_types else ", which releases up to 1.5.0 inferred,",
                 types[path],
+                spell_hint(Remedies(Remedy("{schema}"), Remedy("{pbio.schemaLocation}"), by=" or ")),
             )
 
 
@@ -97,5 +99,7 @@ def find_wrong_tags(schema: pa.Schema, progress: Progress, known: Sequence[Forma
     kept = find_meanings(progress, known)
     inferred = StreamMeanings({path: tagged[path[:1]] for path in kept.versions if path[:1] in tagged})
     for change in kept.compare(inferred, list(carried.values())):
-        hint = f"give readerFormat={change.old.id.hex()}, or use pbio.schemaLocation"
+        hint = Remedies(
+            Remedy("give {readerFormat}={}", change.old.id.hex()), Remedy("use {pbio.schemaLocation}"), by=", or "
+        )
         yield change.doubt_tag("PBIO_MEANING_CHANGED", hint)

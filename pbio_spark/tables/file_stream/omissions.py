@@ -11,6 +11,7 @@ import math
 import time
 from collections.abc import Collection, Sequence
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance
@@ -23,12 +24,14 @@ from pbio_spark.tables.query.schema import is_wanted
 NAMED = 20
 """The most files that a warning names."""
 
-_LATE_HINT = (
-    "give maxFileAge=36500d to read them, but a file that was read, removed and forgotten would then come twice; "
-    "or give maxFileAge=7d to leave them out"
+_LATE_HINT = Remedy(
+    "give {maxFileAge}=36500d to read them, but a file that was read, removed and forgotten would then come "
+    "twice; or give {maxFileAge}=7d to leave them out"
 )
-DAMAGE_HINT = (
-    "have the file sent again to the same path; or give ignoreCorruptFiles=true to go on without the rest of it"
+DAMAGE_HINT = Remedies(
+    "have the file sent again to the same path",
+    Remedy("give {ignoreCorruptFiles}=true to go on without the rest of it"),
+    by="; or ",
 )
 
 log = logging.getLogger("pbio_spark.source")

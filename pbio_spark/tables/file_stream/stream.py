@@ -14,6 +14,7 @@ import pyarrow as pa
 
 from ecode.caching import cached_property
 from ecode.native.lazy import deferring_for
+from ecode.remedies import Remedy
 from morph.units import Path, same_unit
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError, StillOpenError
@@ -209,7 +210,9 @@ class FileStream(Follower):
             self._follower.refuse_new_formats()
             if self._renamed and self._options.on_new_format == "fail":
                 error = new_format(self._renamed[0])
-                error.hint = "the record was renamed: add its name to formatName, or a restarted stream leaves it out"
+                error.hint = Remedy(
+                    "the record was renamed: add its name to {formatName}, or a restarted stream leaves it out"
+                )
                 raise error
         splits = [self._split(*place) for place in self._follower.places(progress, is_latest=is_latest)]
         if any(split.file.raw and split.file.raw.length_checks for split in splits):
@@ -268,7 +271,9 @@ class FileStream(Follower):
                     "PBIO_CANNOT_MERGE",
                     f"the column has been in {unit} in this stream, and schemaInference now finds it in {inferred}",
                     field=".".join(path),
-                    hint="give the columns with .schema(...): they keep their units unless the schema states others",
+                    hint=Remedy(
+                        "give the columns with {schema}: they keep their units unless the schema states others"
+                    ),
                 )
 
     def _progress(self, offset: Offset, before: Offset) -> Progress:

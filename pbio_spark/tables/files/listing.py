@@ -16,6 +16,7 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Protocol
 
+from ecode.remedies import Remedies, Remedy
 from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.plugins import load_plugin
@@ -136,7 +137,11 @@ def list_files(
         raise PbioError(
             "PBIO_BAD_PARTITIONS",
             f"the `k=v` folders of the files differ: {first.path} and {other.path}",
-            hint="load the folders one by one, or with recursiveFileLookup=true, which makes no columns from them",
+            hint=Remedies(
+                "load the folders one by one",
+                Remedy("with {recursiveFileLookup}=true, which makes no columns from them"),
+                by=", or ",
+            ),
         )
     return files
 
@@ -265,7 +270,10 @@ class _Lister:
         if not roots:
             hint = "check the spelling of the glob; * does not match names that begin with _ or ."
             if "**" in self.path:
-                hint = "** means * in Spark's globs; name the folder before it, and give recursiveFileLookup=true"
+                hint = Remedies(
+                    "** means * in Spark's globs",
+                    Remedy("name the folder before it, and give {recursiveFileLookup}=true"),
+                )
             raise PathNotFoundError(
                 "PBIO_PATH_NOT_FOUND",
                 "nothing matches this path",
@@ -383,7 +391,7 @@ class _Lister:
             return None
         if not modified and not entry.version.identity and (before, after) != (None, None):
             reason = "modifiedAfter and modifiedBefore need the time of each file, which this file system does not tell"
-            hint = "leave them out, and choose the files with pathGlobFilter"
+            hint = Remedy("leave them out, and choose the files with {pathGlobFilter}")
             raise PbioError("PBIO_BAD_OPTION", reason, file=full_path(self.fs, entry.path), hint=hint)
         if (before is not None and modified >= before) or (after is not None and modified <= after):
             return None
@@ -439,7 +447,7 @@ def _space_to_error(root: str) -> PbioError:
         "PBIO_CHANNEL_SPACE",
         "this folder is a channel space: read its channels",
         file=root,
-        hint=f"load the space itself with the option channel, channels or channelPattern; {known}",
+        hint=Remedies(Remedy("load the space itself with the option {channel}, channels or {channelPattern}"), known),
     )
 
 

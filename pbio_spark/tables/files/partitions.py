@@ -18,7 +18,9 @@ from typing import TypeAlias
 import numpy as np
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.columns import exactly, text_to_number
 from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, Path, Predicate, conditions
 from pbio_spark.engine.pushdown.pruning import assuming
@@ -33,8 +35,14 @@ _TIME_UNIT = re.compile("year|month|week|day|hour|minute|second", re.IGNORECASE)
 """In the name of a folder such as `month=01`, whose zero only pads."""
 
 _IN_GIVEN_SCHEMA = "give a schema in which the column is a string"
-_IN_QUERY = "set the option partitionTypeInference to false, or make the column a string in .schema(...)"
-_IN_STORED_SCHEMA = 'change its "type" to "string" in the last file at pbio.schemaLocation, and start a new target'
+_IN_QUERY = Remedies(
+    Remedy("set the option {partitionTypeInference} to false"),
+    Remedy("make the column a string in {schema}"),
+    by=", or ",
+)
+_IN_STORED_SCHEMA = Remedy(
+    'change its "type" to "string" in the last file at {pbio.schemaLocation}, and start a new target'
+)
 
 _Folders: TypeAlias = tuple[tuple[str, str | None], ...]
 
@@ -96,13 +104,13 @@ class FolderSpellings:
             if other != text and name not in self._merged:
                 self._merged.add(name)
                 message = "the folders %s=%s and %s=%s are read as one number; to keep them apart, %s"
-                log.warning(message, name, other, name, text, self._remedy)
+                log.warning(message, name, other, name, text, spell_hint(self._remedy))
         for name, text in folders if self._is_inferred else ():
             if loses_spelling(name, text) and name not in self._merged | self._changed:
                 self._changed.add(name)
                 number = int(text) if _INTEGER.fullmatch(text) else float(text)
                 message = "the folder %s=%s is read as the number %s; to keep its text, %s"
-                log.warning(message, name, text, number, self._remedy)
+                log.warning(message, name, text, number, spell_hint(self._remedy))
 
     def _list_numbers(self, partitions: Iterable[_Folders]) -> list[tuple[str, str]]:
         folders = {(name, text) for partition in set(partitions) for name, text in partition if text}
@@ -173,7 +181,9 @@ def partition_value(text: str | None, field: pa.Field, path: str) -> pa.Scalar:
             "PBIO_BAD_PARTITIONS",
             f"the folder {field.name}={text} does not have a value of type {field.type}",
             file=path,
-            hint=f"give the column {field.name} its type with .schema(), or in the last file at pbio.schemaLocation",
+            hint=Remedy(
+                "give the column {} its type with {schema}, or in the last file at {pbio.schemaLocation}", field.name
+            ),
         ) from None
 
 

@@ -10,8 +10,10 @@ from typing import BinaryIO
 
 import numpy as np
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK
 from pbio_spark.engine.reading.walking.raw import SHAPE_HINT, SIZE_HINT, RawLayout, check_raw
@@ -97,10 +99,11 @@ def _warn_of_erased_tail(source: BinaryIO, name: str, layout: RawLayout, records
     if records >= last:
         source.seek(layout.offset(records - last))
         if set(source.read(min(last * layout.size, REACH))) == {0xFF}:
-            remedy = (
-                'to leave them out, give mode=DROPMALFORMED and a cSync that they fail, such as "time != 0xFFFFFFFF"'
+            remedy = Remedy(
+                'to leave them out, give {mode=DROPMALFORMED} and a {cSync} that they fail, such as "time != '
+                '0xFFFFFFFF"'
             )
-            log.warning("%s ends with records of only 0xFF, as erased flash has them; %s", name, remedy)
+            log.warning("%s ends with records of only 0xFF, as erased flash has them; %s", name, spell_hint(remedy))
 
 
 def _boundaries(
@@ -190,6 +193,7 @@ def _with_fitting(error: PbioError, file: ListedFile, plain: int, options: Optio
         if size and length % size == 0:
             fitting.setdefault(size, []).append(words)
     if fitting:
-        would = " or ".join(f"{size} bytes ({', '.join(ways)})" for size, ways in fitting.items())
-        error.hint = f"{SIZE_HINT}: the length fits records of {would}; {SHAPE_HINT}"
+        sizes = (Remedy("{} bytes ({})", size, Remedies(*ways, by=", ")) for size, ways in fitting.items())
+        would = Remedies(*sizes, by=" or ")
+        error.hint = Remedies(Remedy("{}: the length fits records of {}", SIZE_HINT, would), SHAPE_HINT)
     return error

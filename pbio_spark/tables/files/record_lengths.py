@@ -17,6 +17,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.raw import APPENDED_HINT, SHORT_HINT, LengthCheck
@@ -31,7 +32,7 @@ from pbio_spark.tables.query.schema import is_wanted
 MIN_SAMPLE, MAX_SAMPLE, SAMPLED_SHARE = 4 << 10, 256 << 10, 128
 """A 128th of a part is sampled at each of its ends, within these bounds in bytes, and more if structs are large."""
 
-_OWN_STRUCTS = "or give each version its own struct, with cTag or with patterns in cHeader"
+_OWN_STRUCTS = Remedy("give each version its own struct, with {cTag} or with patterns in {cHeader}")
 
 
 class RecordLengths:
@@ -91,9 +92,9 @@ def _find_doubt(check: LengthCheck, files: dict[int, str]) -> tuple[Doubt, str] 
                 f"{check.name} ends inside the checksum or trailer of records of {length} bytes, so "
                 f"{check.last_member} is read from that"
             )
-            hint = f"{SHORT_HINT}; {_OWN_STRUCTS}"
+            hint = Remedies(SHORT_HINT, _OWN_STRUCTS, by="; or ")
             if lies_across:
-                hint = f"check the type of {check.last_member}, which may be too wide; or, {hint}"
+                hint = Remedies(f"check the type of {check.last_member}, which may be too wide", hint, by="; or, ")
             return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint), files[length]
     filled = [length for length in lengths[:-1] if {length, length - check.trailer} & {check.size, check.members_end}]
     if not filled:
@@ -102,4 +103,4 @@ def _find_doubt(check: LengthCheck, files: dict[int, str]) -> tuple[Doubt, str] 
         f"{check.name} exactly fills records of {filled[0]} bytes, but others have {lengths[-1]}: they may be of "
         "another version, whose members lie elsewhere"
     )
-    return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, f"{APPENDED_HINT}; {_OWN_STRUCTS}"), files[lengths[-1]]
+    return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, Remedies(APPENDED_HINT, _OWN_STRUCTS, by="; or ")), files[lengths[-1]]

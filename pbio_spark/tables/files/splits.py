@@ -12,6 +12,7 @@ from typing import BinaryIO, TypeVar
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import LimitError, PbioError, StillOpenError
 from pbio_spark.engine.reading.counters import COUNTERS
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
@@ -206,5 +207,7 @@ def _check_nulls(batch: pa.RecordBatch) -> None:
                 "PBIO_UNEXPECTED_NULL",
                 "the column is NOT NULL in .schema(), but some records have no value for it",
                 field=f"$.{field.name}",
-                hint="leave NOT NULL out, or give the column a value with the option defaults",
+                hint=Remedies(
+                    "leave NOT NULL out", Remedy("give the column a value with the option {defaults}"), by=", or "
+                ),
             )

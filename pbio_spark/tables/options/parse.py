@@ -21,6 +21,7 @@ from dataclasses import Field, fields, replace
 from datetime import tzinfo
 from typing import Any, TypeVar
 
+from ecode.remedies import Remedies, Remedy
 from ecode.suggest import suggest_names
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import (
@@ -110,7 +111,7 @@ OF_CLEANING = ("cleanSource", "sourceArchiveDir")
 OF_PBIO = {"filter": "where"}
 """Options of the source "pbio" -> their names in the source "bp5"."""
 
-STEPS_HINT = "give steps between versions as a list in the option transforms"
+STEPS_HINT = Remedy("give steps between versions as a list in the option {transforms}")
 
 MAY_BE_EMPTY = ("partition_columns",)
 """Options whose empty value has a meaning: no columns."""
@@ -275,7 +276,7 @@ def _check_programs(parsed: Mapping[str, object], scopes: Collection[Scope]) -> 
         predicate(condition)
     except (*WRONG, PbioError):
         return  # it is no SQL either, so the compiler of E-code explains it
-    hint = f"give it as predicate={json.dumps(condition, ensure_ascii=False)}"
+    hint = Remedy("give it as {predicate}={}", json.dumps(condition, ensure_ascii=False))
     raise PbioError("PBIO_BAD_PROGRAM", "the filter is SQL, and not E-code", hint=hint)
 
 
@@ -296,9 +297,9 @@ def _check_place(parsed: Mapping[str, object], scopes: Collection[Scope]) -> Non
     is_channels = bool(ways or parsed.get("channel_column"))
     for name in parsed:
         if name in (OF_FILES if is_channels else OF_CHANNELS - of_sink):
-            hint = "name the channels to read with channel, channels or channelPattern"
+            hint = Remedy("name the channels to read with channel, channels or {channelPattern}")
             if not is_read:
-                hint = "name the channel to publish to with channel, or for each row with channelColumn"
+                hint = Remedy("name the channel to publish to with channel, or for each row with {channelColumn}")
             raise PbioError(
                 "PBIO_BAD_OPTION",
                 f"option {option_name(name)!r} does not apply to " + ("channels" if is_channels else "files"),
@@ -334,7 +335,7 @@ def _check_store(parsed: Mapping[str, object]) -> None:
     if "kafka" in parsed and not (isinstance(store, str) and is_kafka(store)):
         name = f"kafka.{next(iter(parsed['kafka']))}"  # type: ignore[call-overload]
         reason = f"option {name!r} is for a format store in Kafka, but none is given"
-        raise PbioError("PBIO_BAD_OPTION", reason, hint="formatStore=kafka://host:port/topic names one")
+        raise PbioError("PBIO_BAD_OPTION", reason, hint=Remedy("{formatStore}=kafka://host:port/topic names one"))
     if "format_wait" in parsed and store is None:
         hint = "it waits for formats that a store lacks: name the store, or leave it out"
         raise PbioError("PBIO_BAD_OPTION", "option 'formatWait' needs formatStore", hint=hint)
@@ -346,13 +347,16 @@ def _check_nulls(parsed: Mapping[str, object]) -> None:
     """Refuse `nulls` and `nullValue` that contradict each other."""
     said = parsed.get("nulls")
     if said == "value" and "null_value" not in parsed:
-        reason, hint = "nulls=value needs nullValue", "give the value with nullValue, or keep nulls with nulls=mask"
+        reason, hint = (
+            "nulls=value needs nullValue",
+            Remedies(Remedy("give the value with {nullValue}"), Remedy("keep nulls with {nulls}=mask"), by=", or "),
+        )
         raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
     if said not in (None, "value") and "null_value" in parsed:
         raise PbioError(
             "PBIO_BAD_OPTION",
             f"option 'nullValue' does not apply to nulls={said}",
-            hint="leave one of them out: nullValue alone is nulls=value",
+            hint=Remedy("leave one of them out: {nullValue} alone is {nulls}=value"),
         )
 
 
@@ -379,7 +383,9 @@ def _unknown(table_of: type[Any], key: str, scopes: tuple[Scope, ...], arguments
             "at its start"
         )
     if key.lower() == "badrecordspath" and table_of is Options:  # an option of Databricks
-        hint = "use mode=PERMISSIVE, and add the column _corrupt_record to the schema, which then holds bad records"
+        hint = Remedy(
+            "use {mode}=PERMISSIVE, and add the column _corrupt_record to the schema, which then holds bad records"
+        )
     return PbioError("PBIO_UNKNOWN_OPTION", f"unknown option {name!r} for {place}", hint=hint)
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import repr_to_json
 from pbio_spark.engine.columns import null_replacement
@@ -27,11 +28,15 @@ _TYPE = r"[\[(]?(<class '|(Format|Record|StructType)\()|[^\s\[{].*(\n.*\n +\+0 |
 """The start of a printed class, schema of Spark, `Format` or `Record`. The last two have a line for each field."""
 
 _COLLECTION_HINT = "give JSON, which has double quotes: `json.dumps(value, default=str)`"
-_TYPE_HINT = (
+_TYPE_HINT = Remedies(
     "Spark passes options as text: give a format as `form.id.hex()`, another type as "
-    "`pbio.record_to_json(pbio.Format.of(value).record)`, and a dict or a list as "
-    "`json.dumps(value, default=lambda form: form.id.hex())`. If no file has the format yet, also set formatBodies to "
-    '`",".join(f"{f.id.hex()}:{f.body.hex()}" for f in (form, *form.history))`'
+    "`pbio.record_to_json(pbio.Format.of(value).record)`, and a dict or a list as `json.dumps(value, "
+    "default=lambda form: form.id.hex())`",
+    Remedy(
+        'If no file has the format yet, also set {formatBodies} to `",".join(f"{{f.id.hex()}}:{{f.body.hex()}}" '
+        "for f in (form, *form.history))`"
+    ),
+    by=". ",
 )
 
 

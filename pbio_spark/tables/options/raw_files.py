@@ -13,6 +13,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
 from ecode.json_text import parse_json
+from ecode.remedies import Remedies, Remedy
 from ecode.suggest import suggest_names
 from morph.suspects.find import check_text
 from morph.transforms import record_to_meaning
@@ -81,8 +82,10 @@ class RawFiles:
             "PBIO_BAD_OPTION",
             f"no pattern of the option 'cHeader' fits the file: {', '.join(one.pattern for one in self.versions)}",
             file=path,
-            hint="a pattern fits the end of a path, such as v1/* or *.v1.bin, and ** any folders; pathGlobFilter "
-            "leaves other files out",
+            hint=Remedies(
+                "a pattern fits the end of a path, such as v1/* or *.v1.bin, and ** any folders",
+                Remedy("{pathGlobFilter} leaves other files out"),
+            ),
         )
 
 

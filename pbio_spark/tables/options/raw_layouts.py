@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, NoReturn
 
+from ecode.remedies import Remedies, Remedy
 from ecode.types import Basic, Field
 from morph.comparison.convertible import shape
 from morph.units import record_to_fields
@@ -162,7 +163,9 @@ def _with_numbers(options: Mapping[str, Any], header: CHeader) -> dict[str, Any]
         for tag, name in given.items():
             number = constants[tag] if tag in constants else evaluate(tag)
             if isinstance(number, str):
-                hint = "give a number, a constant of the header, or as many letters as the member in cTag has bytes"
+                hint = Remedy(
+                    "give a number, a constant of the header, or as many letters as the member in {cTag} has bytes"
+                )
                 _refuse(f"option 'cStruct' has the unknown tag {tag!r}", hint)
             tags[number] = name
         if len(tags) < len(given):
@@ -225,16 +228,23 @@ def _framing(
     checksum, trailer = options.get("c_checksum"), options.get("c_trailer", 0)
     operands, tags = Operands(frame, top), _number_tags(options)
     framing = compile_framing(operands, frame_size, structs, tags, expressions, checksum, trailer)
-    return replace(framing, hint=f"{framing.hint}; or, {SHORT_HINT}") if may_be_short else framing
+    return replace(framing, hint=Remedies(framing.hint, SHORT_HINT, by="; or, ")) if may_be_short else framing
 
 
 def _check(options: Mapping[str, Any]) -> None:
     has_tags = isinstance(options.get("c_struct"), Mapping)
     if has_tags != ("c_tag" in options):
-        hint = 'give both, as in cTag="kind" and cStruct={"1": "position", "2": "status"}; from_pbio takes one struct'
+        hint = Remedies(
+            Remedy('give both, as in {cTag}="kind" and {cStruct}={{"1": "position", "2": "status"}}'),
+            "from_pbio takes one struct",
+        )
         _refuse("the option 'cTag' and tags in the option 'cStruct' need each other", hint)
     if has_tags and "c_frame" not in options and "c_file_header" not in options:
-        hint = "name the struct with which every record begins; or, for a tag such as file.version, give cFileHeader"
+        hint = Remedies(
+            "name the struct with which every record begins",
+            Remedy("for a tag such as file.version, give {cFileHeader}"),
+            by="; or, ",
+        )
         _refuse("option 'cTag' needs cFrame", hint)
     if "c_frame" in options and not _EXPRESSIONS.keys() & options.keys():
         _refuse("option 'cFrame' needs cSync, cLength or cTag", "give expressions over its members, or leave it out")

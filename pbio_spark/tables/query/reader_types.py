@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from ecode.remedies import Remedies, Remedy
 from ecode.types import Record
 from morph.versions import record_to_shape
 from pbio_spark.base.errors import PbioError
@@ -56,10 +57,25 @@ class ReaderTypes:
                     f"readerFormat={name} meant another version when this stream first started, and a restart must not "
                     "change its columns",
                     format=f"{form.name} ({form.id.hex()})",
-                    hint=f"keep the version with readerFormat={form.id.hex()} or by giving its columns with "
-                    ".schema(...); or keep its meanings and add the new fields, with pbio.schemaLocation in place of "
-                    f"readerFormat. readerFormat={self.inferred[name].id.hex()} changes to the new version, in which "
-                    "a column may have another unit than in the rows so far",
+                    hint=Remedies(
+                        Remedies(
+                            Remedy(
+                                "keep the version with {readerFormat}={} or by giving its columns with {schema}",
+                                form.id.hex(),
+                            ),
+                            Remedy(
+                                "keep its meanings and add the new fields, with {pbio.schemaLocation} in place of "
+                                "{readerFormat}"
+                            ),
+                            by="; or ",
+                        ),
+                        Remedy(
+                            "{readerFormat}={} changes to the new version, in which a column may have another unit "
+                            "than in the rows so far",
+                            self.inferred[name].id.hex(),
+                        ),
+                        by=". ",
+                    ),
                 )
         return fixed if fixed.keys() >= {*self.names} else {**(self.inferred or look_up()), **fixed}
 

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from ecode.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, Units, record_to_leaves, units_differ
@@ -114,8 +115,11 @@ def find_changes(
                 "another scale or meaning"
             )
         old = before.versions.get(path)
-        keep = "state it in the schema" if old is None else f"give readerFormat={old.id.hex()}"
-        hint = f"to keep the meaning, {keep}; to change it, use a new checkpoint, or run one batch with strict=false"
+        keep = "state it in the schema" if old is None else Remedy("give {readerFormat}={}", old.id.hex())
+        hint = Remedies(
+            Remedy("to keep the meaning, {}", keep),
+            Remedies("to change it, use a new checkpoint", Remedy("run one batch with {strict}=false"), by=", or "),
+        )
         is_established = path in converted or redefined[path].is_established
         yield Doubt(
             "PBIO_MEANING_CHANGED", reason, hint, column, labels, error_from="true" if is_established else "all"

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import pyarrow as pa
 
 from ecode.escaping import printable
+from ecode.remedies import Remedies, Remedy
 from ecode.suggest import did_you_mean
 from ecode.types import Record, Struct
 from morph.planning.binding import Binder
@@ -107,7 +108,9 @@ def several_formats(names: Iterable[str]) -> PbioError:
     return PbioError(
         "PBIO_SEVERAL_FORMATS",
         f"the files hold formats of several names: {', '.join(names)}",
-        hint="say which to read with the option formatName; several names, separated by commas, are read as one union",
+        hint=Remedy(
+            "say which to read with the option {formatName}; several names, separated by commas, are read as one union"
+        ),
     )
 
 
@@ -159,8 +162,11 @@ def infer_schema(
         raise PbioError(
             "PBIO_NO_SCHEMA",
             "there is no file, or no file has a format",
-            hint="check the path, and set recursiveFileLookup=true for files in subfolders; "
-            "or name the columns with .schema(...)",
+            hint=Remedies(
+                Remedy("check the path, and set {recursiveFileLookup}=true for files in subfolders"),
+                Remedy("name the columns with {schema}"),
+                by="; or ",
+            ),
         )
     planner = _make_planner(options, options_to_catalogue(options, (*described, *formats)))
     mentions = f"{' '.join(options.columns)} {options.predicate} {options.field_aliases}"
@@ -282,8 +288,11 @@ def _check(fields: Iterable[pa.Field], path: str) -> None:
                 "PBIO_NAME_COLLISION",
                 f"Spark does not distinguish the columns {twin!r} and {field.name!r}",
                 field=f"{path}.{field.name}",
-                hint=f'rename one with the option fieldAliases, {{"{parent}other name": "{field.name}"}}; '
-                "or set spark.sql.caseSensitive=true and name the columns with .schema(...)",
+                hint=Remedies(
+                    Remedy('rename one with the option {fieldAliases}, {{"{}other name": "{}"}}', parent, field.name),
+                    Remedy("set spark.sql.caseSensitive=true and name the columns with {schema}"),
+                    by="; or ",
+                ),
             )
         _check(_children(field.type), f"{path}.{field.name}")
 

@@ -9,11 +9,12 @@ from dataclasses import dataclass, replace
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from morph.effects import find_exact_source
 from morph.units import Path, Units, record_to_leaves
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.remedies import GIVEN_SCHEMA, EntryOptions, fitting_hints
+from pbio_spark.base.remedies import hints_for, without_options
 from pbio_spark.engine.reading.names import new_columns
 from pbio_spark.engine.reading.planning.own_transforms import list_linked_names
 from pbio_spark.formats import Format
@@ -29,8 +30,8 @@ from pbio_spark.tables.stored_schema.schema import StoredSchema
 from pbio_spark.tables.stored_schema.splits import find_splits
 
 NO_FOLDERS = pa.schema([])
-_WITH_LOCATION = EntryOptions(
-    {}, ("readerFormat", "transform", "fieldAliases", GIVEN_SCHEMA), "without pbio.schemaLocation"
+_WITH_LOCATION = without_options(
+    "readerFormat", "transform", "fieldAliases", "schema", elsewhere="without pbio.schemaLocation"
 )
 
 log = logging.getLogger("pbio_spark.source")
@@ -133,7 +134,9 @@ class SchemaTracker:
                 raise several_formats(names)
         schema = grow(schema if schema.pins else grow(schema, types.leading, options), types.formats, options, met)
         if not schema.pins:
-            hint = "check the path, formatName and recursiveFileLookup; the first start needs a record type"
+            hint = Remedies(
+                Remedy("check the path, {formatName} and {recursiveFileLookup}"), "the first start needs a record type"
+            )
             reason = "no schema is stored yet, and the input has no format"
             raise PbioError("PBIO_NO_SCHEMA", reason, file=self._location, hint=hint)
         schema.to_arrow(presentation_of(options))  # a field that cannot be a column must not be stored
@@ -156,7 +159,7 @@ class SchemaTracker:
             f"the column has {before} in this checkpoint, but the stored schema has it {now}",
             file=self._location,
             field=".".join(column),
-            hint="give this query a new pbio.schemaLocation, which takes over the meanings of its checkpoint",
+            hint=Remedy("give this query a new {pbio.schemaLocation}, which takes over the meanings of its checkpoint"),
         )
 
 
@@ -166,7 +169,7 @@ def _describe(columns: pa.Schema) -> set[tuple[str, bytes]]:
 
 def stream_hints(options: Options) -> AbstractContextManager[None]:
     """A block whose hints name no option that `pbio.schemaLocation` excludes, if the stream has that."""
-    return nullcontext() if options.schema_location is None else fitting_hints(lambda: _WITH_LOCATION)
+    return nullcontext() if options.schema_location is None else hints_for(_WITH_LOCATION)
 
 
 def refuse_given_columns(options: Options, *, is_projection: bool) -> None:

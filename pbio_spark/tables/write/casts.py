@@ -11,6 +11,7 @@ from collections.abc import Iterable
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError, path_to_text
 
 
@@ -47,7 +48,9 @@ def cast_column(column: pa.Array, field: pa.Field) -> pa.Array:
         return _cast(column, field.type)
     except pa.ArrowException as error:
         reason = f"the version that is written has {field.type}: {error}"
-        hint = "round or cast the column, or write a new version with the option transforms"
+        hint = Remedies(
+            "round or cast the column", Remedy("write a new version with the option {transforms}"), by=", or "
+        )
         raise PbioError("PBIO_BAD_VALUE", reason, field=path_to_text((field.name,)), hint=hint) from None
 
 

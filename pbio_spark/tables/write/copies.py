@@ -14,6 +14,7 @@ from itertools import product
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import record_to_leaves
 from pbio_spark.base.doubts import Doubt
@@ -95,7 +96,11 @@ def join_origin(
 def suggest_origin(conflict: TagConflict, origin: CopyOrigin) -> str:
     source = origin.columns[conflict.path[0]]
     name = KnownVersions((*origin.history, source)).name(source)
-    return f"read the rows with readerFormat={name}, which the folder holds, or write them to a new folder"
+    return Remedies(
+        Remedy("read the rows with {readerFormat}={}, which the folder holds", name),
+        "write them to a new folder",
+        by=", or ",
+    )
 
 
 def find_unknown_origin(tags: ColumnTags, form: Format, target: WriteTarget) -> Doubt | None:
@@ -116,9 +121,9 @@ def find_unknown_origin(tags: ColumnTags, form: Format, target: WriteTarget) -> 
                     "stored rows do not say which they have"
                 )
                 confirmed = KnownVersions((*target.described, form)).name(form)
-                hint = (
-                    f"read as the version that they have, such as readerFormat={tags.known.name(other)}; if that is "
-                    f"{versions[1]}, confirm it once with writeFormat={confirmed}"
+                hint = Remedies(
+                    Remedy("read as the version that they have, such as {readerFormat}={}", tags.known.name(other)),
+                    Remedy("if that is {}, confirm it once with {writeFormat}={}", versions[1], confirmed),
                 )
                 is_established = certainty is Certainty.ESTABLISHED
                 return Doubt(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
+from ecode.remedies import Remedies, Remedy
 from morph.effects import Copy
 from morph.meanings.table import Certainty
 from morph.planning.columns import field_to_kind
@@ -25,7 +26,7 @@ from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.target import WriteMode, WriteTarget
 
-_READ_AS_ONE = "read the rows, or create the table, as one version, such as with readerFormat=latest"
+_READ_AS_ONE = Remedy("read the rows, or create the table, as one version, such as with {readerFormat}=latest")
 
 
 def ambiguity_to_doubt(
@@ -39,11 +40,11 @@ def ambiguity_to_doubt(
         f"the column {column!r} has one meaning in {first} and another in {second}, and readers may fail or take the "
         "wrong one"
     )
-    remedies = " or ".join(suggest_version(columns.known.locate(form), columns) for form in formats)
+    remedies = Remedies(*(suggest_version(columns.known.locate(form), columns) for form in formats), by=" or ")
     return Doubt(
         code,
         reason,
-        f"say which the rows have, with {remedies}",
+        Remedy("say which the rows have, with {}", remedies),
         column,
         (first, second),
         error_from="true" if ambiguity.is_established else "all",
@@ -54,9 +55,9 @@ def suggest_version(version: Version, columns: Candidates) -> str:
     """The option that makes the columns a version, or links them to it."""
     label = columns.known.history.label(version.stem)
     if columns.has_names(version.stem):
-        return f"writeFormat={label}"
+        return Remedy("{writeFormat}={}", label)
     changes = "{}" if columns.list_paths(version.stem) <= columns.paths else "{...}"
-    return f'transforms=[{{"to": "{label}", "changes": {changes}}}]'
+    return Remedy('{transforms}=[{{"to": "{}", "changes": {}}}]', label, changes)
 
 
 def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> Doubt | None:
@@ -94,7 +95,10 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> D
         remedy = suggest_version(version, Candidates(columns.schema, form.name, known, {}))
         column, label = ".".join(path), known.history.label(version.stem)
         reason = f"the column {column!r} is written as {label}, but has another meaning in a read without readerFormat"
-        hint = f"if its values come from such a read, {_READ_AS_ONE}; otherwise confirm the version with {remedy}"
+        hint = Remedies(
+            Remedy("if its values come from such a read, {}", _READ_AS_ONE),
+            Remedy("otherwise confirm the version with {}", remedy),
+        )
         return Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, column, (label,), error_from="true")
     return None
 
@@ -107,7 +111,7 @@ def check_stored(columns: Candidates, target: WriteTarget) -> None:
     if not (target.remaining and are_stored(columns.schema)):
         return
     if doubt := ambiguity_to_doubt(columns.find_ambiguity(columns.versions), columns):
-        hint = f"{doubt.hint}; or give a stream with pbio.schemaLocation a folder of its own"
+        hint = Remedies(doubt.hint, Remedy("give a stream with {pbio.schemaLocation} a folder of its own"), by="; or ")
         raise PbioError("PBIO_CANNOT_MERGE", doubt.reason, file=target.path, hint=hint)
 
 
@@ -201,7 +205,7 @@ def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> Doubt 
                 return Doubt(
                     "PBIO_HISTORY_CHANGED",
                     reason,
-                    f"to cast it, give writeFormat={label}",
+                    Remedy("to cast it, give {writeFormat}={}", label),
                     column,
                     (label,),
                     error_from="true",
@@ -217,10 +221,10 @@ def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> Doubt 
         if version.name != DEFAULT_NAME or version in columns.known.history.linked:
             label = columns.known.history.label(version.stem)
             reason = f"the rows are not {label} but a type of their own, which later versions may leave behind"
-            remedy = f"give {suggest_version(version, columns)}"
+            remedy = Remedy("give {}", suggest_version(version, columns))
             if len({tagged.stem for tagged in columns.tagged_versions.values()}) > 1:
-                remedy = f"read them as one version, with readerFormat={label}, and {remedy}"
-            hint = f"to link them, {remedy}"
+                remedy = Remedy("read them as one version, with {readerFormat}={}, and {}", label, remedy)
+            hint = Remedy("to link them, {}", remedy)
             return Doubt("PBIO_HISTORY_LOST", reason, hint, versions=(label,), error_from="true")
     return None
 
@@ -254,4 +258,8 @@ def _suggest_continuing(end: Version, form: Format, target: WriteTarget) -> str:
             f"{'.'.join(path)!r} has another meaning in the stored rows, so go on reading and writing the version that "
             "they came from; or write to a new folder"
         )
-    return f'write all columns of that version, or give transforms=[{{"to": "{end.key}", "changes": {{...}}}}]'
+    return Remedies(
+        "write all columns of that version",
+        Remedy('give {transforms}=[{{"to": "{}", "changes": {{...}}}}]', end.key),
+        by=", or ",
+    )

@@ -6,6 +6,7 @@ from copy import copy
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import Encoded, RecordBuffer, UnreadableCheck, format_to_encoder
 from pbio_spark.formats.body.opt_info import Nulls
@@ -32,10 +33,15 @@ class PlacedEncoder:
             self._compile(placement, nulls_of(options))
         except PbioError as error:
             if error.code == "PBIO_UNKNOWN_COLUMN" and placement.exact is not None and not error.hint:
-                error.hint = (
-                    f"drop the column; or in place of writeFormat, give formatName={placement.name}_table and "
-                    'transforms=[{"to": FORMAT, "changes": {}}], where FORMAT is the result of evolve, or its ID, and '
-                    "write to a folder of its own"
+                error.hint = Remedies(
+                    "drop the column",
+                    Remedy(
+                        'in place of {writeFormat}, give {formatName}={}_table and {transforms}=[{{"to": FORMAT, '
+                        '"changes": {{}}}}], where FORMAT is the result of evolve, or its ID, and write to a '
+                        "folder of its own",
+                        placement.name,
+                    ),
+                    by="; or ",
                 )
             raise
 

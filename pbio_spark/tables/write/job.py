@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PathNotFoundError, PbioError, path_to_text
 from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.pushdown.predicates import TRUE, Predicate, required
@@ -111,8 +112,17 @@ def refuse_spaces(fs: AbstractFileSystem, root: str, files: Iterable[StagedFile]
             "PBIO_CHANNEL_SPACE",
             "cannot write files into a channel space",
             file=space,
-            hint="choose another folder, or publish: save to the space, and name a channel of it with the option "
-            "channel, or for each row with channelColumn; `pbio space ls` lists them",
+            hint=Remedies(
+                Remedies(
+                    "choose another folder",
+                    Remedy(
+                        "publish: save to the space, and name a channel of it with the option {channel}, or for each row "
+                        "with {channelColumn}"
+                    ),
+                    by=", or ",
+                ),
+                "`pbio space ls` lists them",
+            ),
         )
 
 

@@ -17,6 +17,7 @@ from __future__ import annotations
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from ecode.types import FLOAT64, Field, Notes, Record
 from morph.units import NO_UNITS
 from morph.versions import Version
@@ -61,9 +62,12 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
             )
     if had_steps(columns.schema) and not columns.tags and needs_history:
         reason = "the rows are written without the history that they were read with, which their columns do not hold"
-        hint = (
-            f"{_suggest_own_type(columns.record, target)}; or, to keep the history, give a formatStore that has it, or "
-            "a file of their version as writeFormat"
+        hint = Remedies(
+            _suggest_own_type(columns.record, target),
+            Remedy(
+                "to keep the history, give a {formatStore} that has it, or a file of their version as {writeFormat}"
+            ),
+            by="; or, ",
         )
         return Doubt("PBIO_HISTORY_LOST", reason, hint, error_from="true")
     return None
@@ -92,9 +96,14 @@ def find_lost_unit(schema: pa.Schema, stored: Record, target: WriteTarget) -> Do
         if path in numbers:
             column = ".".join(path)
             reason = f"the column {column!r} was read in {unit}, but is computed anew and written without a unit"
-            hint = (
-                f"if its values are still in {unit}, give writeFormat={record_to_json(corrected)} and nulls=mask; "
-                "or give the column another name"
+            hint = Remedies(
+                Remedy(
+                    "if its values are still in {}, give {writeFormat}={} and {nulls}=mask",
+                    unit,
+                    record_to_json(corrected),
+                ),
+                "give the column another name",
+                by="; or ",
             )
             return Doubt("PBIO_HISTORY_LOST", reason, hint, column)
     return None
@@ -111,17 +120,22 @@ def _suggest_keeping(columns: Candidates, version: Version, target: WriteTarget)
     filled = [other for other in read if _has_fields(columns, other)]
     if len(read) > 1 and filled:
         newest = history.label(max(filled, key=history.age_of))
-        return f"the columns are of several versions, so read them as one, such as with readerFormat={newest}"
+        return Remedy(
+            "the columns are of several versions, so read them as one, such as with {readerFormat}={}", newest
+        )
     label = history.label(version.stem)
     if columns.has_names(version.stem):
-        return f"if the values have the meanings of {label}, give {remedy}; otherwise read the rows as that version"
+        return Remedy(
+            "if the values have the meanings of {}, give {}; otherwise read the rows as that version", label, remedy
+        )
     if not target.described:
-        remedy += f" and formatName={version.name}_table"  # the next number of that name is the sender's
+        # The next number of that name is the sender's.
+        remedy = Remedy("{} and {formatName}={}_table", remedy, version.name)
     own_type = _suggest_own_type(with_units(columns.record, version.shape), target)
-    return f"{own_type}; or, to link them to {label}, give {remedy}"
+    return Remedies(own_type, Remedy("to link them to {}, give {}", label, remedy), by="; or, ")
 
 
 def _suggest_own_type(record: Record, target: WriteTarget) -> str:
     name = record.name if target.remaining else DEFAULT_NAME
     own_type = record_to_json(with_name(record, name))
-    return f"if the rows are a table of their own, give writeFormat={own_type} and nulls=mask"
+    return Remedy("if the rows are a table of their own, give {writeFormat}={} and {nulls}=mask", own_type)

@@ -10,6 +10,7 @@ from contextlib import suppress
 
 import pyarrow as pa
 
+from ecode.remedies import Remedy
 from morph.units import record_to_leaves
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
@@ -77,7 +78,9 @@ def doubt_latest(parent: Format, columns: pa.Schema) -> Doubt | None:
     label = known.label(parent)
     meaning = f"is in {unit}" if (unit := fields[path].notes.units) else "has another meaning than before"
     reason = f'"to": "latest" now means {label}, in which {column!r} {meaning}, and the rows do not state theirs'
-    hint = 'in the option transforms, let "to" be the type or the ID of the version that the job was written for'
+    hint = Remedy(
+        'in the option {transforms}, let "to" be the type or the ID of the version that the job was written for'
+    )
     return Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, column, (label,))
 
 
@@ -103,6 +106,8 @@ def _doubt_added_columns(placement: Placement, format_: Format, target: WriteTar
         if adds_columns and parent.name == format_.name and known.locate(parent).stem not in with_records:
             label = known.label(format_)
             reason = f"the added columns make the rows {label}, which is also the next version of their sender"
-            hint = f"write them to a folder and under a name of their own, such as formatName={format_.name}_table"
+            hint = Remedy(
+                "write them to a folder and under a name of their own, such as {formatName}={}_table", format_.name
+            )
             return Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label,))
     return None

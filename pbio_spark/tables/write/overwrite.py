@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.predicates import Predicate, conditions
 from pbio_spark.storage.codecs import without_codec_suffix
@@ -73,7 +74,11 @@ def replaced_files(
                 "PBIO_CHANNEL_SPACE",
                 "the overwrite would remove a channel space in the folder",
                 file=full_path(fs, folder),
-                hint="choose another folder, or publish to a channel of the space with the option channel",
+                hint=Remedies(
+                    "choose another folder",
+                    Remedy("publish to a channel of the space with the option {channel}"),
+                    by=", or ",
+                ),
             )
     shown = [path for path in sizes if not any(map(is_hidden, path[len(root) :].strip("/").split("/")))]
     read = [path for path in shown if all("=" in name for name in path[len(root) :].strip("/").split("/")[:-1])]
@@ -162,7 +167,9 @@ def refuse_other_columns(
         f"the folder is partitioned by {', '.join(there) or 'nothing'}, and the new files by "
         f"{', '.join(names) or 'nothing'}: it would no longer be readable",
         file=full_path(fs, root),
-        hint=f"set partitionColumns to {','.join(there)}" if there else "leave partitionColumns out",
+        hint=Remedy("set {partitionColumns} to {}", ",".join(there))
+        if there
+        else Remedy("leave {partitionColumns} out"),
     )
 
 

@@ -21,6 +21,7 @@ from dataclasses import replace
 import pyarrow as pa
 
 from ecode.caching import cached_property
+from ecode.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import NO_UNITS
 from morph.versions import Version
@@ -132,7 +133,11 @@ class _Write:
             options.format_name or name in names or are_one_history([*names, name], columns.known.formats)
         ):
             error = several_there(self._target.path, [*names, name])
-            error.hint = f"name a version of {names[0]} in writeFormat, or confirm the new name with formatName={name}"
+            error.hint = Remedies(
+                Remedy("name a version of {} in {writeFormat}", names[0]),
+                Remedy("confirm the new name with {formatName}={}", name),
+                by=", or ",
+            )
             raise error
         form, doubt = self._look_up(label, name, lasting, columns.known)
         version = columns.known.history.version_of(form.id.hex())
@@ -142,12 +147,18 @@ class _Write:
             field = path_to_text(conflict.paths[0])
             raise PbioError("PBIO_CANNOT_MERGE", reason, field=field, hint=NAME_ONE_VERSION)
         for path in sorted(columns.paths - columns.list_paths(version))[:1]:
-            step = f'transforms=[{{"to": "{label}", "changes": {{}}}}]'
-            hint = f"drop it; or give {step} in place of writeFormat, and let senders evolve from the new version"
+            step = Remedy('{transforms}=[{{"to": "{}", "changes": {{}}}}]', label)
+            hint = Remedies(
+                "drop it",
+                Remedy("give {} in place of {writeFormat}, and let senders evolve from the new version", step),
+                by="; or ",
+            )
             raise PbioError("PBIO_UNKNOWN_COLUMN", f"{label} has no such field", field=path_to_text(path), hint=hint)
         placement = columns.place_as(version)
         if options.nulls == "pointer" and placement.widen() is not placement:
-            raise PbioError("PBIO_BAD_OPTION", f"{label} cannot be written with nulls=pointer", hint="use nulls=mask")
+            raise PbioError(
+                "PBIO_BAD_OPTION", f"{label} cannot be written with nulls=pointer", hint=Remedy("use {nulls}=mask")
+            )
         if form.id not in lasting.by_id and (change := find_disturbance(self._to_format(placement), self._target)):
             reason = f"the target does not have {label}, and with its history {change}"
             raise PbioError("PBIO_CANNOT_MERGE", reason, file=self._target.path, hint=_suggest_step(name, self._target))
@@ -183,7 +194,11 @@ class _Write:
                 if known.history.label(version) == label:
                     return known.formats_of(version)[-1], None
         if not (every.formats or is_end(label)):
-            hint = f"give a file of {label} or its format as writeFormat, or a formatStore that has it"
+            hint = Remedies(
+                Remedy("give a file of {} or its format as {writeFormat}", label),
+                Remedy("a {formatStore} that has it"),
+                by=", or ",
+            )
             raise PbioError("PBIO_UNKNOWN_FORMAT", f"neither the target nor the rows describe {label}", hint=hint)
         catalogue = Catalogue(form for form in lasting.formats if form.name == name or not is_end(label))
         return catalogue.find(label), next(iter(catalogue.warnings.values()), None)
@@ -316,7 +331,9 @@ class _Write:
         remedy = _suggest_step(placement.name, self._target)
         if keeps_history:
             reason = f"the rows bring their history, with which {change}"
-            return placement, Doubt("PBIO_HISTORY_CHANGED", reason, f"if that is wrong, {remedy}", error_from="true")
+            return placement, Doubt(
+                "PBIO_HISTORY_CHANGED", reason, Remedy("if that is wrong, {}", remedy), error_from="true"
+            )
         return None, Doubt(
             "PBIO_HISTORY_CHANGED",
             f"the rows are written without their history, with which {change}",
@@ -360,7 +377,7 @@ def _suggest_step(name: str, target: WriteTarget) -> str:
     history = KnownVersions(target.described).history
     number = max((number for version, number in history.fixed_numbers.items() if version.name == name), default=1)
     step = f'{{"to": "{name}@{number}", "changes": {{...}}}}'
-    return f"say how the stored fields follow from these columns, with transforms=[{step}]"
+    return Remedy("say how the stored fields follow from these columns, with {transforms}=[{}]", step)
 
 
 def _is_model(placement: Placement, form: Format) -> bool:

@@ -21,6 +21,7 @@ from dataclasses import replace
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
@@ -149,9 +150,10 @@ class _TaggedWrite:
             return replace(placement, doubt=None) if is_settled else placement
         if not (self._has_plain_tags or conflict.is_certain):
             return placement  # the rules have judged the computed columns
-        hint = (
-            f"give writeFormat={self._tags.known.name(conflict.tag)} if the values are as they were read, or read them "
-            f"with readerFormat={conflict.stored_as}"
+        hint = Remedies(
+            Remedy("give {writeFormat}={} if the values are as they were read", self._tags.known.name(conflict.tag)),
+            Remedy("read them with {readerFormat}={}", conflict.stored_as),
+            by=", or ",
         )
         if not conflict.trust.is_believed or not conflict.is_certain:
             doubted = _with_conflict(placement, conflict, hint)
@@ -207,14 +209,16 @@ class _TaggedWrite:
             conflict = tags.find_conflict_with(origin.columns, origin.history)
             if conflict is not None and conflict.is_certain:
                 root = min(stored, key=lambda other: len(known.locate(other).ancestors))
-                return conflict.doubt_conversion(suggest_origin(conflict, origin), f"writeFormat={root.id.hex()}")
+                return conflict.doubt_conversion(
+                    suggest_origin(conflict, origin), Remedy("{writeFormat}={}", root.id.hex())
+                )
         conflicts = {other: tags.find_conflict(other, known.formats) for other in stored}
         if not (self._has_plain_tags or all(conflicts.values())):
             return None  # the job has read a version of which the folder holds rows
         for other, conflict in conflicts.items():
             if conflict is not None and conflict.path[:1] in tags.formats:
                 as_read = suggest_version(known.locate(format_), Candidates(self._schema, format_.name, known, {}))
-                return conflict.doubt_conversion(f"give {as_read}", f"writeFormat={other.id.hex()}")
+                return conflict.doubt_conversion(Remedy("give {}", as_read), Remedy("{writeFormat}={}", other.id.hex()))
         return None
 
     def find_lost_correction(self, placement: Placement) -> Doubt | None:

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from ecode.remedies import Remedies, Remedy
 from morph import MorphError
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
@@ -203,7 +204,11 @@ def _refuse_other_batch(
     if last > number:
         reason = f"this query is at batch {number}, but the folder has its batches up to {last}"
     if last == number and own.records > receipt.records and options.fail_on_data_loss:
-        hint = "run this batch with the query that wrote it; or give failOnDataLoss=false to go on without the new rows"
+        hint = Remedies(
+            "run this batch with the query that wrote it",
+            Remedy("give {failOnDataLoss}=false to go on without the new rows"),
+            by="; or ",
+        )
         doubt = Doubt("PBIO_OTHER_BATCH", reason, hint, outcome="The sink is taking the batch as written")
         report_doubt(doubt, options.strict, place=path, log=log)
         return
@@ -214,8 +219,11 @@ def _refuse_other_batch(
         "PBIO_OTHER_BATCH",
         reason,
         file=path,
-        hint="nothing is written. The checkpoint is older than the folder: start the query with a new one, from the "
-        "first row that the folder does not have; failOnDataLoss=false takes the batch as written",
+        hint=Remedies(
+            "nothing is written. The checkpoint is older than the folder: start the query with a new one, from "
+            "the first row that the folder does not have",
+            Remedy("{failOnDataLoss}=false takes the batch as written"),
+        ),
     )
 
 

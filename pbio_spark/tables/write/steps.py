@@ -10,6 +10,7 @@ import pyarrow as pa
 
 from ecode import Program
 from ecode.limits import Limits
+from ecode.remedies import Remedy
 from ecode.syntax.lexer import Lexer
 from ecode.types import Field, Record
 from morph import MorphError, compile_transform
@@ -55,7 +56,9 @@ def place_steps(
         steps = tuple((find_parent(text, record, known, read, options.strict), text) for text in options.transforms)
     except PbioError as error:
         if error.code in ("PBIO_NO_SCHEMA", "PBIO_SEVERAL_FORMATS"):
-            error.hint = 'in the option transforms, let "to" be the number, the ID or the record type of the parent'
+            error.hint = Remedy(
+                'in the option {transforms}, let "to" be the number, the ID or the record type of the parent'
+            )
         raise
     known = KnownVersions((*known.formats, *(parent for parent, _ in steps)))
     columns = Candidates(schema, name, known, {})
@@ -115,7 +118,9 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: 
         f"these changes already lead from {history.label(result.stem)} to {earlier}, and now apply once more, since "
         "the columns or their types are new"
     )
-    hint = f'in the option transforms, let "to" be {earlier} to apply them once, or {label} to confirm this'
+    hint = Remedy(
+        'in the option {transforms}, let "to" be {} to apply them once, or {} to confirm this', earlier, label
+    )
     return replace(
         take(parent, None),
         doubt=Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, versions=(earlier, label), error_from="true"),

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import TYPE_CHECKING
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.doubts.names import NO_FILES, FileHistories
 from pbio_spark.formats import Format
@@ -159,8 +160,11 @@ def refuse_other_types(target: WriteTarget, form: Format) -> None:
             file=target.path,
             format=form.name,
             field=error.field,
-            hint="cast or rename the column as in the folder, choose another folder, or give the new records a name of "
-            "their own with the option formatName",
+            hint=Remedies(
+                "cast or rename the column as in the folder, choose another folder",
+                Remedy("give the new records a name of their own with the option {formatName}"),
+                by=", or ",
+            ),
         ) from None
 
 
@@ -177,5 +181,5 @@ def several_there(path: str | None, names: Collection[str]) -> PbioError:
         "PBIO_SEVERAL_FORMATS",
         f"the folder would hold records of several types: {', '.join(map(shown, names))}",
         file=path,
-        hint=f"name the new records with the option formatName={shown(next(iter(names)))}",
+        hint=Remedy("name the new records with the option {formatName}={}", shown(next(iter(names)))),
     )

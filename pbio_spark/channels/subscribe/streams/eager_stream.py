@@ -8,6 +8,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.derive.modulator import Modulator
 from pbio_spark.channels.log.history import has_events
@@ -113,8 +114,10 @@ class EagerStream:
                 "code: the stream was stopped, or had other code or parameters"
             )
             if self._fail_on_loss:
-                hint = "under a name, with the option subscriber, the code stays while the stream is stopped; "
-                hint += "failOnDataLoss=false continues without these events"
+                hint = Remedies(
+                    Remedy("under a name, with the option {subscriber}, the code stays while the stream is stopped"),
+                    Remedy("{failOnDataLoss}=false continues without these events"),
+                )
                 raise PbioError("PBIO_EVENTS_GONE", reason, file=self._space.root, hint=hint)
             log.warning("%s: %s", self._space.root, reason, extra={"code": "PBIO_EVENTS_GONE"})
         start = max(Position(self.info.id), offset.position)

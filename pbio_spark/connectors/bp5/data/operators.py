@@ -6,6 +6,7 @@ import bz2
 import struct
 from collections.abc import Callable
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import require
 from pbio_spark.connectors.bp5.data.zfp import zfp
@@ -48,7 +49,7 @@ def undo(raw: bytes, size: int, order: str) -> bytes:
     known = _OPERATORS.get(code)
     if known is None:
         name = NAMES.get(code, f"number {code}")
-        hint = "leave its variables out with .schema(...), or write the data again without it"
+        hint = Remedies(Remedy("leave its variables out with {schema}"), "write the data again without it", by=", or ")
         raise PbioError("PBIO_UNSUPPORTED_OPERATOR", f"no reader for data that the operator {name} made", hint=hint)
     plain = known(raw, version, size, order)
     if len(plain) != size:

@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import require
 from pbio_spark.connectors.bp5.errors import VERIFY, too_large
@@ -128,5 +129,9 @@ def _bad(reason: str) -> PbioError:
 
 
 def _refused(what: str) -> PbioError:
-    hint = "leave its variables out with .schema(...), or write the data again with one of accuracy, rate and precision"
+    hint = Remedies(
+        Remedy("leave its variables out with {schema}"),
+        "write the data again with one of accuracy, rate and precision",
+        by=", or ",
+    )
     return PbioError("PBIO_UNSUPPORTED_OPERATOR", f"no reader for data that the operator zfp made {what}", hint=hint)

@@ -8,6 +8,7 @@ import numpy as np
 import pyarrow as pa
 
 from ecode.escaping import valid_text
+from ecode.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.meta.index import Step
 from pbio_spark.connectors.bp5.rows.plan import Bp5ReadPlan, DatasetPart
@@ -52,7 +53,7 @@ def narrowed(values: pa.Array, field: pa.Field) -> pa.Array:
             "PBIO_VALUE_BEYOND_TYPE",
             f"{field.type} is too small: {error}",
             field=field.name,
-            hint="ask for a wider type in .schema(...)",
+            hint=Remedy("ask for a wider type in {schema}"),
         ) from None
 
 

@@ -12,6 +12,7 @@ import numpy as np
 import pyarrow as pa
 
 from ecode.escaping import valid_text
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.dataset import Dataset
 from pbio_spark.connectors.bp5.errors import bad
@@ -271,7 +272,9 @@ def merged_type(known: pa.DataType | None, own: pa.DataType, name: str, path: st
     """The type of a column that also holds another type. Raises PBIO_CANNOT_MERGE."""
     merged = own if known is None else wider(known, own)
     if merged is None:
-        hint = "name its type with .schema(...), or read runs by themselves with fromStep and toStep"
+        hint = Remedies(
+            Remedy("name its type with {schema}"), "read runs by themselves with fromStep and toStep", by=", or "
+        )
         reason = f"a variable is {known} in some steps and {own} in others"
         raise PbioError("PBIO_CANNOT_MERGE", reason, file=path, field=name, hint=hint)
     return merged

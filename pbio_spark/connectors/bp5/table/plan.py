@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.dataset import Dataset
@@ -122,7 +123,9 @@ def _check_columns(schema: pa.Schema, options: Bp5Options) -> None:
         }
         alike = [option for name, option in special.items() if f"$.{name}".lower() == (error.field or "").lower()]
         remedy = f"rename one with {alike[0]}" if alike else "read one at a time, with the option variables"
-        error.hint = f"{remedy}; or set spark.sql.caseSensitive=true and name the columns with .schema(...)"
+        error.hint = Remedies(
+            remedy, Remedy("set spark.sql.caseSensitive=true and name the columns with {schema}"), by="; or "
+        )
         raise
 
 
@@ -235,7 +238,7 @@ def _check_have_blocks(scan: DatasetScan) -> None:
         if ways and not any(way.is_array for way in ways):
             reason, hint = (
                 f"{name!r} is a {ways[0].shape}, which has no blocks",
-                "it is a column of rows=steps, and of rows=elements in .schema(...)",
+                Remedy("it is a column of rows=steps, and of rows=elements in {schema}"),
             )
             raise PbioError("PBIO_INCOMPATIBLE_TYPE", reason, field=name, hint=hint)
 

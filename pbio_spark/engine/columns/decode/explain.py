@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.decode.decoded import EXPANDS
 from pbio_spark.engine.columns.decode.plan import (
@@ -45,7 +46,7 @@ def explain(
         offset: of the record's item in the file.
     """
     if form is None:
-        hint = "if the format was described elsewhere, name its store with the option formatStore"
+        hint = Remedy("if the format was described elsewhere, name its store with the option {formatStore}")
         return unknown_format(record, hint, file=file, offset=offset)
     try:
         decode(form, record, text=_CODECS[encoding], file=file, offset=offset + 8)
@@ -60,8 +61,11 @@ def explain(
             offset=offset,
             format=form.name,
             field=path,
-            hint="shared targets of pointers are decoded each time; ask for fewer columns, or for fewer levels "
-            "with recursiveFieldMaxDepth",
+            hint=Remedies(
+                "shared targets of pointers are decoded each time; ask for fewer columns",
+                Remedy("for fewer levels with {recursiveFieldMaxDepth}"),
+                by=", or ",
+            ),
         )
 
     if isinstance(node, Text | Chars):
@@ -72,7 +76,11 @@ def explain(
             offset=offset,
             format=form.name,
             field=path,
-            hint="name their encoding with the option encoding, or ask for bytes, as BINARY in .schema(...)",
+            hint=Remedies(
+                Remedy("name their encoding with the option {encoding}"),
+                Remedy("ask for bytes, as BINARY in {schema}"),
+                by=", or ",
+            ),
         )
     if isinstance(node, Scalar):
         reason, hint = beyond_to_text(node.type, is_named=bool(node.symbols))

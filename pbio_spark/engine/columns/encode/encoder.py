@@ -13,6 +13,7 @@ import pyarrow as pa
 from ecode.native import Table, compile_kernel
 from ecode.native.lazy import AnyKernel, defer_kernel, run_kernel
 from ecode.native.table import TableEntry
+from ecode.remedies import Remedies, Remedy
 from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.encode.generate import encode_plan_to_text
@@ -25,9 +26,9 @@ from pbio_spark.engine.values.python_rows import time_to_text
 from pbio_spark.formats.format import Format
 from pbio_spark.wire.images import align
 
-KEEP_NULLS = (
-    "the option nulls=mask keeps all nulls, nulls=pointer so that readers in C see them too; nullValue says what they "
-    "become instead, for all numbers or by column"
+KEEP_NULLS = Remedies(
+    Remedy("the option {nulls}=mask keeps all nulls, {nulls}=pointer so that readers in C see them too"),
+    Remedy("{nullValue} says what they become instead, for all numbers or by column"),
 )
 
 
@@ -134,8 +135,11 @@ class Encoder:
                 f"option 'nullValue' cannot be {self.plan.null_value.of(column.names)!r}: {type_} has no such value",
                 format=self.plan.format.name,
                 field=column.path,
-                hint=f'give this column a value of its own, nullValue={{"{column.names}": ...}}, or keep all nulls '
-                "with the option nulls=mask or nulls=pointer",
+                hint=Remedies(
+                    Remedy('give this column a value of its own, {nullValue}={{"{}": ...}}', column.names),
+                    Remedy("keep all nulls with the option {nulls}=mask or {nulls}=pointer"),
+                    by=", or ",
+                ),
             )
         return self
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from ecode.suggest import did_you_mean
 from ecode.types import CHAR, STRING, Array, Basic, Default, Kind, Notes, Pointer, Ref, Struct, Type
 from pbio_spark.base.errors import PbioError
@@ -89,7 +90,9 @@ class NullImages:
                     "PBIO_BAD_OPTION",
                     f"option 'nullValue' gives {value!r} to a column that can already be null",
                     field=f"$.{path}",
-                    hint="replace its nulls with coalesce(), or leave it out of nullValue",
+                    hint=Remedies(
+                        "replace its nulls with coalesce()", Remedy("leave it out of {nullValue}"), by=", or "
+                    ),
                 )
 
     def _struct(self, struct: Struct, path: str) -> bytes | None:

@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 import pyarrow as pa
 
 from ecode.defaults import find_counted_bytes, stored_default
+from ecode.remedies import Remedies, Remedy
 from ecode.types import CHAR, Array, Basic, Field, Kind, Notes, Pointer, Ref, Struct, Type, references
 from morph.type_names import name_type
 from pbio_spark.base.errors import PbioError, step_to_text
@@ -335,7 +336,7 @@ class _Planner:
                 "PBIO_CANNOT_BE_NULL",
                 f"no column fills this field, and {name_type(field.type, field.notes, field.name)} cannot be null",
                 field=where.text,
-                hint="add the column, or set the option nullValue",
+                hint=Remedies("add the column", Remedy("set the option {nullValue}"), by=", or "),
             )
         return [], null
 

@@ -16,6 +16,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ecode.defaults import Stored, find_counted_bytes, stored_default
+from ecode.remedies import Remedies, Remedy
 from ecode.semantics.arithmetic import plain
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.fitting import fitted
@@ -68,7 +69,11 @@ class WireBinding(WireRecord):
                     f"the program's numbers of the enumeration are not the format's, where {name!r} is {number}",
                     format=self.format.name,
                     field=path_to_text(path),
-                    hint="compare the column's names in Spark, or read this version by itself with formatId",
+                    hint=Remedies(
+                        "compare the column's names in Spark",
+                        Remedy("read this version by itself with {formatId}"),
+                        by=", or ",
+                    ),
                 )
 
     def field(self, emitter: Emitter, site: WireSite, field: Field) -> WireSite:

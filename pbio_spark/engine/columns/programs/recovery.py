@@ -11,7 +11,9 @@ import logging
 import numpy as np
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.columns.decode.decoded import AnyDecoder, Decoded, Int64s, rows_of
 from pbio_spark.engine.columns.decode.steps import Stepper
 from pbio_spark.engine.pushdown.pruning import leaves
@@ -41,11 +43,15 @@ class OptionalDecoder:
         if become_null.any() and not self._has_warned:
             self._has_warned = True
             reason = next((error.reason for error in decoded.errors.values()), "the value does not fit the column")
-            log.warning(
-                "%s is null where it cannot be computed: %s. Name a version with readerFormat to make that an error; "
+            hint = Remedies(
+                Remedy("Name a version with {readerFormat} to make that an error"),
                 "in a stored schema, a later column has the value",
+            )
+            log.warning(
+                "%s is null where it cannot be computed: %s. %s",
                 ", ".join(repr(".".join(path)) for path in leaves(decoded.batch.schema)),
                 reason.partition("\n")[0],
+                spell_hint(hint),
             )
         batch = decoded.batch.take(pa.array(rows, mask=decoded.status != 0))
         return Decoded(batch, np.where(become_null, 0, decoded.status).astype(np.int32))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ecode
 from ecode import TrapKind
+from ecode.remedies import Remedies, Remedy
 from morph.refusals import NOT_NULLABLE, find_refusal
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
@@ -17,7 +18,7 @@ def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format) -> 
         # A generated transform refuses a value by dividing by zero, and its source has the reason.
         reason = find_refusal(source, trap.line, trap.column)
     if reason:
-        hint = "name a type that has the value with readerFormat, or a wider column"
+        hint = Remedy("name a type that has the value with {readerFormat}, or a wider column")
         if reason.endswith(NOT_NULLABLE):
             hint = 'let the field be null in the type that the transform leads to, as in "*float64", or its '
             hint += 'elements, as in "(*float64)[3]"; or let its expression give a value, '
@@ -35,5 +36,7 @@ def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format) -> 
         "PBIO_TRAP",
         f"the {name} ended: {trap.message}\n{trap.excerpt}",
         format=format_name,
-        hint=f"{count_hint}let the program check for it; in mode DROPMALFORMED such a record is left out",
+        hint=Remedies(
+            f"{count_hint}let the program check for it", Remedy("with {mode=DROPMALFORMED} such a record is left out")
+        ),
     )

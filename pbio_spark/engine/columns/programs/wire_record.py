@@ -18,6 +18,7 @@ from typing import NamedTuple, NoReturn
 
 from ecode.defaults import Stored
 from ecode.errors import TrapKind
+from ecode.remedies import Remedies, Remedy
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.types import (
     CHAR,
@@ -238,7 +239,11 @@ class WireRecord:
             f"the format's {site.found} cannot be read as {site.wanted}",
             format=self.format.name,
             field=path_to_text(site.path),
-            hint="name the type that the program is to see with readerFormat, or leave the field out of it",
+            hint=Remedies(
+                Remedy("name the type that the program is to see with {readerFormat}"),
+                "leave the field out of it",
+                by=", or ",
+            ),
         )
 
 

@@ -14,6 +14,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ecode import Mode
+from ecode.remedies import Remedies, Remedy
 from ecode.types import CHAR, Array, Basic, Field, Kind, Pointer
 from morph.analysis.slots import list_prefixes
 from morph.comparison.convertible import shape
@@ -127,16 +128,22 @@ def _to_doubt(query: ReadQuery, column: str, resize: _Resize) -> Doubt:
         f"{resize.length} to {resize.capacity} elements{' with zeros' if is_padded else ', and no entry names it'}"
     )
     if not is_padded:
-        hint = f"to cut it, give transforms={_spell_fill(query, resize, source)}; or read it as {labels[0]}"
+        hint = Remedies(
+            Remedy("to cut it, give {transforms}={}", _spell_fill(query, resize, source)),
+            f"read it as {labels[0]}",
+            by="; or ",
+        )
         return Doubt(_CODE, reason, hint, column, labels)
     if query.plan.wording.has_options:
-        remedy = f"give transforms={_spell_fill(query, resize, None)}"
+        remedy = Remedy("give {transforms}={}", _spell_fill(query, resize, None))
     else:
         remedy = f"let its sender give pbio.evolve {_to_argument(resize)}={ {target: None}!r}"
-    hint = f"to leave the array null in these records, {remedy}"
+    hint = Remedy("to leave the array null in these records, {}", remedy)
     if elements := _spell_elements(query, resize):
-        hint += f'; or, to keep its elements and mark the others, write "{elements}" in place of that null'
-    hint += "; or give the longer array nullable elements, as in '(*int16)[3]'"
+        hint = Remedy(
+            '{}; or, to keep its elements and mark the others, write "{}" in place of that null', hint, elements
+        )
+    hint = Remedies(hint, "give the longer array nullable elements, as in '(*int16)[3]'", by="; or ")
     return Doubt(_CODE, reason, hint, column, labels)
 
 

@@ -19,6 +19,7 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty, Equivalence
 from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ, units_match
@@ -179,10 +180,12 @@ def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path], earlier: 
     if more:
         names = ", ".join(repr(".".join(path)) for path in more[:SHOWN])
         reason += f" (also changed: {names}{' and more' * (len(more) > SHOWN)})"
-    give = "give readerFormat=" if query.plan.wording.has_options else "give as the type "
-    hint = f"to keep the earlier meaning, {give}{earlier}; for the later one, {give}{query.spell(change.after.key)}"
+    give = Remedy("give {readerFormat}=") if query.plan.wording.has_options else "give as the type "
+    hint: str = Remedy(
+        "to keep the earlier meaning, {}{}; for the later one, {}{}", give, earlier, give, query.spell(change.after.key)
+    )
     if units_differ(unit, later_unit) and query.plan.wording.is_projection and not query.request.reader.types:
-        hint += f"; or put {json.dumps({'units': unit})} in the column's metadata"
+        hint = Remedies(hint, f"put {json.dumps({'units': unit})} in the column's metadata", by="; or ")
     outcome = f"It is read as {query.label(change.bound.key)}"
     return Doubt(
         "PBIO_TWO_MEANINGS",

@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from ecode.caching import cached_property
+from ecode.remedies import Remedies, Remedy
 from morph.errors import MorphError
 from morph.history import History
 from morph.transforms import Route
@@ -137,7 +138,7 @@ def _doubt_implied(name: str, key: str, catalogue: Catalogue) -> list[Doubt]:
     implied = {form.id.hex() for form in catalogue.formats if carries_implied_step(form)}
     earlier = min(adopted[0].keys, key=implied.__contains__)
     reason = f"{name} counts only declared steps, and has had another meaning before the channel evolved"
-    hint = f"to keep that, give readerFormat={earlier}; for the later one, give readerFormat={key}"
+    hint = Remedy("to keep that, give {readerFormat}={}; for the later one, give {readerFormat}={}", earlier, key)
     return [
         Doubt(
             "PBIO_UNSTABLE_NUMBER",
@@ -166,9 +167,12 @@ def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, file
                     f"{name} means another version once older files expire, or did before they came, since the history "
                     f"of some files begins at {history.label(start)}"
                 )
-                hint = (
-                    f"{suggest_ids(key, history)}; or, if it has always meant the first of these, give a "
-                    "formatStore that has the whole history"
+                hint = Remedies(
+                    suggest_ids(key, history),
+                    Remedy(
+                        "if it has always meant the first of these, give a {formatStore} that has the whole history"
+                    ),
+                    by="; or, ",
                 )
                 return [
                     Doubt(
@@ -207,7 +211,9 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
         "names or meanings, perhaps as a copy that brought its history along"
     )
     own = labels[0] if copied in history.fixed_numbers else written[copied].id.hex()
-    hint = f"for the rows as they were written, give readerFormat={own}; for {labels[1]}, give readerFormat={key}"
+    hint = Remedy(
+        "for the rows as they were written, give {readerFormat}={}; for {}, give {readerFormat}={}", own, labels[1], key
+    )
     is_established = not has_same_names or _is_established(history, route)
     return [
         Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels, error_from="true" if is_established else "all")

@@ -9,6 +9,7 @@ from contextlib import suppress
 
 import pyarrow as pa
 
+from ecode.remedies import Remedies, Remedy
 from morph import MorphError, Rejection
 from morph.planning.conflicts import CIRCLE, CircleConflict
 from morph.units import Path
@@ -138,7 +139,11 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
             if problem.code == "MORPH_MISSING_BODY" and len(query.needed):
                 reason = f"no file describes the older format {problem.at}, so fields match by name ({problem.code})"
                 has_options = query.plan.wording.has_options
-                hint = "give a file or a formatStore that has it" if has_options else "put it into the format store"
+                hint = (
+                    Remedy("give a file or a {formatStore} that has it")
+                    if has_options
+                    else "put it into the format store"
+                )
                 yield Doubt("PBIO_TWO_MEANINGS", reason, hint, error_from="true")
 
 
@@ -154,9 +159,10 @@ def _find_implied_units(
                 f"the column {column!r} is converted from {conversion.found!r} to {conversion.wanted!r}, a unit that "
                 "the schema does not state: with other columns or versions, a query may give another one"
             )
-            hint = (
-                f"to keep it, put {json.dumps({'units': conversion.wanted})} in the column's metadata, or name a "
-                "version that has this unit with readerFormat"
+            hint = Remedies(
+                f"to keep it, put {json.dumps({'units': conversion.wanted})} in the column's metadata",
+                Remedy("name a version that has this unit with {readerFormat}"),
+                by=", or ",
             )
             is_kept = plan.wording.is_stream  # a checkpoint keeps the unit
             yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, error_from="never" if is_kept else "true")

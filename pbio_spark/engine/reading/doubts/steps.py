@@ -13,6 +13,7 @@ import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 
+from ecode.remedies import Remedy
 from morph.errors import MorphError
 from morph.evolution.complete import complete_transform
 from morph.evolution.entries import EntryRule, parse_rules
@@ -69,10 +70,13 @@ def _find_two_programs(
                 f"formats of {labels[0]} carry two programs for the step to {labels[1]}, which give {column!r} "
                 "different values (MORPH_TRANSFORMS_DISAGREE)"
             )
-            hint = (
-                f"choose one for all records: for that of the format {first.source}, give "
-                f"transforms={_spell_step(query, first)}; for that of {second.source}, give "
-                f"transforms={_spell_step(query, second)}"
+            hint = Remedy(
+                "choose one for all records: for that of the format {}, give {transforms}={}; for that of "
+                "{}, give {transforms}={}",
+                first.source,
+                _spell_step(query, first),
+                second.source,
+                _spell_step(query, second),
             )
             yield Doubt("PBIO_TWO_PROGRAMS", reason, hint, column, labels, error_from="true")
 
@@ -99,7 +103,7 @@ def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry:
             f"step from {labels[0]} to {labels[1]}"
         )
         program = {"changes": changes, "upgrade": upgrade} if upgrade else {"changes": changes}
-        hint = f"an entry with `from` and `to` wins: give transforms={spell_entry(query, steps, program)}"
+        hint = Remedy("an entry with `from` and `to` wins: give {transforms}={}", spell_entry(query, steps, program))
         yield Doubt("PBIO_UNUSED_TRANSFORM", reason, hint, column, labels, error_from="true")
 
 

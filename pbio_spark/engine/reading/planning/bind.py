@@ -9,6 +9,7 @@ from functools import partial
 
 import pyarrow as pa
 
+from ecode.remedies import Remedy
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph import Policy
@@ -169,13 +170,13 @@ def _check_types_of_transform(request: ReadRequest, wanted: Sequence[ReaderType]
         raise PbioError(
             "PBIO_NO_SCHEMA",
             "the option transform makes columns, but no schema names them",
-            hint="name them with .schema(...)",
+            hint=Remedy("name them with {schema}"),
         )
     if request.is_stream and not wanted:
         raise PbioError(
             "PBIO_BAD_OPTION",
             "a stream's transform needs a fixed input type, since later versions are not known yet",
-            hint="name the type of its `input` with readerFormat",
+            hint=Remedy("name the type of its `input` with {readerFormat}"),
         )
 
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 import pyarrow as pa
 
 import ecode
+from ecode.remedies import Remedies, Remedy
 from morph import Problem, Rejection, Transform
 from morph.effects import Computed
 from pbio_spark.base.errors import PbioError, path_to_text
@@ -129,8 +130,12 @@ def _compile_or_reroute(
                 f"a column cannot hold two units: {conflict}",
                 format=f"{form.name} ({form.id.hex()})",
                 field=path_to_text(conflict.path),
-                hint="name the reader schema with readerFormat and give a transform that converts the unit; or read "
-                "one version with formatId; or leave the column out",
+                hint=Remedies(
+                    Remedy("name the reader schema with {readerFormat} and give a transform that converts the unit"),
+                    Remedy("read one version with {formatId}"),
+                    "leave the column out",
+                    by="; or ",
+                ),
             )
         try:
             return _route_to_converter(plan, form, route, shared, fused=fused)
@@ -184,6 +189,10 @@ def _check_collision(form: Format, selection: Selection) -> None:
                 "PBIO_NAME_COLLISION",
                 f"the column {field.name!r} is a field of the records, but the source adds a column of that name",
                 format=form.name,
-                hint=f'rename the field with the option fieldAliases, {{"other name": "{field.name}"}}; or rename the '
-                "column with metadataColumn or columnNameOfCorruptRecord; or rename the folders of the files",
+                hint=Remedies(
+                    Remedy('rename the field with the option {fieldAliases}, {{"other name": "{}"}}', field.name),
+                    Remedy("rename the column with {metadataColumn} or {columnNameOfCorruptRecord}"),
+                    "rename the folders of the files",
+                    by="; or ",
+                ),
             )

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 
+from ecode.remedies import Remedies, Remedy
 from ecode.types import Record
 from morph import MorphError, Rejection
 from morph.evolution.missing_steps import MissingStep, MissingSteps, measure_nearness
@@ -50,7 +51,7 @@ def suggest_for_merge(hint: str, formats: Sequence[Format], catalogue: Catalogue
     hint = with_entries(hint, list(steps), history, {}, has_entries=bool(request.transforms))
     with suppress(MorphError):  # `with_entries` has suggested none.
         if name := next((name for step in steps for name in _list_unconverted(step, history)), None):
-            return f"no copy converts {name!r}, so write an expression in place of its null: {hint}"
+            return Remedy("no copy converts {}, so write an expression in place of its null: {}", repr(name), hint)
     return hint
 
 
@@ -68,8 +69,8 @@ def suggest_for_conflict(key: Key, conflict: Conflict, missing: MissingSteps, la
     remedies = []
     for target in dict.fromkeys((nearest.target, conflict.second.key, conflict.first.key)):
         entry = _suggest_entry(MissingStep(key, target), history.graph.known(target), history.graph.known(key))
-        remedies.append(f"for {label(target)}, give {spell_entries({entry.step: entry.unrelated})}")
-    return f"link it to the version whose meanings it has: {'; or '.join(remedies)}"
+        remedies.append(Remedy("for {}, give {}", label(target), spell_entries({entry.step: entry.unrelated})))
+    return Remedy("link it to the version whose meanings it has: {}", Remedies(*remedies, by="; or "))
 
 
 def with_entries(
@@ -85,8 +86,8 @@ def with_entries(
         if entries := [_suggest_entry(s, types.get(s.target) or known(s.target), known(s.source)) for s in steps]:
             source, target = (history.labels.get(key, key) for key in steps[0])
             purpose = f"add a transform from {source} to {target}" if len(steps) == 1 else "link the versions"
-            _, *other_remedies = hint.split("; or ")
-            return "; or ".join((entries_to_hint(entries, purpose, has_entries=has_entries), *other_remedies))
+            others = hint.parts[1:] if isinstance(hint, Remedies) else ()
+            return Remedies(entries_to_hint(entries, purpose, has_entries=has_entries), *others, by="; or ")
     return hint
 
 

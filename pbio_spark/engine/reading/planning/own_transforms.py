@@ -9,6 +9,7 @@ from functools import lru_cache
 from itertools import starmap
 from typing import NamedTuple
 
+from ecode.remedies import Remedies, Remedy
 from ecode.types import Record
 from morph import MorphError, Transform, compile_transform
 from morph.evolution.complete import StepWarning, complete_transform
@@ -158,8 +159,10 @@ def _check_idle(text: TransformText, form: Format) -> None:
             "PBIO_BAD_PROGRAM",
             f"the transform from {text.source!r} to {text.target!r} leads from a record type to itself: "
             "no record shows which it is",
-            hint="`from` is the type that records have, `to` the one that they become; name versions as "
-            f"{form.name}@1, by the patterns of cHeader, or types as JSON",
+            hint=Remedies(
+                "`from` is the type that records have, `to` the one that they become",
+                Remedy("name versions as {}@1, by the patterns of {cHeader}, or types as JSON", form.name),
+            ),
         )
 
 

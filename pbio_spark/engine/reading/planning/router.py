@@ -31,6 +31,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from ecode.caching import cached_property
+from ecode.remedies import Remedy
 from ecode.types import Default, Record, Struct, references
 from morph import Key, Problem, Rejection, Transform
 from morph.chains.record_route import NamedProgram
@@ -47,6 +48,7 @@ from morph.planning.planner import FormatPlanner
 from morph.planning.scoring import NO_PROBLEMS
 from morph.units import Path, field_at, path_to_column, record_to_fields, struct_at
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.names import new_columns
@@ -186,9 +188,10 @@ def _name_step(hop: Transform, history: History) -> str:
 def _warn_of_hidden(format_: Format, plan: FormatPlan) -> Iterator[str]:
     for path, source in plan.foreign.items():
         if isinstance(source.effect, Unwritten):
+            hint = spell_hint(Remedy("name this version with {readerFormat}"))
             yield (
                 f"{format_.name} {format_.id.hex()}: its field {'.'.join(path)!r} is not shown, since the column has "
-                "the meaning of another version and no transform fills it; name this version with readerFormat"
+                f"the meaning of another version and no transform fills it; {hint}"
             )
 
 

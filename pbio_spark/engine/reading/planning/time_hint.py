@@ -14,6 +14,7 @@ from dataclasses import replace
 from functools import reduce
 from typing import Any
 
+from ecode.remedies import Remedy
 from ecode.types import INT64, Field, Record, Struct
 from morph import MorphError
 from morph.comparison.convertible import shape
@@ -42,10 +43,11 @@ def suggest_time_transforms(formats: Sequence[Format]) -> str | None:
     reader = widest.id.hex() if widest else json.loads(record_to_json(union))
     entries = {_type_key(format_.record): _make_entry(reader, format_, paths) for format_, paths in outdated.items()}
     entries.pop(_type_key(widest.record if widest else union), None)
-    return (
-        "if the times count the same microseconds in UTC, as those that `pbio convert` took from Spark's Parquet "
-        f"before and since release 1.4.0 do, give transforms={shlex.quote(json.dumps(list(entries.values())))} and "
-        f"readerFormat={reader if widest else shlex.quote(json.dumps(reader))}"
+    return Remedy(
+        "if the times count the same microseconds in UTC, as those that `pbio convert` took from Spark's "
+        "Parquet before and since release 1.4.0 do, give {transforms}={} and {readerFormat}={}",
+        shlex.quote(json.dumps(list(entries.values()))),
+        reader if widest else shlex.quote(json.dumps(reader)),
     )
 
 

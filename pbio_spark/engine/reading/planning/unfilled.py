@@ -14,6 +14,7 @@ from functools import lru_cache
 from itertools import accumulate
 
 from ecode.escaping import valid_text
+from ecode.remedies import Remedies, Remedy
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from morph import Rejection, edit_script
@@ -22,6 +23,7 @@ from morph.evolution.renames import suspected_renames
 from morph.transforms import ComposedTransform, record_to_meaning
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.names import renamed
 from pbio_spark.engine.reading.plan import ReadPlan
@@ -188,11 +190,10 @@ class Unfilled:
         shown = max(sum(size <= 450 for size in accumulate(map(len, parts))), 1)
         others = sum(map(len, list(groups.values())[shown:]))
         rest = f"; so are {others} more in some records, which pbio.describe shows" * bool(others)
-        self._warn(
-            "; ".join(parts),
-            f"{'; '.join(parts[:shown])}{rest}. A transform or the option defaults fills {them}; onUnfilled=ignore "
-            f"says that {'it' if them == 'it' else 'they'} may be null",
-        )
+        ways = Remedies("A transform", Remedy("the option {defaults}"), by=" or ")
+        accept = Remedy("{onUnfilled}=ignore says that {} may be null", "it" if them == "it" else "they")
+        hint = Remedies(Remedy("{} fills {}", ways, them), accept)
+        self._warn("; ".join(parts), f"{'; '.join(parts[:shown])}{rest}. {spell_hint(hint)}")
 
     def _check_names(self, plans: Sequence[ReadPlan], formats: Sequence[Format]) -> None:
         """Report names in `fieldAliases` and `defaults` that match nothing."""
@@ -253,7 +254,7 @@ class Unfilled:
 
     def _fail(self, reason: str, path: str, hint: str, *, is_mistake: bool = True, is_in_map: bool = False) -> None:
         action = self.request.on_unfilled
-        remedies = "; ".join(filter(None, (hint, "onUnfilled=warn or ignore accepts it")))
+        remedies = Remedies(hint, Remedy("{onUnfilled}=warn or ignore accepts it"))
         if action != "fail" and (action is not None or not is_mistake or self.is_open):
             self._warn(reason, f"{reason}{f': {hint}' if hint else ''}")
         elif not is_in_map:
@@ -292,10 +293,10 @@ def _perhaps(path: str, forms: Sequence[Format], selection: Selection) -> str:
     renames = dict.fromkeys(name for form in forms if (name := _renamed(path, form, selection)) is not None)
     if not renames:
         return ""
-    return (
-        f"; {path!r} may be called {' or '.join(map(repr, renames))} there: if that means the same in the same unit, "
-        "use fieldAliases; a transform can fill it in any case"
+    hint = Remedies(
+        Remedy("if that means the same in the same unit, use {fieldAliases}"), "a transform can fill it in any case"
     )
+    return f"; {path!r} may be called {' or '.join(map(repr, renames))} there: {spell_hint(hint)}"
 
 
 def _why_unused(source: Format, formats: Sequence[Format]) -> str:

@@ -18,6 +18,7 @@ import numpy.typing as npt
 from ecode.caching import cached_property
 from ecode.native.lazy import AnyKernel
 from ecode.native.table import address_of
+from ecode.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.sweep import MOST_SWEPT, WINDOW, Sweeper, Swept
@@ -489,7 +490,7 @@ class Chunker:
             next_ordinal = next((anchor.ordinal for anchor in anchors if anchor.offset == last), None)
         else:
             error.reason = f"{error.reason}; reading can resume at offset {resumed}"
-            error.hint = "with mode=PERMISSIVE or DROPMALFORMED, or with ignoreCorruptFiles=true, it does"
+            error.hint = Remedy("with {mode}=PERMISSIVE or DROPMALFORMED, or with {ignoreCorruptFiles}=true, it does")
         chunk = self._lone(position, last - self._offset, DAMAGE, ordinal, error)
         records = None if next_ordinal is None else max(next_ordinal - ordinal, 0)
         self._is_counted = records is not None

@@ -17,6 +17,7 @@ import numpy as np
 from ecode.caching import cached_property
 from ecode.native import Kernel, Table
 from ecode.native.table import address_of
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import Plan, beyond_to_text, explain
@@ -40,12 +41,17 @@ _MAX_END_MARK = 64
 _CONFIRMED = "+0"
 """What `recordCount` ends with if the user vouches for it."""
 
-SIZE_HINT = "check the packing of the struct (#pragma pack, packed), machine and skipBytes"
-SHAPE_HINT = "a file with a trailer needs recordCount, and one with several kinds of record cFrame"
-JUNK_HINT = "check cSync, cLength, cTag, cChecksum and the frame's packing; mode=DROPMALFORMED passes over such bytes"
-APPENDED_HINT = "if members were only appended, declare the newest struct and give cShortRecords=null"
-SHORT_HINT = f"{APPENDED_HINT}; or, if the sender drops trailing zeros, give cShortRecords=zero"
-TAIL_HINT = "truncatedTail=ignore reads the whole records"
+SIZE_HINT = Remedy("check the packing of the struct (#pragma pack, packed), {machine} and {skipBytes}")
+SHAPE_HINT = Remedy("a file with a trailer needs {recordCount}, and one with several kinds of record {cFrame}")
+JUNK_HINT = Remedies(
+    Remedy("check {cSync}, {cLength}, {cTag}, {cChecksum} and the frame's packing"),
+    Remedy("{mode=DROPMALFORMED} passes over such bytes"),
+)
+APPENDED_HINT = Remedy("if members were only appended, declare the newest struct and give {cShortRecords}=null")
+SHORT_HINT = Remedies(
+    APPENDED_HINT, Remedy("if the sender drops trailing zeros, give {cShortRecords}=zero"), by="; or, "
+)
+TAIL_HINT = Remedy("{truncatedTail}=ignore reads the whole records")
 """Only for files whose ends are known not to pass for records."""
 SCRATCH = 64
 """The bytes of memory that compiled expressions work in."""
@@ -83,7 +89,7 @@ class FileHeader:
         faults += [f"{name} is {values[name]}" for name in ("skipBytes", "recordCount") if values.get(name, 0) < 0]
         if faults:
             reason = f"the file does not begin with a valid {self.name}: {faults[0]}"
-            raise PbioError("PBIO_NOT_FFS", reason, file=file, hint=f"{SIZE_HINT}; {NO_DATA_HINT}")
+            raise PbioError("PBIO_NOT_FFS", reason, file=file, hint=Remedies(SIZE_HINT, NO_DATA_HINT, by="; or, "))
         return values
 
 
@@ -210,9 +216,14 @@ class RawLayout:
         if self.unknown_tag is None:
             return None
         reason = f"by the file's header, cTag is {self.unknown_tag}, for which cStruct has no struct"
-        hint = (
-            f"add the tag {self.unknown_tag} to cStruct and its struct to formatName; or, if the sender has the other "
-            "byte order, give machine; or mode=DROPMALFORMED leaves such files out"
+        hint = Remedies(
+            Remedies(
+                Remedy("add the tag {} to {cStruct} and its struct to {formatName}", self.unknown_tag),
+                "if the sender has the other byte order, give machine",
+                by="; or, ",
+            ),
+            Remedy("{mode=DROPMALFORMED} leaves such files out"),
+            by="; or ",
         )
         return PbioError("PBIO_BAD_ITEM", reason, file=file, offset=0, hint=hint)
 
@@ -237,7 +248,7 @@ class RawLayout:
         elif length > self.skip:
             after = f", {length - self.skip} after skipBytes" if self.skip else ""
             reason = f"the file has {length} bytes{after}, which is no multiple of the record's {self.size} bytes"
-            reason, hint = f"{reason}: {length - end} are left over", f"{SIZE_HINT}; {SHAPE_HINT}"
+            reason, hint = f"{reason}: {length - end} are left over", Remedies(SIZE_HINT, SHAPE_HINT)
         offset, name = end if length > self.skip else 0, self.struct.format.name
         return TruncatedError("PBIO_TRUNCATED", reason, file=file, offset=offset, format=name, hint=hint)
 
@@ -253,9 +264,10 @@ class RawLayout:
             f"{self.struct.name} has {self.size} bytes, but the {self.records} records of recordCount would fill "
             f"the file if it had {self.size + missing}"
         )
-        hint = (
-            f"check the machine and the packing, or add the missing members, such as `unsigned char rest[{missing}];`; "
-            f"or, {self._suggest_count(source)}"
+        hint = Remedies(
+            f"check the machine and the packing, or add the missing members, such as `unsigned char rest[{missing}];`",
+            self._suggest_count(source),
+            by="; or, ",
         )
         return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint)
 
@@ -283,13 +295,17 @@ class RawLayout:
 
     def _suggest_count(self, source: BinaryIO) -> str:
         if not self.count_expression:
-            return "if the rest of the file is a trailer, read it without strict=all"
+            return Remedy("if the rest of the file is a trailer, read it without {strict}=all")
         remedy = "correct it in the file"
         last = max(source.seek(0, os.SEEK_END) - self.size, 0)
         if not self._is_end_certain(source, last):  # Without a count, padding would become rows.
-            remedy += ", or leave out recordCount"
-        confirmed = f"recordCount={self.count_expression}{_CONFIRMED}"
-        return f"if the count is stale, {remedy}; or, if the rest of the file is a trailer, give {confirmed}"
+            remedy = Remedies(remedy, Remedy("leave out {recordCount}"), by=", or ")
+        confirmed = Remedy("{recordCount}={}{}", self.count_expression, _CONFIRMED)
+        return Remedies(
+            Remedy("if the count is stale, {}", remedy),
+            Remedy("if the rest of the file is a trailer, give {}", confirmed),
+            by="; or, ",
+        )
 
     def explain(self, number: int, record: bytes, plan: Plan | None, status: int, encoding: str) -> PbioError:
         """The error of a bad entry in a file or a binary value, without its place. See `explain` for the rest.
@@ -315,8 +331,8 @@ class RawLayout:
         error = explain(header_to_bytes(form, len(image)) + image, form, plan, status, encoding, "", 0)
         error.file = error.offset = None
         if (error.reason, error.hint) == beyond_to_text(None, is_named=True):
-            error.hint = "cEnumsAs=number reads the numbers"
-        error.hint = f"{error.hint}; if the record should be valid, {SIZE_HINT}"
+            error.hint = Remedy("{cEnumsAs}=number reads the numbers")
+        error.hint = Remedies(error.hint, Remedy("if the record should be valid, {}", SIZE_HINT))
         return error
 
 
@@ -325,12 +341,12 @@ def _explain_length(struct: CStruct, length: int) -> PbioError:
     reason = f"the record has {length} bytes by cLength"
     if struct.short_records is not None:
         reason += f", too few for its frame and a trailer of {struct.short_records.trailer}"
-        hint = "check cLength, cChecksum and cTrailer"
+        hint = Remedy("check {cLength}, {cChecksum} and {cTrailer}")
     else:
         reason += f", but its struct has {struct.size}"
         if struct.flexible is not None and struct.flexible.trailer:
             reason += f" and its trailer {struct.flexible.trailer}"
-        hint = SIZE_HINT if struct.to_image else f"{SIZE_HINT}; or, {SHORT_HINT}"
+        hint = SIZE_HINT if struct.to_image else Remedies(SIZE_HINT, SHORT_HINT, by="; or, ")
     return PbioError("PBIO_BAD_RECORD", reason, format=struct.format.name, hint=hint)
 
 
@@ -347,7 +363,9 @@ def check_raw(source: BinaryIO, name: str) -> None:
         reason = f"this is an archive ({kind}), not a file of raw records"
         raise PbioError("PBIO_BAD_OPTION", reason, file=name, hint=UNPACK)
     if window.read(0, len(MAGIC)) == MAGIC:
-        hint = 'read it without cHeader; or, beside raw files, map its pattern to null: {"*.ffs": null, "*": header}'
+        hint = Remedy(
+            'read it without {cHeader}; or, beside raw files, map its pattern to null: {{"*.ffs": null, "*": header}}'
+        )
         raise PbioError("PBIO_BAD_OPTION", "this is an FFS file, not one of raw records", file=name, hint=hint)
 
 

@@ -12,6 +12,7 @@ from typing import NoReturn
 
 import ecode
 from ecode.native import compile_kernel, loads
+from ecode.remedies import Remedies, Remedy
 from ecode.semantics.arithmetic import plain
 from ecode.typed import Compare, Constant, Expression, Not, Parameter, Return, Typed, children, walk
 from ecode.typed_to_numba import Destinations, Keep, typed_to_numba
@@ -140,9 +141,9 @@ def _suggest_operands(operands: Operands, text: str) -> str:
         known.append(", ".join(f"{_FILE}.{member}" for member in _list_members(header)[:20]))
     hint = f"write an expression in C over {', and over '.join(known)}"
     if struct is None:
-        return f"{hint}; or name the struct with which every record begins in cFrame"
+        return Remedies(hint, Remedy("name the struct with which every record begins in {cFrame}"), by="; or ")
     if header is None and _FILE in set(_WORD.findall(text)).difference(operands.members):
-        return f"{hint}; or name the struct at the start of the file in cFileHeader"
+        return Remedies(hint, Remedy("name the struct at the start of the file in {cFileHeader}"), by="; or ")
     return hint
 
 

@@ -17,6 +17,7 @@ import numpy as np
 from ecode.caching import cached_property
 from ecode.native import Table
 from ecode.native.table import address_of
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import BatchLimits
@@ -103,7 +104,10 @@ class FrameChunker:
             yield replace(chunk, ordinal=ordinal, is_counted=is_counted)
             start, ordinal = chunk.offset + int(chunk.ends[-1]) - address_of(chunk.data), ordinal + len(chunk.ends)
         if self.is_split and start != end:
-            reason, hint = "the log was split inside a record", "raise maxPartitionBytes above the size of the file"
+            reason, hint = (
+                "the log was split inside a record",
+                Remedy("raise {maxPartitionBytes} above the size of the file"),
+            )
             raise PbioError("PBIO_BAD_INDEX", reason, file=name, offset=end, hint=hint)
         error = truncated_frame(source, name, min(start, end)) if end == size else None
         is_complete = layout.records is not None and ordinal >= layout.records
@@ -183,7 +187,11 @@ class FrameChunker:
 
 def _doubt_carrier(offset: int) -> Doubt:
     reason = f"the record at offset {offset} covers sound ones; unless it carries them, its length is corrupt"
-    hint = "cChecksum can tell which; or give mode=DROPMALFORMED to go on without the covered records"
+    hint = Remedies(
+        Remedy("{cChecksum} can tell which"),
+        Remedy("give {mode=DROPMALFORMED} to go on without the covered records"),
+        by="; or ",
+    )
     return Doubt("PBIO_BAD_ITEM", reason, hint)
 
 

@@ -9,6 +9,7 @@ import numpy as np
 import numpy.typing as npt
 
 from ecode.native.table import address_of
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.chunks import Chunk
 from pbio_spark.engine.reading.walking.raw_short import Bytes, Int64s, fill_masks, pad_records
@@ -103,7 +104,11 @@ def explain_count(struct: CStruct, record: bytes) -> PbioError | None:
     edges = address_of(data) + np.array([0, len(data)])
     (count,), (room,) = _measure_array(struct, data, edges[:1], edges[1:])
     reason = f"{flexible.counted_by.path} is {count}, but the record's {len(record)} bytes hold only {room} elements"
-    hint = "check cLength, cTrailer and the member that counted_by names; or mode=DROPMALFORMED leaves the record out"
+    hint = Remedies(
+        Remedy("check {cLength}, {cTrailer} and the member that counted_by names"),
+        Remedy("{mode=DROPMALFORMED} leaves the record out"),
+        by="; or ",
+    )
     return PbioError("PBIO_BAD_RECORD", reason, format=struct.format.name, hint=hint) if count > room else None
 
 

@@ -19,6 +19,7 @@ import numpy as np
 
 from ecode.native import Table
 from ecode.native.table import address_of
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import JUNK, UNASKED, Chunk, read_into
@@ -39,7 +40,7 @@ EVERY_TOPIC = ("\0", INFO)
 _HEADER = 16
 _FLAGS = struct.Struct("<2xc8xQ3Q")
 """The first message: its letter, the incompatible flags, and the offsets of appended data."""
-_HINT = "the log is corrupt; mode=DROPMALFORMED passes over such bytes"
+_HINT = Remedies("the log is corrupt", Remedy("{mode=DROPMALFORMED} passes over such bytes"))
 
 log = logging.getLogger("pbio_spark.source")
 

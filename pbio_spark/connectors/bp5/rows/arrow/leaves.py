@@ -10,6 +10,7 @@ import numpy as np
 import pyarrow as pa
 
 from ecode.escaping import valid_text
+from ecode.remedies import Remedies, Remedy
 from ecode.types import NO_NOTES, Basic, Field, Kind, record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.meta.metadata import Array
@@ -90,7 +91,7 @@ def leaf_of(kind: np.dtype[Any], variable: Variable, want: pa.DataType, unsigned
         raise error.at(field=variable.name) from None
 
 
-_OTHER_TYPE = "ask for another type in .schema(...), or leave the column out"
+_OTHER_TYPE = Remedies(Remedy("ask for another type in {schema}"), "leave the column out", by=", or ")
 
 
 def _cannot(what: object, want: pa.DataType) -> PbioError:

@@ -1,0 +1,117 @@
+"""Hints that name options, as values. A hint without an option is plain text.
+
+Both classes are strings, whose text has Spark's spelling. They also keep their parts, so that another entry, such as a
+command, can spell the options in its own way, and leave out the remedies that it cannot follow.
+
+>>> hint = Remedies(Remedy("give {formatId}"), Remedy("give {formatName}={}", "formatId"), by="; or ")
+>>> hint
+'give formatId; or give formatName=formatId'
+>>> spell(hint, [Entry({"formatName": "--name"}.get, elsewhere="in Spark")])
+'give --name=formatId'
+
+An f-string or `+` gives plain text, so build a longer hint with these classes too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from string import Formatter
+from typing import NamedTuple, Self
+
+_IN_SPARK = {"schema": ".schema(...)"}
+
+
+class Entry(NamedTuple):
+    """A way into the library that spells options otherwise than Spark, or lacks some.
+
+    Attributes:
+        spell_option: gives the entry's words for an option, or None if it lacks the option.
+        elsewhere: words that say where the lacking options exist.
+    """
+
+    spell_option: Callable[[str], str | None]
+    elsewhere: str = ""
+    is_shell: bool = False
+
+
+class Remedy(str):
+    """One thing that a user can do, which needs all the options that it names.
+
+    Args:
+        template: a literal, in which `{name}` is an option or a call of Python, and `{}` is the next value.
+        values: other remedies, or anything that is shown as it is, such as the user's own names.
+        shell: what a command says instead, if it lacks something that the template names.
+    """
+
+    template: str
+    values: tuple[str, ...]
+    shell: str
+
+    def __new__(cls, template: str, *values: object, shell: str = "") -> Self:
+        texts = tuple(value if isinstance(value, Remedy | Remedies) else str(value) for value in values)
+        remedy = super().__new__(cls, _fill(template, texts, ()))
+        remedy.template = template
+        remedy.values = texts
+        remedy.shell = shell
+        return remedy
+
+    def __getnewargs_ex__(self) -> tuple[tuple[str, ...], dict[str, str]]:
+        return (self.template, *self.values), {"shell": self.shell}
+
+
+class Remedies(str):
+    """Remedies and plain text, of which each part makes sense without the others. Empty parts are left out.
+
+    Args:
+        by: the words between two parts.
+    """
+
+    parts: tuple[str, ...]
+    by: str
+
+    def __new__(cls, *parts: str | None, by: str = "; ") -> Self:
+        kept = tuple(filter(None, parts))
+        remedies = super().__new__(cls, by.join(kept))
+        remedies.parts = kept
+        remedies.by = by
+        return remedies
+
+    def __getnewargs_ex__(self) -> tuple[tuple[str, ...], dict[str, str]]:
+        return self.parts, {"by": self.by}
+
+
+def spell(hint: str, entries: Sequence[Entry]) -> str:
+    """The text of those remedies that all entries can follow; empty if there is none.
+
+    Args:
+        entries: the one that the user called, and then those that it calls. The first spelling of an option wins.
+    """
+    if isinstance(hint, Remedies):
+        return hint.by.join(filter(None, (spell(part, entries) for part in hint.parts)))
+    if isinstance(hint, Remedy):
+        instead = hint.shell if any(entry.is_shell for entry in entries) else ""
+        return _fill(hint.template, hint.values, entries) or instead
+    return hint
+
+
+def _fill(template: str, values: Sequence[str], entries: Sequence[Entry]) -> str:
+    """The text of a remedy; empty if an entry lacks one of its options, or cannot follow one of its values."""
+    text = ""
+    waiting = list(values)
+    for literal, option, _, _ in Formatter().parse(template):
+        text += literal
+        if option is None:
+            continue
+        part = option or waiting.pop(0)
+        words = _spell_option(part, entries) if option else spell(part, entries)
+        if part and not words:
+            return ""
+        text += words
+    return text
+
+
+def _spell_option(option: str, entries: Sequence[Entry]) -> str:
+    spellings = [entry.spell_option(option) or "" for entry in entries]
+    if not all(spellings):
+        return ""
+    return next((words for words in spellings if words != option), _IN_SPARK.get(option, option))

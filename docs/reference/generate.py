@@ -87,6 +87,10 @@ def options() -> str:
         'In "applies to", `bp5:` marks the calls of the BP5 source, `format("bp5")`.',
         "Outside Spark, `read` stands for `scan`, `read`, `read_arrow` and `read_batches` (for BP5, `read_bp5`), and",
         "`write` for `pbio.write` and, as far as an option concerns one file, `open_writer`.",
+        "Python calls take each name in Spark's spelling or in snake_case, `onReject` or `on_reject`, but only once.",
+        "Those that take a URL also take `storage_options={...}`, as in pandas. Its keys, `storage.*` and `kafka.*`",
+        "are not respelled. Type checkers know the words as this page spells them; declare a dict for `**options` as",
+        "`dict[str, Any]`. In Spark, a dict or a list of plain values may stand for JSON.",
     ]
     of_pbio, of_bp5 = ({entry.name: entry for entry in fields(table)} for table in (Options, Bp5Options))
     kinds = {of_pbio[name].metadata["parse"].__doc__: kind for kind, name in VALUE_KINDS.items()}

@@ -64,13 +64,6 @@ INTERNAL = {
 }
 """By class, the members that only this package uses. They keep working, but the page leaves them out."""
 
-ARGUMENTS_OF = {
-    "read_arrow": (pbio.read_batches,),
-    "scan": (pbio.read_batches,),
-    "Channel.submit": (pbio.Submission, pbio.ChannelSpace.publish),
-}
-"""Calls whose arguments are described with others."""
-
 COMMON = [name for calls in EXAMPLES.values() for name in calls]
 
 _CITATION = re.compile(r" \((?:ffs-wire-format |DESIGN )?(?:decision )?\d+(?:\.\d+)?\)")
@@ -119,10 +112,7 @@ def _common_entry(name: str, example: str) -> list[str]:
     call = attrgetter(name)(pbio)
     summary, *details = _prose(call)
     described = {
-        argument: (names, meaning)
-        for source in (*ARGUMENTS_OF.get(name, ()), call)
-        for names, meaning in (*_section(source, "Attributes"), *_section(source, "Args"))
-        for argument in names.split(", ")
+        argument: (names, meaning) for names, meaning in _section(call, "Args") for argument in names.split(", ")
     }
     own = [argument for argument in inspect.signature(call).parameters if argument != "self"]
     if inspect.getfullargspec(inspect.unwrap(call)).varkw not in (None, *described):

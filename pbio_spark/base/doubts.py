@@ -26,9 +26,10 @@ from typing import Literal, TypeAlias
 
 from ecode.escaping import printable
 from pbio_spark.base.errors import PbioError, path_to_text
+from pbio_spark.base.option_values import parse_option, strictness
 
 STRICT_VARIABLE = "PBIO_STRICT"
-STRICT_WORDS: dict[str, Strict] = {"false": False, "true": True, "all": "all"}
+_LEVELS: tuple[Strict, ...] = (False, True, "all")
 
 Strict: TypeAlias = bool | Literal["all"]
 
@@ -78,11 +79,8 @@ def resolve_strict(strict: Strict | None) -> Strict:
     """
     if strict is not None:
         return strict
-    text = os.environ.get(STRICT_VARIABLE, "").strip().lower()
-    spellings: dict[str, Strict] = {"": False, "0": False, "1": True, **STRICT_WORDS}
-    if text not in spellings:
-        raise PbioError("PBIO_BAD_OPTION", f"{STRICT_VARIABLE} cannot be {text[:80]!r}", hint="set it to all, 1 or 0")
-    return spellings[text]
+    text = os.environ.get(STRICT_VARIABLE, "").strip()
+    return parse_option(STRICT_VARIABLE, text, strictness) if text else False
 
 
 def report_doubt(
@@ -103,7 +101,7 @@ def report_doubt(
     if doubt.is_error(strict):
         raise doubt.to_error(place)
     if (errors := _collected.get()) is not None:
-        for level in filter(doubt.is_error, STRICT_WORDS.values()):
+        for level in filter(doubt.is_error, _LEVELS):
             errors.setdefault(level, doubt.to_error(place))
     if reported is not None:
         if doubt in reported:

@@ -175,7 +175,19 @@ class Channel:
         On a live channel they are sent to the current subscribers, `sync` waits until their handlers have run, and
         sequence numbers are only passed on.
 
-        Args: the attributes of `Submission`, and the arguments of `ChannelSpace.publish`; one row is one event.
+        Args:
+            events: a row (a mapping, or an instance of a Python type), several rows, or a table of Arrow, pandas or
+                numpy. Each row is one event.
+            format: their type, or a version as `name@N` or its ID. By default the channel's own, or one made from the
+                columns if these differ from the channel's.
+            producer: the name of their producer.
+            sequence: the number of the first event among its producer's for this channel; the others follow. Events
+                whose numbers were already published are not published again.
+            event_time: when the events happened; with a time zone.
+            columns: the columns of a table that give each event its own producer, sequence number or time.
+            delivery: `async` returns when the events are durable; `sync` when every named subscriber of the affected
+                channels, derived ones included, has acknowledged them.
+            sync_timeout: how long `sync` waits; a number means seconds.
 
         Raises:
             NotDeliveredError: PBIO_NOT_DELIVERED; the events are published.
@@ -184,6 +196,13 @@ class Channel:
                     is gone; PBIO_NO_PERMISSION, PBIO_NO_ROOM, PBIO_FILE_SYSTEM. Only PBIO_OUTCOME_UNKNOWN leaves it
                     open whether they were published; it is safe to submit them again with the same producer and
                     sequence numbers.
+
+        >>> import tempfile, pbio_spark as pbio
+        >>> space = pbio.ChannelSpace.create(tempfile.mkdtemp())
+        >>> loads = space.create_channel("loads", {"Load": {"load": "float64"}})
+        >>> published = loads.submit([{"load": 0.5}, {"load": 2.0}], producer="ada", sequence=0)
+        >>> loads.last_sequence("ada")
+        1
         """
         seconds = known = None
         if self.is_live:
@@ -327,6 +346,15 @@ class Channel:
             PbioError: PBIO_BAD_OPTION; PBIO_UNFILLED; PBIO_BAD_LOG if the named subscriber's file is damaged;
                     PBIO_UNKNOWN_CHANNEL if the channel was dropped and nothing of it is left to read; PBIO_EVENTS_GONE,
                     with `fail_on_loss`, if it was dropped and created again before the subscriber had read its events.
+
+        >>> import tempfile, pbio_spark as pbio
+        >>> space = pbio.ChannelSpace.create(tempfile.mkdtemp())
+        >>> loads = space.create_channel("loads", {"Load": {"load": "float64"}})
+        >>> published = loads.submit([{"load": 0.5}, {"load": 2.0}])
+        >>> with loads.subscribe(lambda event: print(event.values), start="earliest") as subscription:
+        ...     count = subscription.run()
+        {'load': 0.5}
+        {'load': 2.0}
         """
         wishes = start, filter, mode, on_reject, on_unfilled, fail_on_loss, expire_after, skip_blocks
         options = SubscriptionOptions(*wishes, strict=self.space.strict, on_error=on_error, arrays=arrays)

@@ -151,6 +151,11 @@ class ChannelSpace:
 
         Raises PBIO_CHANNEL_SPACE if it is inside another space, or is already one, unless `exist_ok`, which then opens
         it; PBIO_NOT_EMPTY if it holds other files; PBIO_CANNOT_CREATE if the file system cannot hold a space.
+
+        >>> import tempfile, pbio_spark as pbio
+        >>> space = pbio.ChannelSpace.create(tempfile.mkdtemp())
+        >>> space.channels()
+        []
         """
         strict = parse_strict(strict)  # a bad value must leave no space behind
         concentrator = parse_use(concentrator)
@@ -192,6 +197,12 @@ class ChannelSpace:
             fsspec_options: such arguments as keywords, by their names in fsspec or as `storage.*`.
 
         Raises PBIO_NO_SPACE, PBIO_CANNOT_CREATE, PBIO_BAD_LOG if it is damaged, PBIO_BAD_OPTION, and PBIO_CONCENTRATOR.
+
+        >>> import tempfile, pbio_spark as pbio
+        >>> space = pbio.ChannelSpace.create(tempfile.mkdtemp())
+        >>> loads = space.create_channel("loads", {"Load": {"load": "float64"}})
+        >>> pbio.ChannelSpace.open(space.root).channel("loads")
+        <Channel 'loads'>
         """
         root = with_storage_options(root, storage_options, fsspec_options)
         folder = Folder(root, **fsspec_options)
@@ -230,6 +241,11 @@ class ChannelSpace:
         Raises:
             PbioError: PBIO_CHANNEL_EXISTS, with `exist_ok` only if it is of another type, or derived; PBIO_BAD_OPTION
                 for an invalid name; PBIO_BAD_TYPE.
+
+        >>> import tempfile, pbio_spark as pbio
+        >>> space = pbio.ChannelSpace.create(tempfile.mkdtemp())
+        >>> space.create_channel("loads", {"Load": {"load": "float64"}}, keep="7d")
+        <Channel 'loads'>
         """
         check_name(name, "channel")  # checked before the type, as the two may be swapped
         return self._create(name, self._resolve(type, name), None, keep, exist_ok, live)
@@ -259,13 +275,22 @@ class ChannelSpace:
             name: of the channel.
             parent: the other channel, or its name; it may be derived itself. If it is live, so is the new one.
             modulator, options: the code as a `Modulator`, or its attributes, such as `filter=` and `parameters=`.
-            keep: as for `create_channel`.
+            keep: how long events are kept: `always`, until acknowledged (`subscribed`), or for a duration.
             exist_ok: open an existing channel of this name, parent, type, code and parameters; current parameter
                 values, `keep`, `max_cost` and `max_traps` do not change.
 
         Raises:
             PbioError: PBIO_BAD_PROGRAM with all mistakes of a program, or with its cost; PBIO_CHANNEL_EXISTS, with
                 `exist_ok` only if type or derivation differ; PBIO_UNKNOWN_CHANNEL; PBIO_BAD_OPTION.
+
+        >>> import tempfile, pbio_spark as pbio
+        >>> space = pbio.ChannelSpace.create(tempfile.mkdtemp())
+        >>> loads = space.create_channel("loads", {"Load": {"load": "float64"}})
+        >>> busy = space.derive_channel("busy", loads, filter="{ return input.load > 1; }")
+        >>> published = loads.submit([{"load": 0.5}, {"load": 2.0}])
+        >>> with busy.subscribe(start="earliest") as subscription:
+        ...     [event.values for event in subscription.events()]
+        [{'load': 2.0}]
         """
         source = self.channel(parent)
         handle = parent if isinstance(parent, Channel) else source
@@ -445,7 +470,17 @@ class ChannelSpace:
         return PbioError("PBIO_CHANNEL_EXISTS", reason, file=self.root, format=info.format, hint=hint)
 
     def channel(self, name: AnyChannel) -> Channel:
-        """Open a channel. Raises PBIO_UNKNOWN_CHANNEL."""
+        """Open a channel. Raises PBIO_UNKNOWN_CHANNEL.
+
+        Args:
+            name: of the channel; or a `Channel`, which is opened again at its current version.
+
+        >>> import tempfile, pbio_spark as pbio
+        >>> space = pbio.ChannelSpace.create(tempfile.mkdtemp())
+        >>> loads = space.create_channel("loads", {"Load": {"load": "float64"}})
+        >>> space.channel("loads")
+        <Channel 'loads'>
+        """
         with self.history.lock:
             return Channel(self, self._info(name, self.history.catch_up()))
 
@@ -527,6 +562,15 @@ class ChannelSpace:
             The version of the commit; events made with these values have it as their `derivation`.
 
         Raises PBIO_UNKNOWN_CHANNEL; PBIO_BAD_OPTION if there is no such parameter, or of another type.
+
+        >>> import tempfile, pbio_spark as pbio
+        >>> space = pbio.ChannelSpace.create(tempfile.mkdtemp())
+        >>> loads = space.create_channel("loads", {"Load": {"load": "float64"}})
+        >>> code = "{ return input.load > param.limit; }"
+        >>> busy = space.derive_channel("busy", loads, filter=code, parameters={"limit": 1.0})
+        >>> version = space.set_parameters(busy, {"limit": 4.0})
+        >>> space.parameters(busy)
+        {'limit': 4.0}
         """
         return self._announced(self._control.set_parameters(name, values, lazy))
 

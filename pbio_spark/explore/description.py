@@ -11,10 +11,10 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from html import escape
 from itertools import islice
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias, Unpack
 
 from ecode.caching import cached_property
 from ecode.escaping import valid_text
@@ -25,6 +25,11 @@ from pbio_spark.explore.evidence.suggestions import suggest_entries
 from pbio_spark.explore.inventory import Advance, Place, take_inventory
 from pbio_spark.explore.steps import before_and_after
 from pbio_spark.explore.survey import FormatSurvey, spans_of
+from pbio_spark.formats import Format
+
+if TYPE_CHECKING:
+    from pbio_spark.tables.api import Path
+    from pbio_spark.tables.options.keywords import DescribeOptions
 
 _Row: TypeAlias = tuple[Any, ...]
 _ROWS, _LETTERS = 60, 48
@@ -195,7 +200,16 @@ class FormatDescription:
         return html.for_notebook(self._survey)
 
 
-def describe(path: Place, **options: Any) -> FormatDescription:
+def describe(
+    path: Place,
+    *,
+    formatName: str | Sequence[str] | Format | None = None,  # noqa: N803
+    channel: str | None = None,
+    cHeader: Path | Mapping[str, Any] | None = None,  # noqa: N803
+    pathGlobFilter: str | None = None,  # noqa: N803
+    storage_options: Mapping[str, Any] | None = None,
+    **options: Unpack[DescribeOptions],
+) -> FormatDescription:
     """Which versions a place holds, what changed between them, who can read whom, and how their bytes lie.
 
     It counts the records of files in one pass without decoding them, and those of a space from its log. A sample is
@@ -204,14 +218,28 @@ def describe(path: Place, **options: Any) -> FormatDescription:
 
     Args:
         path: files, folders or globs; a channel space or a format store, or its address.
-        options: the reading options that say what is read: `formatName`, `formatId`; `channel`, `channels`,
-            `channelPattern`; `cHeader` and those that go with it; `formatStore`, `pathGlobFilter`,
-            `recursiveFileLookup` (true by default), `modifiedAfter`, `modifiedBefore`, `storage.*` and `kafka.*`.
+        formatName: the names of the records to describe; by default all.
+        channel: the channel to describe; by default all of a space.
+        cHeader: the text or the path of a C header, if the files hold raw structs.
+        pathGlobFilter: describe only files whose names match this glob.
+        storage_options: arguments for the file system of a URL, as in pandas.
+        options: the other options that say what is read: `formatId`, `channels`, `channelPattern`, those that go with
+            `cHeader`, `formatStore`, `recursiveFileLookup` (true by default), `modifiedAfter`, `modifiedBefore`,
+            `storage.*` and `kafka.*`.
 
     Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_PATH, PBIO_BAD_OPTION, PBIO_UNKNOWN_CHANNEL; PBIO_NOT_FFS for a BP5 folder;
     PBIO_NO_SCHEMA or the first problem without a format.
+
+    >>> import tempfile, pyarrow as pa, pbio_spark as pbio
+    >>> path = tempfile.mkdtemp() + "/loads"
+    >>> pbio.write(pa.table({"host": ["ada", "bob"], "load": [0.5, 2.0]}), path)
+    >>> [(version["version"], version["records"]) for version in pbio.describe(path).versions]
+    [('record@1', 2)]
     """
-    return FormatDescription(survey_of(path, options, lambda what, done, total: None))
+    arguments = dict(locals())
+    from pbio_spark.tables.options.from_python import collect_options  # which loads Arrow
+
+    return FormatDescription(survey_of(path, collect_options(arguments, "path"), lambda what, done, total: None))
 
 
 def survey_of(place: Place, options: dict[str, Any], advance: Advance) -> FormatSurvey:

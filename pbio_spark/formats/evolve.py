@@ -97,6 +97,15 @@ def evolve(
             of the program; MORPH_TRANSFORMS_DISAGREE if `new` already carries a transform to `old`.
         PbioError: PBIO_BAD_TYPE; PBIO_BAD_PROGRAM without `changes` and `ecode`; PBIO_BAD_OPT_INFO if the text cannot
             be stored; PBIO_DOUBTFUL_SCALE, PBIO_DOUBTFUL_CODE and PBIO_UNIT_CONFLICT with `strict`; PBIO_BAD_OPTION.
+
+    >>> import tempfile, pbio_spark as pbio
+    >>> v1 = {"Load": {"load": "float64"}}
+    >>> v2 = pbio.evolve(v1, {"Load": {"percent": "float64"}}, changes={"load": "percent / 100"})
+    >>> path = tempfile.mkdtemp() + "/loads.ffs"
+    >>> with pbio.open_writer(path, v2) as writer:
+    ...     writer.write({"percent": 50.0})
+    >>> list(pbio.read(path, readerFormat=v1))
+    [{'load': 0.5}]
     """
     strict = parse_strict(strict)
     if is_nameless(old) and not is_nameless(new):

@@ -15,22 +15,24 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Any, TypeAlias, Unpack, overload
+from typing import TYPE_CHECKING, Any, Literal, TypeAlias, Unpack
 
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_keywords, check_storage_options
+from pbio_spark.base.option_values import StrictValue
 from pbio_spark.base.plugins import load_plugin
 from pbio_spark.engine.pushdown.pruning import Pushdown, chosen
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import with_histories
+from pbio_spark.formats.spellings import RecordType
 from pbio_spark.storage.locations import resolve_one_slash
 from pbio_spark.storage.settings import with_storage_options
 from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS, Scan, Table
 from pbio_spark.tables.column_notes import UntaggedTable
 from pbio_spark.tables.files.indexing import paths_to_formats
-from pbio_spark.tables.options.from_python import options_of, options_to_strings
+from pbio_spark.tables.options.from_python import collect_options, options_of, options_to_strings
 from pbio_spark.tables.options.options import Options, Scope
 from pbio_spark.tables.options.parse import locations_of
 from pbio_spark.tables.python_rows import batches_to_rows
@@ -41,40 +43,97 @@ if TYPE_CHECKING:
 Path: TypeAlias = "str | os.PathLike[str]"
 
 
-def read(paths: Path | Sequence[Path], **options: Any) -> Iterator[dict[str, Any]]:
+def read(
+    paths: Path | Sequence[Path],
+    *,
+    schema: pa.Schema | None = None,
+    columns: Iterable[str] | None = None,
+    predicate: str | None = None,
+    formatName: str | Sequence[str] | Format | None = None,  # noqa: N803
+    readerFormat: RecordType | Sequence[RecordType] | None = None,  # noqa: N803
+    transforms: Sequence[Mapping[str, Any]] | Path | None = None,
+    mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] | None = None,
+    strict: StrictValue | None = None,
+    channel: str | None = None,
+    cHeader: Path | Mapping[str, Any] | None = None,  # noqa: N803
+    storage_options: Mapping[str, Any] | None = None,
+    **options: Unpack[ReadOptions],
+) -> Iterator[dict[str, Any]]:
     """The records of files, one by one, as dicts of Python values.
 
     Args:
-        paths: files, folders or globs, or several of them.
-        options: as for `read_batches`, including `schema` and `columns`.
+        paths: files, folders or globs, or several of them; or a channel space.
+        schema: the wanted columns with their types, as with `.schema(...)` in Spark.
+        columns: the names of the wanted columns, which keep their types; `a.b` is a part of a structure.
+        predicate: the rows to read, as a condition in SQL: `"day = 3 AND load > 1"`.
+        formatName: the names of the records to read, if there are several kinds.
+        readerFormat: the version to read all records as: `"latest"`, `"oldest"`, `"name@2"`, or a type. By default
+            the table has the fields of all versions.
+        transforms: steps between versions that the data does not carry: `[{"changes": {"old": "new / 100"}}]`.
+        mode: a bad record is an error (`FAILFAST`, the default), nulls (`PERMISSIVE`) or left out (`DROPMALFORMED`).
+        strict: whether a doubt about a meaning is an error, and not a warning: `"all"`, or `True` for a fixed set.
+        channel: the channel to read, if the path is a channel space.
+        cHeader: the text or the path of a C header, if the files hold raw structs.
+        storage_options: arguments for the file system of a URL, as in pandas.
+        options: the other options of reading, such as `filter` and `onReject`; see docs/reference/options.md.
 
     Raises what `read_batches` raises; PBIO_BAD_VALUE for a date or a time outside the years 1 to 9999, which Python
     cannot represent. Under DROPMALFORMED such a record is left out, under PERMISSIVE its column is null; `read_arrow`
     keeps it.
 
-    >>> import tempfile, pbio_spark as pbio
-    >>> path = tempfile.mkdtemp() + "/loads.ffs"
-    >>> with pbio.open_writer(path, {"Load": {"host": "string", "load": "float64"}}) as loads:
-    ...     loads.write({"host": "a", "load": 0.5})
-    >>> list(pbio.read(path))
-    [{'host': 'a', 'load': 0.5}]
+    >>> import tempfile, pyarrow as pa, pbio_spark as pbio
+    >>> path = tempfile.mkdtemp() + "/loads"
+    >>> pbio.write(pa.table({"host": ["ada", "bob"], "load": [0.5, 2.0]}), path)
+    >>> list(pbio.read(path, predicate="load > 1"))
+    [{'host': 'bob', 'load': 2.0}]
     """
-    yield from batches_to_rows(lambda **more: read_batches(paths, **{**options, **more}), options)
+    given = collect_options(locals(), "paths")
+    yield from batches_to_rows(lambda **more: read_batches(paths, **{**given, **more}), given)
 
 
-@overload
 def read_arrow(
     paths: Path | Sequence[Path],
     *,
     schema: pa.Schema | None = None,
     columns: Iterable[str] | None = None,
+    predicate: str | None = None,
+    formatName: str | Sequence[str] | Format | None = None,  # noqa: N803
+    readerFormat: RecordType | Sequence[RecordType] | None = None,  # noqa: N803
+    transforms: Sequence[Mapping[str, Any]] | Path | None = None,
+    mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] | None = None,
+    strict: StrictValue | None = None,
+    channel: str | None = None,
+    cHeader: Path | Mapping[str, Any] | None = None,  # noqa: N803
+    storage_options: Mapping[str, Any] | None = None,
     **options: Unpack[ReadOptions],
-) -> pa.Table: ...
-@overload
-def read_arrow(paths: Path | Sequence[Path], **options: Any) -> pa.Table: ...
-def read_arrow(paths: Path | Sequence[Path], **options: Any) -> pa.Table:
-    """The records of files as one Arrow table. Takes and raises what `read_batches` does."""
-    return read_batches(paths, **options).read_all()
+) -> pa.Table:
+    """The records of files as one Arrow table.
+
+    Args:
+        paths: files, folders or globs, or several of them; or a channel space.
+        schema: the wanted columns with their types, as with `.schema(...)` in Spark.
+        columns: the names of the wanted columns, which keep their types; `a.b` is a part of a structure.
+        predicate: the rows to read, as a condition in SQL: `"day = 3 AND load > 1"`.
+        formatName: the names of the records to read, if there are several kinds.
+        readerFormat: the version to read all records as: `"latest"`, `"oldest"`, `"name@2"`, or a type. By default
+            the table has the fields of all versions.
+        transforms: steps between versions that the data does not carry: `[{"changes": {"old": "new / 100"}}]`.
+        mode: a bad record is an error (`FAILFAST`, the default), nulls (`PERMISSIVE`) or left out (`DROPMALFORMED`).
+        strict: whether a doubt about a meaning is an error, and not a warning: `"all"`, or `True` for a fixed set.
+        channel: the channel to read, if the path is a channel space.
+        cHeader: the text or the path of a C header, if the files hold raw structs.
+        storage_options: arguments for the file system of a URL, as in pandas.
+        options: the other options of reading, such as `filter` and `onReject`; see docs/reference/options.md.
+
+    Raises what `read_batches` raises.
+
+    >>> import tempfile, pyarrow as pa, pbio_spark as pbio
+    >>> path = tempfile.mkdtemp() + "/loads"
+    >>> pbio.write(pa.table({"host": ["ada", "bob"], "load": [0.5, 2.0]}), path)
+    >>> pbio.read_arrow(path, columns=["host"]).to_pydict()
+    {'host': ['ada', 'bob']}
+    """
+    return read_batches(paths, **collect_options(locals(), "paths")).read_all()
 
 
 def read_batches(
@@ -82,21 +141,47 @@ def read_batches(
     *,
     schema: pa.Schema | None = None,
     columns: Iterable[str] | None = None,
-    **options: Any,
+    predicate: str | None = None,
+    formatName: str | Sequence[str] | Format | None = None,  # noqa: N803
+    readerFormat: RecordType | Sequence[RecordType] | None = None,  # noqa: N803
+    transforms: Sequence[Mapping[str, Any]] | Path | None = None,
+    mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] | None = None,
+    strict: StrictValue | None = None,
+    channel: str | None = None,
+    cHeader: Path | Mapping[str, Any] | None = None,  # noqa: N803
+    storage_options: Mapping[str, Any] | None = None,
+    **options: Unpack[ReadOptions],
 ) -> pa.RecordBatchReader:
     """The records of files as Arrow batches of one schema. Each core reads up to 32 MB ahead.
 
     Args:
-        paths: files, folders or globs, or several of them; with the option `channel`, a channel space.
+        paths: files, folders or globs, or several of them; or a channel space.
         schema: the wanted columns with their types, as with `.schema(...)` in Spark.
         columns: the names of the wanted columns, which keep their types; `a.b` is a part of a structure.
-        options: reading options of the data source, such as `predicate`, `filter`, `readerFormat` and `mode`.
+        predicate: the rows to read, as a condition in SQL: `"day = 3 AND load > 1"`.
+        formatName: the names of the records to read, if there are several kinds.
+        readerFormat: the version to read all records as: `"latest"`, `"oldest"`, `"name@2"`, or a type. By default
+            the table has the fields of all versions.
+        transforms: steps between versions that the data does not carry: `[{"changes": {"old": "new / 100"}}]`.
+        mode: a bad record is an error (`FAILFAST`, the default), nulls (`PERMISSIVE`) or left out (`DROPMALFORMED`).
+        strict: whether a doubt about a meaning is an error, and not a warning: `"all"`, or `True` for a fixed set.
+        channel: the channel to read, if the path is a channel space.
+        cHeader: the text or the path of a C header, if the files hold raw structs.
+        storage_options: arguments for the file system of a URL, as in pandas.
+        options: the other options of reading, such as `filter` and `onReject`; see docs/reference/options.md.
 
     Raises:
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNKNOWN_COLUMN, PBIO_PATH_NOT_FOUND, PBIO_SEVERAL_FORMATS,
             PBIO_UNFILLED and the other planning errors at once; errors of records when their batch is read.
+
+    >>> import tempfile, pyarrow as pa, pbio_spark as pbio
+    >>> path = tempfile.mkdtemp() + "/loads"
+    >>> pbio.write(pa.table({"host": ["ada", "bob"], "load": [0.5, 2.0]}), path)
+    >>> sum(batch.num_rows for batch in pbio.read_batches(path))
+    2
     """
-    return query_table(open_table(*parse_read(paths, options)), schema, columns).scan().to_reader()
+    locations, parsed = parse_read(paths, collect_options(locals(), "paths", "schema", "columns"))
+    return query_table(open_table(locations, parsed), schema, columns).scan().to_reader()
 
 
 def open_table(paths: Sequence[str], options: Options) -> Table:
@@ -164,6 +249,12 @@ def read_formats(
         fsspec_options: such arguments as keywords, by their names in fsspec or as `storage.*`.
 
     Raises PBIO_PATH_NOT_FOUND, PBIO_NOT_FFS, PBIO_BAD_OPTION.
+
+    >>> import tempfile, pyarrow as pa, pbio_spark as pbio
+    >>> path = tempfile.mkdtemp() + "/loads"
+    >>> pbio.write(pa.table({"host": ["ada", "bob"], "load": [0.5, 2.0]}), path)
+    >>> [field.name for field in pbio.read_formats(path)[0].record.fields]
+    ['host', 'load']
     """
     listed = listed_paths(paths)
     check_storage_options(fsspec_options, is_local=not any("://" in resolve_one_slash(path) for path in listed))

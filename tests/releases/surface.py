@@ -14,6 +14,7 @@ import typer.main
 
 import pbio_spark
 from pbio_spark.formats.c.header import CLists
+from pbio_spark.tables.options import keywords
 
 PACKAGES = ("pbio_spark", "ecode", "morph")
 TREE = Path(pbio_spark.__file__).parents[1]
@@ -39,9 +40,9 @@ def signature_facts(thing):
         return
     for place, one in enumerate(inspect.signature(thing).parameters.values()):
         if keys := re.fullmatch(r"Unpack\[(\w+)\]", str(one.annotation)):
-            homes = (vars(inspect.getmodule(home)) for home in (pbio_spark.Modulator, CLists, thing))
+            homes = (vars(inspect.getmodule(home)) for home in (pbio_spark.Modulator, CLists, keywords, thing))
             yield from ChainMap(*homes)[keys[1]].__annotations__
-        elif one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD):
+        if one.kind in (one.VAR_POSITIONAL, one.VAR_KEYWORD):
             yield one.kind.description
         elif one.name != "self":
             if one.kind != one.POSITIONAL_ONLY:

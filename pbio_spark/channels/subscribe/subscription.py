@@ -124,7 +124,19 @@ class Subscription:
         self._await_leaving()
 
     def events(self, timeout: Duration | None = 0) -> Iterator[Event]:
-        """The events from `position` on, one by one."""
+        """The events from `position` on, one by one.
+
+        Args:
+            timeout: how long to wait at the end for more events, as a duration; None waits until `close`.
+
+        >>> import tempfile, pbio_spark as pbio
+        >>> space = pbio.ChannelSpace.create(tempfile.mkdtemp())
+        >>> loads = space.create_channel("loads", {"Load": {"load": "float64"}})
+        >>> published = loads.submit([{"load": 0.5}, {"load": 2.0}])
+        >>> with loads.subscribe(start="earliest") as subscription:
+        ...     [event.values for event in subscription.events()]
+        [{'load': 0.5}, {'load': 2.0}]
+        """
         self._check_open(timeout)
         yield from self._in_turn(self._feed.events(timeout))
         self._await_leaving()
@@ -153,6 +165,18 @@ class Subscription:
 
         On a live channel, the count and the errors include those of handlers that `submit` has called since the last
         `run`, and the next call continues after an event whose handler has raised.
+
+        Args:
+            timeout: how long to wait at the end for more events, as a duration; None waits until `close`.
+
+        >>> import tempfile, pbio_spark as pbio
+        >>> space = pbio.ChannelSpace.create(tempfile.mkdtemp())
+        >>> loads = space.create_channel("loads", {"Load": {"load": "float64"}})
+        >>> published = loads.submit([{"load": 0.5}, {"load": 2.0}])
+        >>> with loads.subscribe(lambda event: print(event.values), start="earliest") as subscription:
+        ...     count = subscription.run()
+        {'load': 0.5}
+        {'load': 2.0}
         """
         self._check_open(timeout)
         self._rewind_awaited()

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from threading import Lock
-from typing import TYPE_CHECKING, Any, Unpack, overload
+from typing import TYPE_CHECKING, Any, Literal, Unpack
 
 import pyarrow as pa
 
@@ -15,15 +15,19 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import require
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.base.markup import Markup, tag, to_output, to_table
+from pbio_spark.base.option_values import StrictValue
 from pbio_spark.base.text import printable, table
 from pbio_spark.engine.pushdown.predicates import TRUE
 from pbio_spark.engine.pushdown.pruning import Pushdown
+from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import metadata_to_notes
 from pbio_spark.formats.arrow.tags import had_steps, list_carried, list_tags
+from pbio_spark.formats.spellings import RecordType
 from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.tables.api import Path, TableQuery, open_table, parse_read, query_table
 from pbio_spark.tables.base import ScanTask
 from pbio_spark.tables.files.read_listing import ReadListing
+from pbio_spark.tables.options.from_python import collect_options
 
 if TYPE_CHECKING:
     import duckdb
@@ -43,28 +47,51 @@ _planning = fork_safe(Lock())
 """Polars plans the two sides of a join at once."""
 
 
-@overload
 def scan(
     paths: Path | Sequence[Path],
     *,
     schema: pa.Schema | None = None,
     columns: Iterable[str] | None = None,
+    predicate: str | None = None,
+    formatName: str | Sequence[str] | Format | None = None,  # noqa: N803
+    readerFormat: RecordType | Sequence[RecordType] | None = None,  # noqa: N803
+    transforms: Sequence[Mapping[str, Any]] | Path | None = None,
+    mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] | None = None,
+    strict: StrictValue | None = None,
+    channel: str | None = None,
+    cHeader: Path | Mapping[str, Any] | None = None,  # noqa: N803
+    storage_options: Mapping[str, Any] | None = None,
     **options: Unpack[ReadOptions],
-) -> LazyTable: ...
-@overload
-def scan(paths: Path | Sequence[Path], **options: Any) -> LazyTable: ...
-def scan(
-    paths: Path | Sequence[Path],
-    *,
-    schema: pa.Schema | None = None,
-    columns: Iterable[str] | None = None,
-    **options: Any,
 ) -> LazyTable:
-    """Files or channels as a table that can be read many times. Takes and raises what `read_batches` does.
+    """Files or channels as a table that can be read many times, by Arrow, pandas, Polars or DuckDB.
 
     It finds the files and their columns now, and decodes no record. Call it again to see later files.
+
+    Args:
+        paths: files, folders or globs, or several of them; or a channel space.
+        schema: the wanted columns with their types, as with `.schema(...)` in Spark.
+        columns: the names of the wanted columns, which keep their types; `a.b` is a part of a structure.
+        predicate: the rows to read, as a condition in SQL: `"day = 3 AND load > 1"`.
+        formatName: the names of the records to read, if there are several kinds.
+        readerFormat: the version to read all records as: `"latest"`, `"oldest"`, `"name@2"`, or a type. By default
+            the table has the fields of all versions.
+        transforms: steps between versions that the data does not carry: `[{"changes": {"old": "new / 100"}}]`.
+        mode: a bad record is an error (`FAILFAST`, the default), nulls (`PERMISSIVE`) or left out (`DROPMALFORMED`).
+        strict: whether a doubt about a meaning is an error, and not a warning: `"all"`, or `True` for a fixed set.
+        channel: the channel to read, if the path is a channel space.
+        cHeader: the text or the path of a C header, if the files hold raw structs.
+        storage_options: arguments for the file system of a URL, as in pandas.
+        options: the other options of reading, such as `filter` and `onReject`; see docs/reference/options.md.
+
+    Raises what `read_batches` raises.
+
+    >>> import tempfile, pyarrow as pa, pbio_spark as pbio
+    >>> path = tempfile.mkdtemp() + "/loads"
+    >>> pbio.write(pa.table({"host": ["ada", "bob"], "load": [0.5, 2.0]}), path)
+    >>> pbio.scan(path, readerFormat="latest", predicate="load > 1").to_arrow().to_pylist()
+    [{'host': 'bob', 'load': 2.0}]
     """
-    locations, parsed = parse_read(paths, options)
+    locations, parsed = parse_read(paths, collect_options(locals(), "paths", "schema", "columns"))
     query = query_table(open_table(locations, parsed), schema, columns)
     return LazyTable(query, skips_corrupt_files=parsed.ignore_corrupt_files)
 
@@ -91,17 +118,43 @@ class LazyTable:
         return pa.Table.from_batches(_limit(self._read(is_limited=True), n), self.schema)
 
     def count(self) -> int:
-        """The number of rows that `to_arrow` gives. It comes from the files' indexes unless an option drops rows."""
+        """The number of rows that `to_arrow` gives. It comes from the files' indexes unless an option drops rows.
+
+        >>> import tempfile, pyarrow as pa, pbio_spark as pbio
+        >>> path = tempfile.mkdtemp() + "/loads"
+        >>> pbio.write(pa.table({"host": ["ada", "bob"], "load": [0.5, 2.0]}), path)
+        >>> pbio.scan(path).count()
+        2
+        """
         # An index cannot tell whether the bytes of its file are still sound.
         columns = self.schema if self._skips_corrupt_files else pa.schema([])
         return sum(batch.num_rows for batch in self._read(Pushdown(columns)))
 
     def to_arrow(self) -> pa.Table:
-        """All rows, as an Arrow table."""
+        """All rows, as an Arrow table.
+
+        >>> import tempfile, pyarrow as pa, pbio_spark as pbio
+        >>> path = tempfile.mkdtemp() + "/loads"
+        >>> pbio.write(pa.table({"host": ["ada", "bob"], "load": [0.5, 2.0]}), path)
+        >>> pbio.scan(path).to_arrow().to_pydict()
+        {'host': ['ada', 'bob'], 'load': [0.5, 2.0]}
+        """
         return self._read().read_all()
 
     def to_pandas(self, **options: Any) -> pd.DataFrame:
-        """All rows, as a pandas frame with exact integers. `options` are those of `pyarrow.Table.to_pandas`."""
+        """All rows, as a pandas frame with exact integers.
+
+        Args:
+            options: those of `pyarrow.Table.to_pandas`, such as `types_mapper`.
+
+        >>> import tempfile, pyarrow as pa, pbio_spark as pbio
+        >>> path = tempfile.mkdtemp() + "/loads"
+        >>> pbio.write(pa.table({"host": ["ada", "bob"], "load": [0.5, 2.0]}), path)
+        >>> pbio.scan(path).to_pandas()
+          host  load
+        0  ada   0.5
+        1  bob   2.0
+        """
         require("pandas", "viz")
         from pbio_spark.tables.frames.pandas import table_to_pandas
 

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Unpack, overload
+from typing import TYPE_CHECKING, Any, Literal, Unpack
 
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import (
+    StrictValue,
     one_of,
     parse_option,
 )
 from pbio_spark.engine.values.frames import as_batches, count_bytes, find_gaps
 from pbio_spark.engine.values.rows import rows_to_batch
+from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import list_tags, mark_as_untouched
 from pbio_spark.formats.arrow.written import plain_schema
+from pbio_spark.formats.spellings import RecordType
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.listing import PathEntry, find_entry
 from pbio_spark.storage.locations import locate
@@ -27,7 +30,7 @@ from pbio_spark.tables.files.planning import FileScan
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.frames.lazy import LazyTable
 from pbio_spark.tables.frames.target_types import TargetTypes
-from pbio_spark.tables.options.from_python import options_of, options_to_strings
+from pbio_spark.tables.options.from_python import collect_options, options_of, options_to_strings
 from pbio_spark.tables.options.options import Options, Scope
 from pbio_spark.tables.options.parse import locations_of
 from pbio_spark.tables.write.job import RowOrigin, TaskOutput, WriteJob
@@ -42,11 +45,20 @@ _BATCH = 4 << 20
 """The bytes of columns that are encoded at once."""
 
 
-@overload
-def write(frame: Any, path: Path, *, mode: str = "errorifexists", **options: Unpack[WriteOptions]) -> None: ...
-@overload
-def write(frame: Any, path: Path, *, mode: str = "errorifexists", **options: Any) -> None: ...
-def write(frame: Any, path: Path, *, mode: str = "errorifexists", **options: Any) -> None:
+def write(
+    frame: Any,
+    path: Path,
+    *,
+    mode: str = "errorifexists",
+    partitionColumns: str | Sequence[str] | None = None,  # noqa: N803
+    formatName: str | Sequence[str] | Format | None = None,  # noqa: N803
+    writeFormat: RecordType | Path | None = None,  # noqa: N803
+    transforms: Sequence[Mapping[str, Any]] | Path | None = None,
+    compression: Literal["none", "uncompressed", "zstd", "lz4", "gzip", "bzip2", "xz"] | None = None,
+    strict: StrictValue | None = None,
+    storage_options: Mapping[str, Any] | None = None,
+    **options: Unpack[WriteOptions],
+) -> None:
     """Write a table to a folder or a file, whole or not at all. Nulls stay nulls.
 
     Args:
@@ -54,13 +66,26 @@ def write(frame: Any, path: Path, *, mode: str = "errorifexists", **options: Any
             `__arrow_c_stream__`, which is read batch by batch.
         path: a folder; or a file if it ends in .ffs or .pbio, with .zst, .lz4, .gz or .bz2 after that to compress it.
         mode: if the path exists: `errorifexists` (or `error`), `ignore`, `overwrite`, or for a folder `append`.
-        options: writing options of the data source, such as `partitionColumns`, `formatName` and `compression`.
+        partitionColumns: the columns that become `k=v` folders instead of fields.
+        formatName: the name of the records; by default that of the folder's records, or else `record`.
+        writeFormat: the version that the rows are: `"latest"`, `"name@2"`, or a type, such as a result of `evolve`.
+        transforms: for a new version, its steps to older ones: `[{"to": "name@1", "changes": {"old": "new / 100"}}]`.
+        compression: the codec of the files; by default none, or that of the path's suffix.
+        strict: whether a doubt about a meaning is an error, and not a warning: `"all"`, or `True` for a fixed set.
+        storage_options: arguments for the file system of a URL, as in pandas.
+        options: the other options of writing, such as `nulls` and `machine`; see docs/reference/options.md.
 
     Raises:
         PbioError: PBIO_PATH_EXISTS, PBIO_CANNOT_APPEND, PBIO_BAD_VALUE, PBIO_BAD_OPTION, PBIO_UNSUPPORTED_TYPE,
             PBIO_CONCURRENT_WRITE, PBIO_FILE_CHANGED, and what the file system refuses.
+
+    >>> import tempfile, pyarrow as pa, pbio_spark as pbio
+    >>> path = tempfile.mkdtemp() + "/loads"
+    >>> pbio.write(pa.table({"host": ["ada", "bob"], "load": [0.5, 2.0]}), path, partitionColumns="host")
+    >>> list(pbio.read(path))
+    [{'load': 0.5, 'host': 'ada'}, {'load': 2.0, 'host': 'bob'}]
     """
-    write_frame(frame, path, mode, options)
+    write_frame(frame, path, mode, collect_options(locals(), "frame", "path", "mode"))
 
 
 def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int:

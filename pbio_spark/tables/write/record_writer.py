@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 from itertools import accumulate
 from types import TracebackType
-from typing import Any, Self, TypeAlias
+from typing import TYPE_CHECKING, Any, Self, TypeAlias, Unpack
 
 import numpy as np
 import pyarrow as pa
@@ -43,6 +43,9 @@ from pbio_spark.wire import FileWriter
 from pbio_spark.wire.indexes.sidecar import drop_sidecar
 from pbio_spark.wire.writer import ItemWriter, open_items, to_item_writer
 
+if TYPE_CHECKING:
+    from pbio_spark.tables.options.keywords import FileOptions
+
 log = logging.getLogger("pbio_spark")
 
 Path: TypeAlias = "str | os.PathLike[str]"
@@ -55,7 +58,7 @@ _FIXED = frozenset({bool, int, float, str, bytes, type(None)})
 
 
 _DECIDED_BY_A_FORMAT = ("machine", "byte_order", "pointer_size", "nulls", "format_name", "transforms", "write_format")
-_OF_ONE_FILE = (
+OF_ONE_FILE = (
     *_DECIDED_BY_A_FORMAT,
     *("null_value", "compression", "format_store", "format_bodies", "strict", "kafka", "storage"),
 )
@@ -68,7 +71,7 @@ def open_writer(
     append: bool = False,
     indexed: bool = False,
     beside: Iterable[Format] = (),
-    **options: Any,
+    **options: Unpack[FileOptions],
 ) -> RecordWriter:
     """A file to write records to; a context manager.
 
@@ -84,11 +87,18 @@ def open_writer(
         beside: more formats for the file to describe, apart from the `history` of the records' format.
         options: writing options of the data source that apply to a single file: `machine`, `nullValue`, `formatStore`,
             `strict`, `compression` (by default that of the suffix: .zst, .lz4, .gz, .bz2); for an Arrow schema also
-            `nulls`, `formatName`, `transforms`, `writeFormat`.
+            `nulls`, `formatName`, `transforms`, `writeFormat`. `storage_options` are for the file system of a URL.
 
     Raises:
         PbioError: PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_TYPE, PBIO_BAD_NAME,
             PBIO_BAD_PATH, PBIO_CANNOT_APPEND, and what the file system refuses.
+
+    >>> import tempfile, pbio_spark as pbio
+    >>> path = tempfile.mkdtemp() + "/loads.ffs"
+    >>> with pbio.open_writer(path, {"Load": {"host": "string", "load": "float64"}}) as writer:
+    ...     writer.write({"host": "ada", "load": 0.5})
+    >>> list(pbio.read(path))
+    [{'host': 'ada', 'load': 0.5}]
     """
     if not isinstance(path, str | os.PathLike):
         hint = "the path comes first, and then the type of the records"
@@ -152,7 +162,7 @@ def write_file(
 
 
 def _check_options(given: Iterable[str], path: str) -> None:
-    allowed = [option_name(name) for name in _OF_ONE_FILE]
+    allowed = [option_name(name) for name in OF_ONE_FILE]
     for name in given:
         if name.lower().partition(".")[0] not in (one.lower() for one in allowed):
             reason = f"option {name!r} does not apply to a single file"
@@ -188,6 +198,14 @@ class RecordWriter:
         Raises PBIO_UNKNOWN_COLUMN, PBIO_BAD_VALUE, PBIO_CANNOT_BE_NULL, with the number of the row since the writer was
         opened. They may come from `flush` or `close`, since some hundreds of rows are collected and encoded together.
         After PBIO_NO_ROOM, the rows of earlier calls wait for the next one.
+
+        >>> import tempfile, pbio_spark as pbio
+        >>> path = tempfile.mkdtemp() + "/loads.ffs"
+        >>> with pbio.open_writer(path, {"Load": {"host": "string", "load": "float64"}}) as writer:
+        ...     writer.write({"host": "ada", "load": 0.5})
+        ...     writer.write([{"host": "bob", "load": 2.0}, {"host": "cy", "load": 1.5}])
+        >>> pbio.scan(path).count()
+        3
         """
         self._file.check_room()
         if type(rows) is dict:

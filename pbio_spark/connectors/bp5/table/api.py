@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, TypeAlias, Unpack
 
 import pyarrow as pa
 
@@ -15,16 +15,21 @@ from pbio_spark.tables.options.from_python import options_to_strings
 from pbio_spark.tables.options.options import Scope
 from pbio_spark.tables.options.parse import locations_of
 
+if TYPE_CHECKING:
+    from pbio_spark.tables.options.keywords import Bp5ReadOptions
+
 Folder: TypeAlias = "str | os.PathLike[str]"
 
 
-def read_bp5(paths: Folder | Sequence[Folder], *, schema: pa.Schema | None = None, **options: Any) -> pa.Table:
+def read_bp5(
+    paths: Folder | Sequence[Folder], *, schema: pa.Schema | None = None, **options: Unpack[Bp5ReadOptions]
+) -> pa.Table:
     """The rows of BP5 folders as one Arrow table. Takes and raises what `read_bp5_batches` does."""
     return read_bp5_batches(paths, schema=schema, **options).read_all()
 
 
 def read_bp5_batches(
-    paths: Folder | Sequence[Folder], *, schema: pa.Schema | None = None, **options: Any
+    paths: Folder | Sequence[Folder], *, schema: pa.Schema | None = None, **options: Unpack[Bp5ReadOptions]
 ) -> pa.RecordBatchReader:
     """The rows of BP5 folders as Arrow batches of one schema. Only one batch at a time is in memory.
 

@@ -12,6 +12,7 @@
 From the smallest question to the largest:
 
     errors         errors and problems
+    type_names     the names of types in messages
     graphs         searches in directed graphs
     units          the units of fields, and whether two are one; `spellings` reads them, `measures` sizes them
     policy         thresholds, weights, limits; those of the paper and of FFS

@@ -25,7 +25,7 @@ from morph.linear import narrowest
 from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.planning.planner import Decision, FormatPlanner
 from morph.planning.reader import ReaderSpec
-from morph.refusals import MISFIT, NOT_NULLABLE, RESULT_MISFIT, list_refusals
+from morph.refusals import MISFIT, NOT_NULLABLE, RESULT_MISFIT, declare_types, list_refusals
 from morph.resolution import Rejection, Resolution
 from morph.transforms import Key, Route, TransformGraph
 from morph.units import Path, field_at, record_to_fields, units_match
@@ -116,7 +116,8 @@ def _of_refusals(
     )
     is_copy = source.effect.exact and can_fill(new, old)
     for hop in reversed(source.route or ()):
-        for reason in (reason for own in sorted(needed) for reason in list_refusals(graph.program(hop).source, own)):
+        code = declare_types(graph.program(hop).source, graph.known(hop.target))
+        for reason in (reason for own in sorted(needed) for reason in list_refusals(code, own)):
             # Nulls pass outside arrays, and the ranges of a copy and the names of an enumeration are known.
             is_known = reason.endswith(MISFIT) and (is_copy or _has_symbols(old, new))
             is_known |= reason.endswith(RESULT_MISFIT)  # the user's own arithmetic is not judged

@@ -11,8 +11,12 @@ old.n = new.n < 128 ? new.n : 1 / 0;  // bad record: n (int8) cannot hold the va
 
 from __future__ import annotations
 
+import re
+
+from ecode.types import Record
 from morph.places import is_identifier, quote
-from morph.units import Path
+from morph.type_names import name_type
+from morph.units import Path, field_at
 
 TRAP = "1 / 0"
 NOT_NULLABLE = "cannot be null"
@@ -23,12 +27,27 @@ OVERFLOW, RESULT_MISFIT = f"{TRAP}L", "cannot hold the result"
 """The same in a user's expression. The letter tells it from the user's own `1 / 0`."""
 
 _MARK = ";  // bad record: "
+_STORED_TYPE = re.compile(
+    rf"(?<={_MARK})(?P<field>[\w.]+) \([\w\[\]]+\)(?= (?:{MISFIT}|{RESULT_MISFIT})$)", re.MULTILINE
+)
 
 
 def remark(path: Path, reason: str) -> str:
     """The comment after a statement with `TRAP`; the reason goes on from the name of the field."""
     name = ".".join(name if is_identifier(name) else quote(name) for name in path)
     return f"{_MARK.removeprefix(';')}{name} {reason}"
+
+
+def declare_types(source: str, target: Record) -> str:
+    """Put logical types into the remarks of a program. Stored remarks name the storage, and are part of an ID."""
+
+    def declare(found: re.Match[str]) -> str:
+        field = field_at(target, tuple(found["field"].split(".")))
+        if field is None or field.notes.logical is None:
+            return found[0]
+        return f"{found['field']} ({name_type(field.type, field.notes, field.name)})"
+
+    return _STORED_TYPE.sub(declare, source)
 
 
 def list_refusals(source: str, path: Path) -> list[str]:

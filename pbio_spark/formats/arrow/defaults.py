@@ -18,6 +18,7 @@ from typing import Any
 import pyarrow as pa
 
 from ecode.types import Default, Field, Pointer, Record, Struct, record, references
+from morph.type_names import name_type
 from morph.units import path_to_column, record_to_fields, struct_at
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.metadata import metadata_to_notes
@@ -50,7 +51,8 @@ def default_to_value(default: Default, type_: pa.DataType) -> Any:
 def default_to_note(default: Default, field: Field) -> Default:
     """Return a default as the notes on a field keep it. Raises PBIO_BAD_VALUE if the field cannot hold it."""
     if any(references(field.type)) or isinstance(field.type, Pointer):
-        refuse_value(default, f"cannot be the default of {field.type}", "leave the default out")
+        declared = name_type(field.type, field.notes, field.name)
+        refuse_value(default, f"cannot be the default of {declared}", "leave the default out")
     note = default
     if not field.notes.symbols:
         (column,) = record_to_arrow(record("default", [replace(field, notes=replace(field.notes, hidden=False))]))

@@ -23,6 +23,7 @@ from morph.chains.narrowing import narrow
 from morph.chains.record_route import RecordRoute
 from morph.chains.steps import ChainStep, route_to_steps, with_presence
 from morph.effects import programs_to_effects, unwritten_paths
+from morph.refusals import declare_types
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.decode.compiled import SharedPlans
 from pbio_spark.engine.columns.decode.converter import Converter
@@ -166,7 +167,8 @@ def _compile_pipeline(
     # Statistics describe stored fields, and a program with state must see every record.
     can_skip_blocks = not transform_count and not program.initial
     excluding = program_to_block_filter(steps[0].program, form, names) if can_skip_blocks else NOTHING_EXCLUDED
-    return Programs(form, program, tuple(step_names), dict(binding.texts), excluding=excluding).with_block({})
+    sources = tuple(declare_types(step.program.source, _output_type(step.program)) for step in steps)
+    return Programs(form, program, tuple(step_names), sources, dict(binding.texts), excluding=excluding).with_block({})
 
 
 def _output_type(program: ecode.Program) -> Record:

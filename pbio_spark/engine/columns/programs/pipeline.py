@@ -33,7 +33,7 @@ FILTER = "filter"
 TRANSFORM = "transform"
 
 
-_BEHAVIOUR = ("program", "names", "texts", "blocks", "samples")
+_BEHAVIOUR = ("program", "names", "sources", "texts", "blocks", "samples")
 """Pipelines without state behave alike if these attributes are equal."""
 
 
@@ -43,6 +43,7 @@ class Programs:
 
     Attributes:
         names: the name of each program, for errors.
+        sources: the text of each program, whose remarks explain its traps.
         texts: the constant bytes that the kernel reads, by table entry.
         blocks: the values of the parameter block, by its name.
         statics: the state, if it outlives a decoder.
@@ -53,6 +54,7 @@ class Programs:
     form: Format
     program: BatchProgram
     names: tuple[str, ...]
+    sources: tuple[str, ...]
     texts: Mapping[str, bytes]
     blocks: Mapping[str, Column] = field(default_factory=dict, compare=False, repr=False)
     statics: Statics | None = field(default=None, compare=False)
@@ -166,6 +168,6 @@ class Programs:
         """Return the error of each record that trapped, or None where the record itself is damaged."""
         errors = {}
         for event, trap in result.traps:
-            source = self.program.program_texts[trap.program]
+            source = self.sources[trap.program]
             errors[event] = trap_to_error(trap, self.names[trap.program], source, self.form)
         return errors

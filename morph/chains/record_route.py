@@ -45,7 +45,7 @@ class RecordRoute:
         seen: the record type for which the reader's programs were compiled.
         defaults: by path, the values of fields that may be missing at the end.
         counts: the fields of the reader's type that say how long an array is (see `record_to_counts`).
-        warnings: why steps that could have been on the route cannot be used.
+        warnings: why steps that could have been on the route cannot be used, each as its code and its text.
     """
 
     text: str = "direct"
@@ -58,7 +58,7 @@ class RecordRoute:
     hops: Route = ()
     counts: Mapping[str, tuple[tuple[str, int], ...]] = field(default_factory=dict)
     reached: Record | None = None
-    warnings: tuple[str, ...] = ()
+    warnings: tuple[tuple[str | None, str], ...] = ()
     plan: FormatPlan | None = None
     steps: Mapping[Transform, NamedProgram] = field(default_factory=dict)
 

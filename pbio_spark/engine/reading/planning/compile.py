@@ -172,10 +172,10 @@ def _route_to_converter(
 
 def warn_of_route(plan: ReadPlan, route: RecordRoute) -> None:
     """Log the warnings of a route that records will take, each once for the plan's query."""
-    for warning in route.warnings:
+    for code, warning in route.warnings:
         if warning not in plan.told:
             plan.told.add(warning)
-            log.warning("%s", warning)
+            log.warning("%s", warning, extra={"code": code})
 
 
 def _check_collision(form: Format, selection: Selection) -> None:

@@ -115,15 +115,16 @@ class Router:
         if has_stored_schema and (fields := find_new_fields(plan)):  # only a task has found this format
             raise new_columns(fields).at(format=f"{format_.name} ({format_.id.hex()})")
         problems = tuple(problem for problem in problems if not _is_doubt(problem))
+        warnings: list[tuple[str | None, str]]
         if match is None:  # the reader wants a table, and names no type
             target = None
-            warnings = [f"{format_.name} {format_.id.hex()}: {problem}" for problem in problems]
+            warnings = [(problem.code, f"{format_.name} {format_.id.hex()}: {problem}") for problem in problems]
             if not has_stored_schema:
-                warnings += _warn_of_hidden(format_, plan)
+                warnings += [(None, text) for text in _warn_of_hidden(format_, plan)]
         else:
             target = match.wanted
             sender = match.with_versions(match.incoming)
-            warnings = [f"{sender}: {match.with_versions(problem)}" for problem in problems]
+            warnings = [(problem.code, f"{sender}: {match.with_versions(problem)}") for problem in problems]
         route = replace(_plan_to_route(plan, planner.history), target=target, warnings=tuple(warnings))
         return self._add_reader_programs(format_, route)
 

@@ -206,7 +206,7 @@ class _Gate:
                 if finding.is_doubtful and finding.path != finding.new_path:  # neither copied nor dropped
                     entry["changes"].pop(".".join(finding.path), None)
         for finding in findings:
-            yield printable(f"// {'.'.join(finding.path)}, {finding.kind}: {finding.evidence}")
+            yield printable(f"// {'.'.join(finding.path)}, {finding.label}: {finding.evidence}")
         if findings and not has_loss:
             yield "// the verdict and the exit code ignore these findings"
         if has_loss or findings:

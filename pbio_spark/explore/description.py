@@ -13,17 +13,17 @@ import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from html import escape
-from itertools import islice
 from typing import TYPE_CHECKING, Any, TypeAlias, Unpack
 
 from ecode.caching import cached_property
 from ecode.escaping import valid_text
+from morph.evolution.changes import FieldChange
 from pbio_spark.base.extras import require
 from pbio_spark.base.text import printable, table
 from pbio_spark.explore import html
 from pbio_spark.explore.evidence.suggestions import suggest_entries
 from pbio_spark.explore.inventory import Advance, Place, take_inventory
-from pbio_spark.explore.steps import before_and_after
+from pbio_spark.explore.steps import VersionStep, before_and_after
 from pbio_spark.explore.survey import FormatSurvey, spans_of
 from pbio_spark.formats import Format
 
@@ -43,9 +43,13 @@ class DescriptionPart:
         columns: their names.
     """
 
-    def __init__(self, columns: str, rows: Iterable[_Row], draw: Callable[[], str]) -> None:
+    def __init__(
+        self, columns: str, rows: Iterable[_Row], draw: Callable[[], str], shown: Iterable[_Row] | None = None
+    ) -> None:
+        """`shown` are the rows to print, if they differ from those that programs get."""
         self.columns = tuple(columns.split())
         self._rows, self._draw = [tuple(map(_valid, row)) for row in rows], draw
+        self._shown = self._rows if shown is None else [tuple(map(_valid, row)) for row in shown]
 
     def __len__(self) -> int:
         return len(self._rows)
@@ -60,15 +64,25 @@ class DescriptionPart:
 
     def __repr__(self) -> str:
         columns = tuple(name for name in self.columns if name != "transform")  # a program has no room in a cell
+        shown = (dict(zip(self.columns, row, strict=True)) for row in self._shown[:_ROWS])
         rows = [
-            tuple(_cell(row[name], _LETTERS * (2 if name == "formula" else 1)) for name in columns)
-            for row in islice(self, _ROWS)
+            tuple(_cell(row[name], _LETTERS * (2 if name == "formula" else 1)) for name in columns) for row in shown
         ]
-        more = f"\nand {len(self) - _ROWS:,} more rows" * (len(self) > _ROWS)
+        more = f"\nand {len(self._shown) - _ROWS:,} more rows" * (len(self._shown) > _ROWS)
         return table(columns, rows, right="fields records bytes offset size") + more
 
     def _repr_html_(self) -> str:
         return self._draw()
+
+
+def _changes_to_rows(step: VersionStep, changes: Iterable[FieldChange]) -> list[_Row]:
+    """A step without changes has one row too."""
+    ecode = None if step.transform is None else step.transform.ecode
+    rows: list[_Row] = [
+        (".".join(one.path), str(one.kind), *before_and_after(one, step.type_names), ecode, one.formula or None)
+        for one in changes
+    ]
+    return [(step.old.label, step.new.label, *row) for row in rows or [(*[None] * 4, ecode, None)]]
 
 
 def _valid(value: Any) -> Any:
@@ -95,11 +109,13 @@ class FormatDescription:
     @cached_property
     def findings(self) -> DescriptionPart:
         """A row for each change that names or sampled values suggest, with its evidence."""
-        rows = (
-            (step.old.label, step.new.label, ".".join(finding.path), str(finding.kind), suggestion, finding.evidence)
-            for step, finding, suggestion in self._survey.findings
-        )
-        return self._part("findings", "old new field finding suggestion evidence", rows)
+        rows: list[_Row] = []
+        shown: list[_Row] = []
+        for step, finding, suggestion in self._survey.findings:
+            place = step.old.label, step.new.label, ".".join(finding.path)
+            rows.append((*place, str(finding.kind), suggestion, finding.evidence))
+            shown.append((*place, finding.label, suggestion, finding.evidence))
+        return self._part("findings", "old new field finding suggestion evidence", rows, shown)
 
     @cached_property
     def profiles(self) -> DescriptionPart:
@@ -139,15 +155,9 @@ class FormatDescription:
     def changes(self) -> DescriptionPart:
         """A row for each change of a field from one version to the next, with the E-code that bridges the step, and
         the formula by which that fills the field."""
-        rows: list[_Row] = []
-        for step in self._survey.steps:
-            ecode = None if step.transform is None else step.transform.ecode
-            changes: list[_Row] = [
-                (".".join(one.path), str(one.kind), *before_and_after(one, step.type_names), ecode, one.formula or None)
-                for one in step.changes
-            ]
-            rows += [(step.old.label, step.new.label, *row) for row in changes or [(*[None] * 4, ecode, None)]]
-        return self._part("changes", "old new field change before after transform formula", rows)
+        rows = (row for step in self._survey.steps for row in _changes_to_rows(step, step.changes))
+        shown = (row for step in self._survey.steps for row in _changes_to_rows(step, step.list_shown()))
+        return self._part("changes", "old new field change before after transform formula", rows, shown)
 
     @cached_property
     def readers(self) -> DescriptionPart:
@@ -187,12 +197,17 @@ class FormatDescription:
         """One self-contained page, as `pbio report` writes it."""
         return html.page(self._survey)
 
-    def _part(self, name: str, columns: str, rows: Iterable[_Row]) -> DescriptionPart:
-        return DescriptionPart(columns, rows, lambda: html.for_notebook(self._survey, name))
+    def _part(
+        self, name: str, columns: str, rows: Iterable[_Row], shown: Iterable[_Row] | None = None
+    ) -> DescriptionPart:
+        return DescriptionPart(columns, rows, lambda: html.for_notebook(self._survey, name), shown)
 
     def __repr__(self) -> str:
         lines = [repr(self.versions), *(["", repr(self.changes)] if len(self.changes) else [])]
-        findings = [printable("{old} to {new}: {field}, {finding}: {evidence}".format(**row)) for row in self.findings]
+        findings = [
+            printable(f"{old} to {new}: {field}, {label}: {evidence}")
+            for old, new, field, label, _, evidence in self.findings._shown
+        ]
         lines = [*findings[:_ROWS], "", *lines] if findings else lines
         return "\n".join([*lines, *(f"problem: {printable(one)}" for one in self.problems)])
 

@@ -110,13 +110,14 @@ def _list_changes(step: VersionStep, rows: Mapping[str, int]) -> Iterator[_Remar
         yield None, wrap(f"No transform to {step.old.label}")
     elif rows[step.new.key] - rows[step.old.key] != 1 or len(step.new.older) > 1:
         yield None, wrap(f"Since {step.old.label}")
-    for change in step.changes[:MAX_CHANGES]:
+    changes = step.list_shown()
+    for change in changes[:MAX_CHANGES]:
         gap, is_guess = " " if change.kind in OF_MEANING else "  ", step.transform is None
         doubt = ", it seems" * (is_guess and change.kind is ChangeKind.RENAMED)
         yield change.kind, wrap(f"{'.'.join(change.path)}{gap}{step.detail(change)}{doubt}", 72)
-    if len(step.changes) > MAX_CHANGES:
-        yield None, f"and {len(step.changes) - MAX_CHANGES:,} more"
-    if not step.changes:
+    if len(changes) > MAX_CHANGES:
+        yield None, f"and {len(changes) - MAX_CHANGES:,} more"
+    if not changes:
         yield None, "The same fields"
 
 

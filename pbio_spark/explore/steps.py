@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from operator import itemgetter
 from typing import TYPE_CHECKING
 
@@ -36,6 +36,18 @@ class VersionStep:
     transform: Transform | None
     findings: tuple[Finding, ...] = ()
 
+    def list_shown(self) -> list[FieldChange]:
+        """The changes for people: a change of unit takes the formula that converts it, and that is not listed again."""
+        formulas = {change.path: change.formula for change in self.changes if change.kind in OF_MEANING}
+        converted = {change.path for change in self.changes if change.kind is ChangeKind.UNIT and change.loss}
+        shown = []
+        for change in self.changes:
+            if change.path in converted and change.kind is ChangeKind.UNIT:
+                shown.append(replace(change, formula=formulas.get(change.path, "")))
+            elif change.path not in converted or change.kind not in OF_MEANING:
+                shown.append(change)
+        return shown
+
     def detail(self, change: FieldChange) -> str:
         """What follows the name of a changed field: `int32`, `→ new_name`, `float32 → float64`, `= busy / 100`."""
         if change.kind in OF_MEANING:
@@ -43,6 +55,8 @@ class VersionStep:
         if change.kind is ChangeKind.UNWRITTEN:
             return "gets no value from the transform"
         before, after = before_and_after(change, self.type_names)
+        if change.kind is ChangeKind.UNIT and change.formula:
+            return f"{before} → {after}, {change.formula}"
         details = {ChangeKind.ADDED: after, ChangeKind.REMOVED: before, ChangeKind.RENAMED: f"→ {after}"}
         return details.get(change.kind) or f"{before or 'none'} → {after or 'none'}"
 

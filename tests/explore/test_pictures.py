@@ -204,8 +204,8 @@ def test_the_lineage_says_what_changed(tmp_path: Path) -> None:
     remarks = [text.get_text().strip() for text in lineage_plot(three(tmp_path)).texts if isinstance(text, Annotation)]
     assert [remark for remark in remarks if remark] == [
         *("No transform to Reading@4", "removed", "flag  int16", "added", "place  string"),
-        *("retyped", "station  int32 → int64", "other unit", "temp  C → K"),
-        *("shifted", "temp = temp - 273", "renamed", "place  → places"),
+        *("retyped", "station  int32 → int64", "other unit", "temp  C → K, temp = temp - 273"),
+        *("renamed", "place  → places"),
     ]
 
 

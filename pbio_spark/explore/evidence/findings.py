@@ -12,7 +12,7 @@ from statistics import median_low
 
 import numpy as np
 
-from morph.evolution.changes import is_alike
+from morph.evolution.changes import ChangeKind, is_alike
 from morph.evolution.moves import guess_moves
 from morph.evolution.names import ABBREVIATED, Words, compare_names, find_prefixes, split_name
 from morph.planning.columns import fold
@@ -61,6 +61,12 @@ class Finding:
     scale: Rescaling | None = None
     is_doubtful: bool = False
     moved_to: Path = ()
+
+    @property
+    def label(self) -> str:
+        """Its kind for people. A declared change of unit has the label that it has among the changes."""
+        is_of_unit = self.kind is FindingKind.SCALED and _declares_units(self.old, self.new)
+        return str(ChangeKind.UNIT if is_of_unit else self.kind)
 
     @property
     def new_path(self) -> Path:

@@ -27,7 +27,7 @@ def _row(step: VersionStep, finding: Finding, suggestion: str | None) -> Markup:
     name = ".".join(finding.path)
     if finding.path != finding.new_path and finding.kind is not FindingKind.SPLIT:
         name += f" → {'.'.join(finding.moved_to) or finding.new.field.name}"
-    chip = tag("span.chip.lossy" if finding.kind is FindingKind.RENAMED else "span.chip.rejected", str(finding.kind))
+    chip = tag("span.chip.lossy" if finding.kind is FindingKind.RENAMED else "span.chip.rejected", finding.label)
     versions = tag("span.soft", f"{step.old.label} to {step.new.label}")
     title = tag("div.what", chip, tag("b", tag("code", name)), versions)
     advice = tag("div.soft", "Doubtful, so nothing is suggested") if finding.is_doubtful else None

@@ -13,7 +13,7 @@ from pbio_spark.formats import Format
 
 _ROWS, _STEPS = 8, 6
 """How many are not folded."""
-_BREAKING = (ChangeKind.REMOVED, ChangeKind.RENAMED, ChangeKind.UNWRITTEN, *OF_MEANING)
+_BREAKING = (ChangeKind.REMOVED, ChangeKind.RENAMED, ChangeKind.UNWRITTEN, ChangeKind.UNIT, *OF_MEANING)
 
 
 def machine_text(form: Format) -> str:
@@ -69,7 +69,9 @@ def changes(survey: FormatSurvey) -> Markup:
 def _step(survey: FormatSurvey, step: VersionStep) -> Markup:
     old = f"@{step.old.version}" if step.old.name == step.new.name else step.old.label
     name = tag("div.name", tag("b", step.new.label), " ", tag("div.soft", f"since {old}"))
-    ordered = sorted(step.changes, key=lambda change: (change.kind not in _BREAKING, change.kind is ChangeKind.ADDED))
+    ordered = sorted(
+        step.list_shown(), key=lambda change: (change.kind not in _BREAKING, change.kind is ChangeKind.ADDED)
+    )
     listed = [joined(_change(step, change)) for change in ordered]
     said = (
         folded(listed, _ROWS, "change", "div.changes", shows_first=True)

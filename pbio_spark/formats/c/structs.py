@@ -1,7 +1,6 @@
 """A declared struct -> its format. Every size and offset is the compiler's.
 
 Members of anonymous structs and unions belong to the struct around them, as in C. A member's path is how C reaches it
-from ecode.remedies import Remedies, Remedy
 from the record, without indices: `payload.gps.lat`.
 """
 
@@ -14,6 +13,7 @@ from itertools import pairwise
 from math import prod
 from typing import NoReturn
 
+from ecode.remedies import Remedies, Remedy
 from ecode.semantics.layout import align
 from ecode.suggest import did_you_mean
 from ecode.types import CHAR, INT32, Array, Basic, Field, Kind, Notes, Ref, Type

@@ -27,6 +27,7 @@ from typing import Literal, TypeAlias
 from ecode.escaping import printable
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.base.option_values import parse_option, strictness
+from pbio_spark.base.remedies import spell_hint
 
 STRICT_VARIABLE = "PBIO_STRICT"
 _LEVELS: tuple[Strict, ...] = (False, True, "all")
@@ -113,7 +114,7 @@ def report_doubt(
         doubt.level,
         "[%s] %s",
         doubt.code,
-        printable(f"{where}{doubt.reason}{outcome}; {doubt.hint}"),
+        printable(f"{where}{doubt.reason}{outcome}; {spell_hint(doubt.hint)}"),
         extra={"code": doubt.code},
     )
 

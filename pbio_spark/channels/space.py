@@ -10,6 +10,7 @@ from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack
 
+from ecode.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.base.keywords import check_keywords
@@ -161,7 +162,10 @@ class ChannelSpace:
         concentrator = parse_use(concentrator)
         root = with_storage_options(root, storage_options, fsspec_options)
         if make_root(folder := Folder(root, **fsspec_options)) is None and not exist_ok:
-            reason, hint = "the folder is already a channel space", "`ChannelSpace.open(path)` opens it"
+            reason, hint = (
+                "the folder is already a channel space",
+                Remedy("`{ChannelSpace.open}(path)` opens it", shell="`pbio space ls` lists its channels"),
+            )
             raise PbioError("PBIO_CHANNEL_SPACE", reason, file=folder.root, hint=hint)
         said: Any = {"concentrator": concentrator, "concentrator_timeout": concentrator_timeout}
         return cls.open(root, source=source, tcp=tcp, strict=strict, **said, **fsspec_options)
@@ -463,10 +467,14 @@ class ChannelSpace:
     def _exists(self, info: ChannelInfo, is_other: bool) -> PbioError:
         """PBIO_CHANNEL_EXISTS; with `is_other`, for a channel that differs from the one to be created."""
         reason = f"a channel {info.name!r} already exists"
-        hint = "`ChannelSpace.channel` opens it, and so does exist_ok=True"
+        hint = Remedy(
+            "`{ChannelSpace.channel}` opens it, and so does {exist_ok}=True",
+            shell="`pbio space describe` shows it; choose another name",
+        )
         if is_other:
             reason += ", of another type or derived in another way" + (", and live" if info.is_live else "")
-            hint = "choose another name, or drop that channel; `ChannelSpace.evolve_channel` gives it a later type"
+            call = Remedy("{ChannelSpace.evolve_channel}", shell="pbio space evolve")
+            hint = Remedy("choose another name, or drop that channel; `{}` gives it a later type", call)
         return PbioError("PBIO_CHANNEL_EXISTS", reason, file=self.root, format=info.format, hint=hint)
 
     def channel(self, name: AnyChannel) -> Channel:
@@ -509,7 +517,8 @@ class ChannelSpace:
             derived = [child.name for child in state.children(info.id)]
             if derived:
                 reason = f"cannot drop {info.name!r} before the channels derived from it: {', '.join(derived)}"
-                hint = "drop these first" + ("; ~ channels end with their last subscriber" if "~" in reason else "")
+                has_temporary = any("~" in child for child in derived)
+                hint = "drop these first" + ("; ~ channels end with their last subscriber" if has_temporary else "")
                 raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
             return Drop(info.id)
 

@@ -79,6 +79,13 @@ def from_pbio(
             `["topic", "partition", "offset"]`.
 
     Raises PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_SEVERAL_FORMATS, PBIO_INCOMPATIBLE_TYPE, PBIO_AMBIGUOUS_NAME.
+
+    >>> import tempfile, pbio_spark as pbio
+    >>> rows = pbio.spark_session().sql("SELECT named_struct('host', 'ada') AS row")
+    >>> store = {"formatStore": tempfile.mkdtemp()}
+    >>> messages = rows.select(pbio.to_pbio("row", "host string", store).alias("value"))
+    >>> messages.select(pbio.from_pbio("value", "host string", options=store)).first()[0]
+    Row(host='ada')
     """
     if isinstance(formats, Mapping):
         hint = "write from_pbio(data, schema, options={...})"
@@ -121,6 +128,13 @@ def to_pbio(data: Column | str, schema: StructType | str, options: Mapping[str, 
         options: `formatName`, `machine` and others of writing. With `formatStore`, the format is first stored there.
 
     Raises PBIO_UNKNOWN_OPTION, PBIO_BAD_OPTION, PBIO_UNSUPPORTED_TYPE, PBIO_BAD_LAYOUT.
+
+    >>> import tempfile, pbio_spark as pbio
+    >>> rows = pbio.spark_session().sql("SELECT named_struct('host', 'ada') AS row")
+    >>> store = {"formatStore": tempfile.mkdtemp()}
+    >>> messages = rows.select(pbio.to_pbio("row", "host string", store).alias("value"))
+    >>> messages.dtypes
+    [('value', 'binary')]
     """
     parsed = _parse(options, Scope.TO)
     arrow = spark_to_arrow(_struct(schema))

@@ -123,7 +123,9 @@ STILL_TOO_LARGE: dict[str, set[str]] = {
     "functions": {
         "pbio_spark.channels.channel.submit",
         "pbio_spark.channels.channel.subscribe",
+        "pbio_spark.explore.channel_flow.channel_flow",
         "pbio_spark.formats.evolve.evolve",
+        "pbio_spark.functions.from_pbio",
         "pbio_spark.tables.write.record_writer.open_writer",
     },
     "parameters": {

@@ -289,7 +289,7 @@ class Channel:
         **options: Unpack[Subscribing],
     ) -> Subscription: ...
 
-    @check_keywords
+    @check_keywords  # type: ignore[misc]  # mypy cannot see that it takes the other spellings
     def subscribe(
         self,
         handlers: Handlers | None = None,

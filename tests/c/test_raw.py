@@ -146,7 +146,7 @@ def test_ffs_files_join_only_on_request(tmp_path) -> None:
         ({"cHeader": {"*": {"cStruct": "a"}}}, "'*' has no header"),
         ({"cHeader": {"*": None}}, "has no header"),
         ({"cHeader": {"[": V1}}, "a bracket is not closed"),
-        ({"cHeader": "{'*': 'a.h'}"}, "json.dumps"),
+        ({"cHeader": "{'*': PosixPath('a.h')}"}, "json.dumps"),
         ({"cHeader": {"v1/*": V1, "v2/**": "struct a { real x; };"}}, "at: header of v2/**:1"),
         ({"cHeader": VERSIONS, "cSkipFields": "tmp"}, "did you mean 'temp'?"),
         ({"cHeader": V1, "channel": "a"}, "does not apply to channels"),

@@ -38,7 +38,7 @@ advertise = partial(configure, "grid.advertise", "[grid]\nadvertise = '%s'")
 HINTS = [
     Hint(ask_for_period, "such as (.*)", 600, "soon"),
     Hint(evaluating(send_to_grid), "such as (.*)", {"load": "0.5", "TimeStamp": TIME}, "5"),
-    Hint(lambda text: to_arguments({"storage": text}), "such as (.*)", {"region_name": "eu-west-1"}, "{'a': 1}"),
+    Hint(lambda text: to_arguments({"storage": text}), "such as (.*)", {"region_name": "eu-west-1"}, "{'a': one}"),
     Hint(lambda name: to_arguments({name: "url"}), r"as in (\S+),", {"endpoint_url": "url"}, "storage"),
     Hint(partial(configure, "access.publish", "[access]\npublish = %s"), "write (.*), or", ("a", "b"), "'a'"),
     Hint(partial(configure, "evpath.stones", "[evpath.stones]\n%s"), "numbers: (.*)", {0: Stone("channel")}, "a = 'b'"),

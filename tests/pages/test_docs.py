@@ -27,6 +27,10 @@ CITATION = re.compile(
     r"((?:(?:,\s*|,?\s+(?:and|to)\s+)\d+(?:\.\d+)?)*)"
 )
 
+WITH_EXAMPLES = {name for name, path in SOURCES.items() if b">>>" in path.read_bytes()}
+NEED_SPARK = {"pbio_spark.functions", "pbio_spark.spark.session"}
+"""The modules whose examples test_api runs, with a session of their own."""
+
 CODE = [*(ROOT / "tests").rglob("*.py"), *(ROOT / "benchmarks").rglob("*.py"), *SOURCES.values()]
 
 
@@ -41,9 +45,7 @@ def test_every_error_code_of_e_code_is_explained() -> None:
     assert made | raised == set(CODES)
 
 
-@pytest.mark.parametrize(
-    "module", [*(name for name, path in SOURCES.items() if b">>>" in path.read_bytes()), "benchmarks.__main__"]
-)
+@pytest.mark.parametrize("module", [*sorted(WITH_EXAMPLES - NEED_SPARK), "benchmarks.__main__"])
 def test_examples_in_docstrings_run(module: str) -> None:
     linecache.clearcache()  # else each example checks every file in it
     assert doctest.testmod(importlib.import_module(module)).failed == 0

@@ -26,6 +26,21 @@ reveal_type(pbio.ChannelSpace.open("space").derivations())  # list[pbio_spark.ch
 reveal_type(pbio.PbioError("PBIO_BAD_VALUE", "x").hint)  # str | None
 reveal_type(pbio.FLOAT64)  # ecode.types.Basic
 reveal_type(pbio.scan("loads", readerFormat=form, mode="PERMISSIVE"))  # pbio_spark.tables.frames.lazy.LazyTable
-reveal_type(pbio.scan("loads", readerformat=form, mode="permissive"))  # pbio_spark.tables.frames.lazy.LazyTable
-settings = {"storage.key": "a"}
-pbio.write(pbio.read_arrow("loads", formatName=form, **settings), "copy", mode="Append", nulls="MASK", **settings)
+reveal_type(pbio.scan("loads", reader_format=form, on_reject="drop"))  # pbio_spark.tables.frames.lazy.LazyTable
+settings = {"key": "a"}
+pbio.write(pbio.read_arrow("loads", formatName=form, storage_options=settings), "copy", partition_columns=["day"])
+pbio.read("loads", formatStore=pbio.FolderStore("store"), strict=1, onReject="drop")
+pbio.describe("loads", format_name="Load", recursiveFileLookup=False)
+pbio.ChannelSpace.open("space").channel("loads").subscribe(onReject="drop", skip_blocks=False)
+
+# Under --strict, each of these comments is an error unless mypy finds that mistake.
+pbio.scan("loads", readerFromat=form)  # type: ignore[call-arg]
+pbio.scan("loads", mode=3)  # type: ignore[arg-type]
+pbio.read("loads", on_reject="dorp")  # type: ignore[arg-type]
+pbio.read_arrow("loads", partitionColumns="day")  # type: ignore[call-arg]
+pbio.read_batches("loads", strict="yes")  # type: ignore[arg-type]
+pbio.write(None, "copy", compresion="zstd")  # type: ignore[call-arg]
+pbio.describe("loads", predicate="load > 1")  # type: ignore[call-arg]
+pbio.open_writer("a.ffs", record, machine=3)  # type: ignore[arg-type]
+pbio.read_bp5("run.bp", variabels="t")  # type: ignore[call-arg]
+pbio.evolve(form, form, strikt=True)  # type: ignore[call-arg]

@@ -8,6 +8,7 @@ from pathlib import Path
 from mypy import api
 
 from docs.reference.generate_keywords import KEYWORDS, keywords
+from tests.pages.manual import DOCS, blocks
 
 SURFACE = Path(__file__).parent / "surface.py"
 
@@ -37,3 +38,14 @@ def test_editors_see_the_options_of_each_call(tmp_path: Path) -> None:
     signatures = re.findall("Revealed type is (.*)", api.run(["--strict", str(path)])[0])
     offered = [set(re.findall("readerFormat|partitionColumns|maxFilesPerTrigger", text)) for text in signatures]
     assert offered == [{"readerFormat"}, {"readerFormat"}, {"partitionColumns"}]
+
+
+def test_the_options_that_the_manual_shows_pass(tmp_path: Path) -> None:
+    for number, page in enumerate([DOCS.parent / "README.md", *DOCS.glob("*.md"), *DOCS.glob("reference/*.md")]):
+        code = "\n".join(text for language, text in blocks(page) if language == "python")
+        (tmp_path / f"{page.stem.replace('-', '_')}_{number}.py").write_text(code, "utf-8")
+    out, problems, status = api.run(["--strict", str(tmp_path)])
+    assert status < 2, out + problems  # The pages are not typed, so other findings are expected.
+    calls = "scan|read|read_arrow|read_batches|read_bp5|write|open_writer|describe|subscribe|ChannelSpace"
+    findings = re.findall(rf'.*error: .*"(?:{calls})".*\[(?:arg-type|call-arg|call-overload)\]', out)
+    assert not findings, "\n".join(findings)

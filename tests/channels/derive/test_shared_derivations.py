@@ -235,7 +235,7 @@ def test_a_filter_that_traps_stops_a_subscriber_only_if_it_wants_that(space: Cha
     assert list(points.subscribe(start="earliest", filter=source, mode="DROPMALFORMED", name="n").events()) == []
 
 
-@pytest.mark.parametrize("options", [{"mode": "failfast"}, {"mode": "PERMISSIVE"}, {"on_reject": "dorp"}])
+@pytest.mark.parametrize("options", [{"mode": "lenient"}, {"mode": "PERMISSIVE"}, {"on_reject": "dorp"}])
 def test_words_that_a_subscription_does_not_know(space: ChannelSpace, options: dict[str, Any]) -> None:
     points = space.create_channel("points", POINT)
     with pytest.raises(PbioError, match="PBIO_BAD_OPTION"):

@@ -121,6 +121,8 @@ class Diagnostic:
         at: offset of the offending character in the source.
         line, column: the same, counted from 1.
         excerpt: the source line.
+        name: the name that is unknown, or for a mistake of type the parameter that can only be read; else empty.
+        is_about_brackets: whether brackets around an operand would end this warning.
     """
 
     category: Category
@@ -130,6 +132,8 @@ class Diagnostic:
     column: int
     excerpt: str
     hint: str = ""
+    name: str = ""
+    is_about_brackets: bool = False
 
     @property
     def code(self) -> str:
@@ -195,7 +199,7 @@ class Trap(EcodeError):  # noqa: N818  (the word of ecode-language 15)
 
     `program` is the number of the program, if several run in a row. `reason` says more about a record whose bytes are
     intact but hold a value that does not suit the program's types. `detail` has the wrong values, and `excerpt` the
-    source line with a caret.
+    source line with a caret. `length` is that of the array or string, if an index is out of its range.
     """
 
     def __init__(
@@ -207,21 +211,31 @@ class Trap(EcodeError):  # noqa: N818  (the word of ecode-language 15)
         reason: str = "",
         detail: str = "",
         excerpt: str = "",
+        length: int | None = None,
     ) -> None:
         self.kind, self.line, self.column, self.program, self.reason = kind, line, column, program, reason
         self.detail, self.excerpt = detail, excerpt
+        self.length = length
         place = f"{kind.replace('_', ' ')} at line {line}, column {column}"
         super().__init__(f"ECODE_{kind.upper()}", f"{place}: {detail}" if detail else place)
 
     def __reduce__(self) -> tuple[object, ...]:
-        facts = self.kind, self.line, self.column, self.program, self.reason, self.detail, self.excerpt
+        facts = self.kind, self.line, self.column, self.program, self.reason, self.detail, self.excerpt, self.length
         return type(self), facts
 
 
-def trap_at(source: str, at: int, kind: TrapKind, program: int = 0, reason: str = "", detail: str = "") -> Trap:
+def trap_at(
+    source: str,
+    at: int,
+    kind: TrapKind,
+    program: int = 0,
+    reason: str = "",
+    detail: str = "",
+    length: int | None = None,
+) -> Trap:
     """The trap at an offset of a program's text."""
     where = diagnostic(source, at, Category.TYPE, "")
-    return Trap(kind, where.line, where.column, program, reason, detail, str(where).partition("\n")[2])
+    return Trap(kind, where.line, where.column, program, reason, detail, str(where).partition("\n")[2], length)
 
 
 def index_detail(array: str, index: int, length: int) -> str:

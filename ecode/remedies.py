@@ -38,9 +38,9 @@ class Remedy(str):
     """One thing that a user can do, which needs all the options that it names.
 
     Args:
-        template: a literal, in which `{name}` is an option or a call of Python, and `{}` is the next value.
+        template: a literal, in which `{name}` is an option, and `{}` is the next value.
         values: other remedies, or anything that is shown as it is, such as the user's own names.
-        shell: what a command says instead, if it lacks something that the template names.
+        shell: what a command says instead, unless the template names options and the command has them all.
     """
 
     template: str
@@ -54,6 +54,11 @@ class Remedy(str):
         remedy.values = texts
         remedy.shell = shell
         return remedy
+
+    @property
+    def options(self) -> list[str]:
+        """The options that the template names."""
+        return [option for _, option, _, _ in Formatter().parse(self.template) if option]
 
     def __getnewargs_ex__(self) -> tuple[tuple[str, ...], dict[str, str]]:
         return (self.template, *self.values), {"shell": self.shell}
@@ -89,8 +94,10 @@ def spell(hint: str, entries: Sequence[Entry]) -> str:
     if isinstance(hint, Remedies):
         return hint.by.join(filter(None, (spell(part, entries) for part in hint.parts)))
     if isinstance(hint, Remedy):
-        instead = hint.shell if any(entry.is_shell for entry in entries) else ""
-        return _fill(hint.template, hint.values, entries) or instead
+        text = _fill(hint.template, hint.values, entries)
+        if hint.shell and any(entry.is_shell for entry in entries):
+            return text if text and hint.options else hint.shell
+        return text
     return hint
 
 

@@ -13,6 +13,10 @@ _ABBREVIATION = 3
 """The most letters of a word in which another letter gives another meaning."""
 
 
+class NearWord(str):
+    """A hint that suggests a word close to a wrong one."""
+
+
 def did_you_mean(word: str, known: Iterable[str], written: Mapping[str, str] | None = None) -> str:
     """A hint such as `did you mean 'formatName'?`, or an empty string when no word is close.
 
@@ -30,7 +34,7 @@ def did_you_mean(word: str, known: Iterable[str], written: Mapping[str, str] | N
     found = by_folded[near[0]]
     if _is_other_quantity(word, found):
         return ""
-    return f"did you mean {found if written is None else written[found]!r}?"
+    return NearWord(f"did you mean {found if written is None else written[found]!r}?")
 
 
 def _is_other_quantity(name: str, other: str) -> bool:

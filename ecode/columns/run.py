@@ -357,10 +357,10 @@ class Run:
         traps = self.working.int64s("traps")[: 2 * count].tolist() if count else []
         for event, number in zip(traps[::2], traps[1::2], strict=True):
             site = self.program.event.sites[number]
-            detail = ""
+            detail, length = "", None
             if site.array:
-                values = self.working.int64s("trap_values")[2 * event : 2 * event + 2].tolist()
-                detail = index_detail(site.array, *values)
+                index, length = self.working.int64s("trap_values")[2 * event : 2 * event + 2].tolist()
+                detail = index_detail(site.array, index, length)
             text = self.program.program_texts[site.program]
-            found.append((event, trap_at(text, site.at, site.kind, site.program, site.reason, detail)))
+            found.append((event, trap_at(text, site.at, site.kind, site.program, site.reason, detail, length)))
         return tuple(found)

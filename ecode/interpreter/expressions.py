@@ -230,8 +230,8 @@ class Expressions:
         def indexed(frame: Frame) -> int:
             text, i = string(frame), index(frame)
             if text is None or not 0 <= i <= len(text):
-                detail = index_detail(name, i, -1 if text is None else len(text))
-                raise Trapped(TrapKind.INDEX_OUT_OF_RANGE, at, detail)
+                length = -1 if text is None else len(text)
+                raise Trapped(TrapKind.INDEX_OUT_OF_RANGE, at, index_detail(name, i, length), length)
             return character(text, i)
 
         return indexed

@@ -21,11 +21,12 @@ NO_LIMIT = 1 << 62
 
 
 class Trapped(Exception):  # noqa: N818  (private: the interpreter gives it a place and makes it a Trap)
-    """The event ends. `at` is the offset in the source; -1 lets the caller fill it in. `detail` has the values."""
+    """The event ends. `at` is the offset in the source; -1 lets the caller fill it in. The rest is as in Trap."""
 
-    def __init__(self, kind: TrapKind, at: int = -1, detail: str = "") -> None:
+    def __init__(self, kind: TrapKind, at: int = -1, detail: str = "", length: int | None = None) -> None:
         super().__init__(kind)
         self.kind, self.at, self.detail = kind, at, detail
+        self.length = length
 
 
 class StringValue(bytes):

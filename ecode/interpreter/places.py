@@ -137,7 +137,7 @@ def _element(code: Expressions, place: Element) -> Closure:
         flat = 0
         for (value, at), dim in zip(values, dims, strict=False):
             if not 0 <= value < dim:
-                raise Trapped(TrapKind.INDEX_OUT_OF_RANGE, at, index_detail(name, value, dim))
+                raise Trapped(TrapKind.INDEX_OUT_OF_RANGE, at, index_detail(name, value, dim), dim)
             flat = flat * dim + value
         for dim in dims[len(values) :]:
             flat *= dim

@@ -134,4 +134,4 @@ def store_strings(frame: Frame, programs: Iterable[tuple[Interpreter, Statics]])
 
 def trap(source: str, trapped: Trapped, program: int = 0) -> Trap:
     """The trap with its line and column."""
-    return trap_at(source, trapped.at, trapped.kind, program, detail=trapped.detail)
+    return trap_at(source, trapped.at, trapped.kind, program, detail=trapped.detail, length=trapped.length)

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator
+from dataclasses import replace
 from itertools import islice, pairwise
 from typing import TypeAlias
 
@@ -39,7 +40,7 @@ _BIT_PATTERN = re.compile(r"\b0[xXbB]")
 _LINE_COMMENT = re.compile(r"[ \t]*(//)[ \t]*(.*)")
 _PROSE = re.compile(r"\w[,:]?\s+\w")
 _MAX_EXPONENT = 64
-ADD_BRACKETS = "; or put an operand in brackets to keep C's meaning"
+_ADD_BRACKETS = "; or put an operand in brackets to keep C's meaning"
 
 
 def find_suspects(source: str, *, is_expression: bool = False, constants: Collection[str] = ()) -> list[Diagnostic]:
@@ -127,7 +128,9 @@ class _Checker:
                     yield from self._check_run(operand)
                 return
         if len(run) == 2 and run[0].kind == "~" and run[1] in self._truths:
-            yield self._warn(run, "~ inverts bits, so it makes every condition true", f"!{run[1].text}", "")
+            yield self._warn(
+                run, "~ inverts bits, so it makes every condition true", f"!{run[1].text}", do_brackets_help=False
+            )
 
     def _check_logic(self, run: _Run, operators: list[str], operands: list[_Run]) -> Iterator[Diagnostic]:
         """Finds `qty == 4 || 15` and `flags && 4`."""
@@ -187,7 +190,9 @@ class _Checker:
         else:
             meant = f"pow({base}, {exponent})"
             remedy = remedy if self._is_expression else f", with #include <math.h>{remedy}"
-        yield self._warn(base_run + exponent_run, "^ is an exclusive or, and no power", meant, remedy)
+        yield self._warn(
+            base_run + exponent_run, "^ is an exclusive or, and no power", meant, remedy, do_brackets_help=False
+        )
 
     def _check_comparisons(self, run: _Run, operators: list[str], operands: list[_Run]) -> Iterator[Diagnostic]:
         """Finds `10 < price < 20` and `!qty == 4`. To compare two conditions, as `a < 0 == b < 0` does, is right."""
@@ -274,9 +279,11 @@ class _Checker:
     def _warn_of_negation(self, run: _Run) -> Diagnostic:
         return self._warn(run, "! negates only the first operand", f"!({self._spell(run[1:])})")
 
-    def _warn(self, run: _Run, reason: str, meant: str, remedy: str = ADD_BRACKETS) -> Diagnostic:
+    def _warn(self, run: _Run, reason: str, meant: str, note: str = "", *, do_brackets_help: bool = True) -> Diagnostic:
+        remedy = note + _ADD_BRACKETS if do_brackets_help else note
         hint = re.sub(r"\s*\n\s*", " ", f"write `{meant}` for `{self._spell(run)}`{remedy}")
-        return diagnostic(self._source, run[0].at, Category.PARSE, reason, hint)
+        warning = diagnostic(self._source, run[0].at, Category.PARSE, reason, hint)
+        return replace(warning, is_about_brackets=do_brackets_help)
 
 
 def _split(run: _Run, kinds: Collection[str]) -> tuple[list[str], list[_Run]]:

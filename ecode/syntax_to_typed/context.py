@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TypeAlias
 
 from ecode.environment import Function, Param
 from ecode.errors import Category, CompileError, Diagnostic, diagnostic
 from ecode.limits import Limits
 from ecode.semantics.layout import MEMORY_LAYOUT, StructTable
-from ecode.suggest import did_you_mean
+from ecode.suggest import NearWord, did_you_mean
 from ecode.syntax import foreign
 from ecode.typed import Constant, Local, ValueType, Variable
 from ecode.types import Record, Ref
@@ -69,20 +69,20 @@ class Context:
         self.variables.append(Variable(name, len(self.variables), type_, False, False, at))
         return Local(at, type_, self.variables[-1])
 
-    def report(self, at: int, category: Category, message: str, hint: str = "") -> None:
-        found = diagnostic(self.source, at, category, message, hint)
+    def report(self, at: int, category: Category, message: str, hint: str = "", name: str = "") -> None:
+        found = replace(diagnostic(self.source, at, category, message, hint), name=name)
         if found not in self.mistakes:
             self.mistakes.append(found)
         if len(self.mistakes) >= self.limits.mistakes:
             raise CompileError(self.mistakes)
 
-    def wrong_type(self, at: int, message: str, hint: str = "") -> Mistake:
+    def wrong_type(self, at: int, message: str, hint: str = "", name: str = "") -> Mistake:
         """Reports a type mistake, and returns the exception to raise."""
-        self.report(at, Category.TYPE, message, hint)
+        self.report(at, Category.TYPE, message, hint, name)
         return Mistake(message)
 
-    def wrong_name(self, at: int, message: str, hint: str = "") -> Mistake:
-        self.report(at, Category.NAME, message, hint)
+    def wrong_name(self, at: int, message: str, hint: str = "", name: str = "") -> Mistake:
+        self.report(at, Category.NAME, message, hint, name)
         return Mistake(message)
 
     @contextmanager
@@ -108,23 +108,24 @@ class Context:
                     raise Mistake(name)
                 return meaning
         known = [n for scope in self.scopes for n in scope.names]
-        of_field = self._field_named(name)
-        is_field = f".{name}'" in of_field  # a field may well be called `max` or `len`
-        of_language = None if is_field else foreign.NAMES.get(name.lower())
-        hint = self.hints.get(name) or of_language or of_field or did_you_mean(name, known)
-        mistake = self.wrong_name(at, f"unknown name {name!r}", hint)
+        fields = self._qualify_fields()
+        if name in fields:  # a field may well be called `max` or `len`
+            near: str = NearWord(f"did you mean {fields[name]!r}?")
+        else:
+            near = foreign.NAMES.get(name.lower()) or did_you_mean(name, fields, fields)
+        hint = self.hints.get(name) or near or did_you_mean(name, known)
+        mistake = self.wrong_name(at, f"unknown name {name!r}", hint, name)
         self.scopes[-1].names[name] = Poisoned()
         raise mistake
 
-    def _field_named(self, name: str) -> str:
-        """A hint for a field whose record the program omits; empty if no name is close."""
-        fields = {
+    def _qualify_fields(self) -> dict[str, str]:
+        """How a program writes each field of its parameters, by the bare name of the field."""
+        return {
             f.name: f"{param}.{f.name}"
             for param, type_ in reversed(self.param_types.items())
             if isinstance(type_, Record | Ref)
             for f in self.structs[type_.name].fields
         }
-        return f"did you mean {fields[name]!r}?" if name in fields else did_you_mean(name, fields, fields)
 
     def find_type(self, name: str) -> ValueType | None:
         return next((scope.types[name] for scope in reversed(self.scopes) if name in scope.types), None)

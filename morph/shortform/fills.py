@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, Mapping
 from typing import TypeAlias, TypeVar
 
-from ecode.suggest import did_you_mean
+from ecode.suggest import NearWord, did_you_mean
 from ecode.syntax.foreign import explain_foreign
 from ecode.types import Record
 from morph.errors import MorphError
@@ -91,7 +91,7 @@ def explain_expression(text: str, source: Record, hint: str) -> str:
     fields = record_to_fields(source)
     names = {path[0] for path in fields} | {name for field in fields.values() for name, _ in field.notes.symbols}
     foreign = explain_foreign(text, names)
-    return f"{foreign}; or {hint}" if foreign and hint.startswith("did you mean") else foreign or hint
+    return f"{foreign}; or {hint}" if foreign and isinstance(hint, NearWord) else foreign or hint
 
 
 def check_gaps(gaps: Mapping[Path, NotExpressibleError], argument: str, target: Record) -> None:

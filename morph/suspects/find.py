@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
 from ecode import Diagnostic, Mode, Program
-from ecode.syntax.suspects import ADD_BRACKETS, find_suspects
+from ecode.syntax.suspects import find_suspects
 from ecode.syntax.text_to_syntax import text_to_syntax
 from ecode.types import FLOAT32, FLOAT64, Field, Record
 from morph.comparison.convertible import shape
@@ -78,7 +78,7 @@ def check_stored(program: Program) -> Iterator[Suspect]:
     for warning in find_suspects(program.source):
         # Where `evolve` adds a cast or a check, it spells the expression anew, without the brackets that C can spare.
         may_be_rewritten = any(mark in warning.excerpt for mark in (OVERFLOW, TRAP, *_CASTS))
-        if not (may_be_rewritten and warning.hint.endswith(ADD_BRACKETS)):
+        if not (may_be_rewritten and warning.is_about_brackets):
             yield _warning_to_suspect(place, warning)
     yield from check_units(place, program)
 

@@ -2,7 +2,8 @@
 
 errors          `PbioError`, with a stable code and the facts that locate the problem
 doubts          warnings about what a value means, which `strict` makes errors
-remedies        the hint of an error, in the options of the command or stream that shows it
+remedies        which entry spells the options in hints: Spark, Python, a command or a stream
+row_errors      the row that an error is about
 stored_formats  the version of each format that this package stores
 plugins         what the core takes from channels and connectors
 moved           the import paths of earlier releases

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import errno
 from collections.abc import Callable, Iterable
-from typing import Any, Self
+from typing import Any, NamedTuple, Self
 
 from ecode.escaping import printable, printable_lines
 from ecode.tracebacks import CodedError
@@ -151,6 +151,18 @@ _QUOTING = ("_BAD_PROGRAM", "_BAD_TRANSFORM", "_TRAP", "_REJECTED", "_CANNOT_EVO
 """The codes whose reason may go on with lines of a program, or with the explanation of a match."""
 
 
+class BadRow(NamedTuple):
+    """The row that an error's reason begins with, and the rest of that reason.
+
+    Attributes:
+        is_subject: whether the problem continues a sentence about the row, as in "row 3 has no 'x'".
+    """
+
+    number: int
+    problem: str
+    is_subject: bool
+
+
 class PbioError(CodedError):
     """An error in PBIO data or in a request for it. That of a missing path is a `FileNotFoundError` too.
 
@@ -164,6 +176,8 @@ class PbioError(CodedError):
         hint: what to do about it.
         record: the ordinal of the record in the file, from 0, or words that say where it is.
     """
+
+    row: BadRow | None = None  # `at_row` sets it.
 
     def __init__(
         self,

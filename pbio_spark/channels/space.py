@@ -164,7 +164,7 @@ class ChannelSpace:
         if make_root(folder := Folder(root, **fsspec_options)) is None and not exist_ok:
             reason, hint = (
                 "the folder is already a channel space",
-                Remedy("`{ChannelSpace.open}(path)` opens it", shell="`pbio space ls` lists its channels"),
+                Remedy("`ChannelSpace.open(path)` opens it", shell="`pbio space ls` lists its channels"),
             )
             raise PbioError("PBIO_CHANNEL_SPACE", reason, file=folder.root, hint=hint)
         said: Any = {"concentrator": concentrator, "concentrator_timeout": concentrator_timeout}
@@ -468,12 +468,12 @@ class ChannelSpace:
         """PBIO_CHANNEL_EXISTS; with `is_other`, for a channel that differs from the one to be created."""
         reason = f"a channel {info.name!r} already exists"
         hint = Remedy(
-            "`{ChannelSpace.channel}` opens it, and so does {exist_ok}=True",
+            "`ChannelSpace.channel` opens it, and so does exist_ok=True",
             shell="`pbio space describe` shows it; choose another name",
         )
         if is_other:
             reason += ", of another type or derived in another way" + (", and live" if info.is_live else "")
-            call = Remedy("{ChannelSpace.evolve_channel}", shell="pbio space evolve")
+            call = Remedy("ChannelSpace.evolve_channel", shell="pbio space evolve")
             hint = Remedy("choose another name, or drop that channel; `{}` gives it a later type", call)
         return PbioError("PBIO_CHANNEL_EXISTS", reason, file=self.root, format=info.format, hint=hint)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -10,6 +9,7 @@ from pathlib import Path
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.row_errors import at_row
 from pbio_spark.cli.console import opened, printable, progress_bar
 from pbio_spark.engine.columns import Encoded, NullValue, RowWriter
 from pbio_spark.engine.values.json_lines import JsonLine, read_json_lines
@@ -20,7 +20,6 @@ from pbio_spark.storage.codecs import without_codec_suffix
 LINES = frozenset({".jsonl", ".ndjson", ".json"})
 BATCH_BYTES = 1 << 20
 """About how many bytes of lines and of their records are converted at once; as Python values they take far more."""
-_ROW = re.compile(r"row (\d+)")
 
 
 def is_lines(path: str) -> bool:
@@ -74,7 +73,8 @@ def at_lines(lines: Sequence[JsonLine]) -> Iterator[None]:
     try:
         yield
     except PbioError as error:
-        if (row := _ROW.match(error.reason)) is not None:
-            line = lines[int(row[1])]
-            error.reason, error.file = f"line {line.number}{error.reason[row.end() :]}", line.file
+        if error.row is not None:
+            line = lines[error.row.number]
+            at_row(error, line.number, f"line {line.number}")
+            error.file = line.file
         raise

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 
+from ecode.remedies import Remedies
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.storage.errors import translated
 
@@ -31,8 +32,10 @@ def suggest_sharing(error: PbioError) -> None:
     A task cannot tell such a path from one that was removed, so the other remedies stay.
     """
     path = (error.file or "").removeprefix("file://").removeprefix("file:")
-    if not path or "://" in path or _SHARE in (error.hint or ""):
+    remedy = f"if the driver sees this path, {_SHARE}"
+    parts = error.hint.parts if isinstance(error.hint, Remedies) else (error.hint,)
+    is_suggested = _SHARE in parts or remedy in parts
+    if not path or "://" in path or is_suggested:
         return
     if error.code == "PBIO_NO_SPACE" or (error.code in _OF_MISSING_FILES and not os.path.lexists(path)):
-        remedy = f"if the driver sees this path, {_SHARE}"
-        error.hint = f"{remedy}; or else {error.hint}" if error.hint else remedy
+        error.hint = Remedies(remedy, error.hint, by="; or else ")

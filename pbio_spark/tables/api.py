@@ -23,6 +23,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_keywords, check_storage_options
 from pbio_spark.base.option_values import StrictValue
 from pbio_spark.base.plugins import load_plugin
+from pbio_spark.base.remedies import PYTHON, hints_for
 from pbio_spark.engine.pushdown.pruning import Pushdown, chosen
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import with_histories
@@ -215,7 +216,8 @@ class TableQuery:
         """Plan a read in this process; `is_limited` if only its first rows are wanted."""
         wanted = pushdown or Pushdown(self.columns)
         parallelism = FIRST_ROWS if is_limited else IN_THREADS
-        scan = self.table.scan(self.schema, wanted, is_projection=self.is_projection, parallelism=parallelism)
+        with hints_for(PYTHON):
+            scan = self.table.scan(self.schema, wanted, is_projection=self.is_projection, parallelism=parallelism)
         return replace(scan, is_limited=is_limited)
 
 
@@ -233,7 +235,8 @@ def query_table(table: Table, schema: pa.Schema | None = None, columns: Iterable
         reason = f"schema is a {type(schema).__name__}, not a pyarrow.Schema"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="name the columns alone with columns=[...]")
     table.chosen_columns = names or ()
-    whole = table.schema() if schema is None else schema
+    with hints_for(PYTHON):
+        whole = table.schema() if schema is None else schema
     return TableQuery(table, whole, whole if names is None else chosen(whole, names), schema is not None)
 
 

@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, TypeAlias
 
+from pbio_spark.base.remedies import PYTHON, hints_for
+
 if TYPE_CHECKING:
     import pyarrow as pa
 
@@ -114,7 +116,16 @@ class Scan:
         if self.uses_threads and pa.cpu_count() > 1:
             tasks = start_ahead(tasks, pa.cpu_count(), is_limited=self.is_limited)
         batches = (batch for _, task in zip(track(self.tasks), tasks, strict=True) for batch in task)
-        return pa.RecordBatchReader.from_batches(self.schema, batches)
+        return pa.RecordBatchReader.from_batches(self.schema, _with_python_hints(batches))
+
+
+def _with_python_hints(batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+    while True:
+        with hints_for(PYTHON):  # The block must end before the caller's code runs.
+            batch = next(batches, None)
+        if batch is None:
+            return
+        yield batch
 
 
 class TriggerLimits(NamedTuple):

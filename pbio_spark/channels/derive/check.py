@@ -7,8 +7,10 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 
 import ecode
+from ecode.errors import Category
 from ecode.limits import Limits
 from ecode.outcome import static_names
+from ecode.remedies import Remedy
 from ecode.syntax.lexer import Lexer, Unreadable
 from ecode.types import INT64, Record
 from pbio_spark.base.errors import PbioError
@@ -145,22 +147,29 @@ def _compiled(
 
 def is_write_refused(error: BaseException | None) -> bool:
     """Whether the compiler has refused a program for assigning to `param`."""
-    messages = (diagnostic.message for diagnostic in getattr(error, "diagnostics", ()))
-    return f"'{PARAMETERS}' can only be read" in messages
+    return PARAMETERS in _list_names(error, Category.TYPE)
+
+
+def _list_names(error: BaseException | None, category: Category) -> set[str]:
+    """The names that a program's mistakes of one category are about."""
+    return {mistake.name for mistake in getattr(error, "diagnostics", ()) if mistake.category is category}
 
 
 def _hint(error: ecode.EcodeError, derivation: Derivation) -> str | None:
     """How to provide a name that a program lacks."""
-    said = {diagnostic.message for diagnostic in getattr(error, "diagnostics", ())}
+    unknown = _list_names(error, Category.NAME)
     lacking = [
-        (PARAMETERS, bool(derivation.parameters), "give parameters={...}"),
-        (STATE, bool(derivation.state), "give state={...}, with the values that it begins with"),
+        (PARAMETERS, bool(derivation.parameters), Remedy("give parameters={{...}}", shell="give --param NAME=VALUE")),
+        (STATE, bool(derivation.state), Remedy("give {state}={{...}}, with the values that it begins with")),
     ]
-    lacking += [(name, name in derivation.services, f'give services=["{name}"]') for name in SERVICES]
+    lacking += [
+        (name, name in derivation.services, Remedy('give {services}=["{}"]', name, shell=f"give --service {name}"))
+        for name in SERVICES
+    ]
     if is_write_refused(error):
         return "code may assign to a shared block that is made with create_parameters(name, values, writable=True)"
     for name, is_given, hint in lacking:
-        if not is_given and any(f"unknown name '{name}'" in message for message in said):
+        if not is_given and name in unknown:
             return hint
     return error.hint or None
 

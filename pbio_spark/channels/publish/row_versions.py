@@ -25,6 +25,7 @@ from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.row_errors import at_row
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.admission import ambiguity_to_error
 from pbio_spark.channels.versions import ChannelVersions
@@ -134,7 +135,7 @@ class RowVersions:
             try:
                 yield self.encode(row)
             except PbioError as error:
-                error.reason = f"row {number}: {error.reason.removeprefix('row 0: ')}"
+                at_row(error, number)
                 raise
 
     def of_keys(self, keys: tuple[Any, ...], units: Collection[tuple[Path, str]] = ()) -> Format:

@@ -111,7 +111,7 @@ def checked_start(start: Start) -> Literal["earliest", "latest"] | Position | in
         f"cannot start from {repr(start)[:80]}",
         hint=Remedy(
             "use earliest, latest, a position such as 12.0.7, or {}",
-            Remedy("a {datetime}", shell="a time such as 2026-01-31T12:00:00Z"),
+            Remedy("a datetime", shell="a time such as 2026-01-31T12:00:00Z"),
         ),
     )
 

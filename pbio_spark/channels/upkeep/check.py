@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from os import SEEK_END
 from typing import TYPE_CHECKING, BinaryIO
 
-from ecode.remedies import Remedy
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import LaterVersionError
 from pbio_spark.channels.commits.checked import COPY, PUT_BACK, VERIFY, bad
@@ -205,9 +205,8 @@ def _footer_problems(where: str, source: BinaryIO) -> Iterator[PbioError]:
     found = file_to_footer(source, where, int(footer.offsets[-1]), footer.offsets[:-1].tolist())
     if found is None:
         return
-    hint = Remedy(
-        "filters may miss events: read with {skipBlocks}=false, and restore the file from a copy of the space"
-    )
+    ways = Remedies(Remedy("read with {skipBlocks}=false"), "restore the file from a copy of the space", by=", and ")
+    hint = Remedy("filters may miss events: {}", ways)
     if footer.ordinals.tolist() != found.ordinals.tolist() or not set(footer.formats) <= set(found.formats):
         reason = "the footer and the file disagree on its events"
         yield PbioError("PBIO_BAD_INDEX", reason, file=where, hint=hint)

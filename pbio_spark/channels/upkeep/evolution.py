@@ -140,7 +140,7 @@ class Evolution:
         if versions.only_adds(old, new):
             return
         name = f"version {versions.label(old)}"
-        link = Remedy("{evolve}(channel.format, new, changes=...)", shell="""--transform '{"changes": {...}}'""")
+        link = Remedy("evolve(channel.format, new, changes=...)", shell="""--transform '{"changes": {...}}'""")
         # Without the implied step, which must convert nothing that a match by name would refuse.
         down = self._resolve(new, find_alias(old, new), versions.formats, WHOLE)
         up = self._resolve(old, new, versions.describe())
@@ -155,7 +155,7 @@ class Evolution:
         unfilled = (paths for paths in sources if all(is_below(path, empty) for path in paths))
         if lost := sorted(set[str]().union(*unfilled)):
             reason = f"events of {name} would lose values: their fields are made from {some(lost)}, and not the reverse"
-            upgrade = Remedy("{evolve}(..., upgrade={{field: expression}})", shell='"upgrade" in --transform')
+            upgrade = Remedy("evolve(..., upgrade={{field: expression}})", shell='"upgrade" in --transform')
             hint = Remedy("say how old events fill the new fields: {}, or None for null", upgrade)
             if not _list_refuted(versions, new).issuperset(lost):
                 raise self._refusal(reason, hint)

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.connectors.bp5.errors import bad, placed
+from pbio_spark.connectors.bp5.errors import at_step, bad
 from pbio_spark.connectors.bp5.folder import DatasetFolder
 from pbio_spark.connectors.bp5.meta import formats as mmd
 from pbio_spark.connectors.bp5.meta import index as idx
@@ -90,8 +90,8 @@ class Dataset:
             try:
                 yield from zip(repeat(step), parse_attributes(block, self.formats, self.order, file))
             except PbioError as error:
-                error.reason = placed(f"attributes: {error.reason}", step.number, writer)
-                raise error.at(file=file) from None
+                error.reason = f"attributes: {error.reason}"
+                raise at_step(error, step.number, writer).at(file=file) from None
 
 
 def open_dataset(folder: DatasetFolder) -> Dataset:

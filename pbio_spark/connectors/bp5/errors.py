@@ -6,6 +6,7 @@ import logging
 from functools import lru_cache
 
 from pbio_spark.base.errors import LimitError, PbioError
+from pbio_spark.base.row_errors import at_row
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -42,7 +43,7 @@ def bad(
       hint: `pbio bp5 verify` says what else is corrupt; fromStep and toStep read the steps around it
     """
     hint = VERIFY if code in ("PBIO_BAD_BP5", "PBIO_TRUNCATED") else None
-    return PbioError(code, placed(reason, step, writer), file=file, offset=offset, field=variable, hint=hint)
+    return at_step(PbioError(code, reason, file=file, offset=offset, field=variable, hint=hint), step, writer)
 
 
 def too_large(reason: str) -> LimitError:
@@ -56,7 +57,7 @@ def warn_once(text: str, code: str | None = None) -> None:
     log.warning(text, extra={"code": code})
 
 
-def placed(reason: str, step: int | None, writer: int | None) -> str:
-    """A reason that begins with its step and writer."""
+def at_step(error: PbioError, step: int | None, writer: int | None = None) -> PbioError:
+    """Begin the reason of an error with its step and writer, unless it has them already."""
     place = [f"{name} {number}" for name, number in (("step", step), ("writer", writer)) if number is not None]
-    return f"{', '.join(place)}: {reason}" if place else reason
+    return at_row(error, step or 0, ", ".join(place)) if place and error.row is None else error

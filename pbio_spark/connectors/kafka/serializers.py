@@ -107,7 +107,8 @@ class PbioSerializer:
             return self._writer.records([value])[0]
         except PbioError as error:
             refused = with_row(error, [value])
-            refused.reason = refused.reason.removeprefix("row 0: ").replace("row 0 has", "the value has")
+            if row := refused.row:
+                refused.reason = f"the value {row.problem}" if row.is_subject else row.problem
             raise refused from None
 
 

@@ -13,6 +13,7 @@ import pyarrow as pa
 from ecode.suggest import did_you_mean
 from ecode.types import Array, Pointer, Record, Ref, Struct, Type, references
 from pbio_spark.base.errors import PbioError, step_to_text
+from pbio_spark.base.row_errors import at_row
 from pbio_spark.engine.values.leaves import has_decimals, list_leaves
 from pbio_spark.engine.values.objects import as_mapping, of_ctypes
 from pbio_spark.engine.values.rules import values_to_array
@@ -51,8 +52,7 @@ def rows_to_batch(given: Rows, form: Format | None, *, is_json: bool = False) ->
             try:
                 _mappings_to_batch([row], form, is_json)
             except PbioError as error:
-                error.reason = f"row {number}: {error.reason}"
-                raise error.at(format=form.name) from None
+                raise at_row(error, number).at(format=form.name) from None
         raise
 
 
@@ -214,14 +214,17 @@ def with_row(error: PbioError, given: Rows) -> PbioError:
         "give it a value (no default fills a dict or a null), or a type that has nulls: a pointer, such as '*float64' "
         "in JSON or Pointer(FLOAT64), or that of an Arrow schema, which open_writer takes with nulls='mask'"
     )
+    as_it_is = PbioError(error.code, error.reason, format=error.format, field=error.field, hint=hint)
+    as_it_is.row = error.row
     if isinstance(given, pa.RecordBatch | pa.Table):
-        return PbioError(error.code, error.reason, format=error.format, field=error.field, hint=hint)
+        return as_it_is
     name, given = error.field.removeprefix("$."), list(map(as_mapping, given))
     number = next((number for number, row in enumerate(given) if row.get(name) is None), None)
     if number is None or "." in name or "[" in name:  # in a structure or an array
-        return PbioError(error.code, error.reason, format=error.format, field=error.field, hint=hint)
-    reason = f"row {number}: {name!r} is None" if name in given[number] else f"row {number} has no {name!r}"
-    return PbioError(error.code, reason, format=error.format, hint=hint)
+        return as_it_is
+    is_missing = name not in given[number]
+    problem = f"has no {name!r}" if is_missing else f"{name!r} is None"
+    return at_row(PbioError(error.code, problem, format=error.format, hint=hint), number, is_subject=is_missing)
 
 
 def _distinct(given: pa.RecordBatch) -> pa.RecordBatch:

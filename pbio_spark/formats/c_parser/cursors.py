@@ -141,7 +141,9 @@ class Structs:
         """Of a class that is no plain struct, and of what gcc and clang lay out differently."""
         refuse = self._compilation.refuse
         if self._compilation.setting.is_cpp and (flaw := _flaw_of_class(struct, bases)):
-            hint = Remedies("name a struct of plain data", Remedy("leave this one out with {cSkipFields}"), by=", or ")
+            hint: str = Remedies(
+                "name a struct of plain data", Remedy("leave this one out with {cSkipFields}"), by=", or "
+            )
             yield refuse(f"{struct.spelling} is no plain struct: it has {flaw}", struct, hint)
         start, end = struct.extent.start, struct.extent.end
         if start.line < end.line and _PACK.search(

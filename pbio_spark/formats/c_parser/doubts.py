@@ -184,7 +184,7 @@ def _macros_alone(compilation: Compilation) -> Iterator[HeaderDoubt]:
         is_first = not text[text.rfind(b"\n", 0, at) + 1 : at].strip()
         is_alone = re.match(rb";|(typedef|struct|union)\b", rest)
         if re.match(rb"\(\s*(typedef\s+)?(struct|union)[\w\s]*\{", rest):
-            hint = Remedy("define it with {cDefines}, such as {}(x)=x {}", name, _PACKED)
+            hint: str = Remedy("define it with {cDefines}, such as {}(x)=x {}", name, _PACKED)
             raise compilation.refuse(f"the macro {name} is not defined", message, hint)
         if name and is_first and not _HARMLESS.search(name) and (is_alone or _OPENS.search(name) or PACKS.search(name)):
             macro = name + "(...)" * rest.startswith(b"(")

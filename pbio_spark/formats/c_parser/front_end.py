@@ -156,7 +156,7 @@ def _default(
 ) -> Declared | PbioError:
     """The only one of some structs that no other contains."""
     for cause in (lost[spelling] for spelling in candidates if spelling in lost):
-        hint = Remedies(cause.hint, Remedy("with {cStruct}, other structs may use unknown names"))
+        hint: str = Remedies(cause.hint, Remedy("with {cStruct}, other structs may use unknown names"))
         return PbioError(cause.code, cause.reason, file=cause.file, hint=hint)
     records: dict[CRecord, str] = {}
     for spelling in candidates:  # a typedef is preferred to a tag

@@ -100,8 +100,8 @@ def _warn_of_erased_tail(source: BinaryIO, name: str, layout: RawLayout, records
         source.seek(layout.offset(records - last))
         if set(source.read(min(last * layout.size, REACH))) == {0xFF}:
             remedy = Remedy(
-                'to leave them out, give {mode=DROPMALFORMED} and a {cSync} that they fail, such as "time != '
-                '0xFFFFFFFF"'
+                "to leave them out, give {mode=DROPMALFORMED} and a {cSync} that they fail, such as "
+                '"time != 0xFFFFFFFF"'
             )
             log.warning("%s ends with records of only 0xFF, as erased flash has them; %s", name, spell_hint(remedy))
 

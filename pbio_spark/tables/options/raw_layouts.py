@@ -234,7 +234,7 @@ def _framing(
 def _check(options: Mapping[str, Any]) -> None:
     has_tags = isinstance(options.get("c_struct"), Mapping)
     if has_tags != ("c_tag" in options):
-        hint = Remedies(
+        hint: str = Remedies(
             Remedy('give both, as in {cTag}="kind" and {cStruct}={{"1": "position", "2": "status"}}'),
             "from_pbio takes one struct",
         )

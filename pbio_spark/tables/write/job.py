@@ -116,8 +116,8 @@ def refuse_spaces(fs: AbstractFileSystem, root: str, files: Iterable[StagedFile]
                 Remedies(
                     "choose another folder",
                     Remedy(
-                        "publish: save to the space, and name a channel of it with the option {channel}, or for each row "
-                        "with {channelColumn}"
+                        "publish: save to the space, and name a channel of it with the option {channel}, or for each "
+                        "row with {channelColumn}"
                     ),
                     by=", or ",
                 ),

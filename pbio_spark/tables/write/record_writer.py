@@ -17,6 +17,7 @@ import pyarrow as pa
 from morph import units
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.row_errors import at_row
 from pbio_spark.engine.columns import Encoded, RowWriter, check_rows, with_row
 from pbio_spark.engine.values.frames import as_batches
 from pbio_spark.engine.values.losses import warn_of_zones
@@ -303,10 +304,7 @@ class RecordWriter:
                 try:
                     self._add(self._writer.items([row]))
                 except PbioError as refused:
-                    error = with_row(refused, [row])
-                    own = error.reason.removeprefix("row 0")
-                    error.reason = f"row {number}{own}" if own != error.reason else f"row {number}: {own}"
-                    raise error from None
+                    raise at_row(with_row(refused, [row]), number) from None
             raise
         self._add(encoded)
 

@@ -11,7 +11,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.data.bytes import read_each, room
 from pbio_spark.connectors.bp5.data.operators import undo
 from pbio_spark.connectors.bp5.data.places import Places, place_blocks
-from pbio_spark.connectors.bp5.errors import bad, placed
+from pbio_spark.connectors.bp5.errors import at_step, bad
 from pbio_spark.connectors.bp5.folder import Bytes, DatasetFolder
 from pbio_spark.connectors.bp5.meta.blocks import Blocks
 from pbio_spark.connectors.bp5.meta.index import Int64s, Step
@@ -165,8 +165,7 @@ def _placing(
 def _fail(blocks: Blocks, steps: Sequence[Step]) -> Callable[[int, PbioError], PbioError]:
     def fail(block: int, error: PbioError) -> PbioError:
         step = steps[int(blocks.step[block])].number
-        error.reason = placed(error.reason, step, int(blocks.writer[block]))
-        return error.at(field=blocks.variable.name)
+        return at_step(error, step, int(blocks.writer[block])).at(field=blocks.variable.name)
 
     return fail
 

@@ -46,7 +46,7 @@ def explain(
         offset: of the record's item in the file.
     """
     if form is None:
-        hint = Remedy("if the format was described elsewhere, name its store with the option {formatStore}")
+        hint: str = Remedy("if the format was described elsewhere, name its store with the option {formatStore}")
         return unknown_format(record, hint, file=file, offset=offset)
     try:
         decode(form, record, text=_CODECS[encoding], file=file, offset=offset + 8)

@@ -16,6 +16,7 @@ from ecode.native.table import TableEntry
 from ecode.remedies import Remedies, Remedy
 from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.row_errors import at_row
 from pbio_spark.engine.columns.encode.generate import encode_plan_to_text
 from pbio_spark.engine.columns.encode.null_value import NullValue
 from pbio_spark.engine.columns.encode.parts import ColumnData, batch_to_parts, room_of
@@ -26,7 +27,7 @@ from pbio_spark.engine.values.python_rows import time_to_text
 from pbio_spark.formats.format import Format
 from pbio_spark.wire.images import align
 
-KEEP_NULLS = Remedies(
+KEEP_NULLS: str = Remedies(
     Remedy("the option {nulls}=mask keeps all nulls, {nulls}=pointer so that readers in C see them too"),
     Remedy("{nullValue} says what they become instead, for all numbers or by column"),
 )
@@ -204,12 +205,13 @@ class Encoder:
 
     def _refuse(self, row: int, number: int, index: int, reason: Reason, parts: list[ColumnData]) -> NoReturn:
         if reason is Reason.RECORD:
-            raise PbioError(
+            error = PbioError(
                 "PBIO_BAD_VALUE",
-                f"row {row}: the record is too long for its format",
+                "the record is too long for its format",
                 format=self.plan.format.name,
                 hint="write for a machine with 8-byte pointers",
             )
+            raise at_row(error, row)
         column, array = self.plan.columns[number], parts[number].array
         value = array[index]
         code, why, hint = "PBIO_BAD_VALUE", "", None
@@ -238,7 +240,7 @@ class Encoder:
             case Reason.COUNT:
                 why = f"{_length(value)} elements are more than the count of the field can say"
                 hint = "give the field that counts them a wider type"
-        raise PbioError(code, f"row {row}: {why}", format=self.plan.format.name, field=column.path, hint=hint)
+        raise at_row(PbioError(code, why, format=self.plan.format.name, field=column.path, hint=hint), row)
 
 
 def format_to_encoder(

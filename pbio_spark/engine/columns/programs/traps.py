@@ -13,13 +13,11 @@ from pbio_spark.formats import Format
 def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format) -> PbioError | None:
     """Return the error for a trap in the named program, or None for a damaged record, which `explain` describes."""
     format_name = f"{format_.name} ({format_.id.hex()})"
-    reason = trap.reason
-    if trap.kind is TrapKind.DIVISION_BY_ZERO:
-        # A generated transform refuses a value by dividing by zero, and its source has the reason.
-        reason = find_refusal(source, trap.line, trap.column)
-    if reason:
-        hint = Remedy("name a type that has the value with {readerFormat}, or a wider column")
-        if reason.endswith(NOT_NULLABLE):
+    # A generated transform refuses a value by dividing by zero, and a remark in its source has the reason.
+    remark = find_refusal(source, trap.line, trap.column) if trap.kind is TrapKind.DIVISION_BY_ZERO else ""
+    if reason := remark or trap.reason:
+        hint: str = Remedy("name a type that has the value with {readerFormat}, or a wider column")
+        if remark.endswith(NOT_NULLABLE):
             hint = 'let the field be null in the type that the transform leads to, as in "*float64", or its '
             hint += 'elements, as in "(*float64)[3]"; or let its expression give a value, '
             hint += 'as in "present(x) ? x : 0"'
@@ -31,7 +29,7 @@ def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format) -> 
         )
     if trap.kind is TrapKind.BAD_RECORD:
         return None
-    count_hint = "set the count of an array before its elements, or " if "has length 0" in trap.message else ""
+    count_hint = "set the count of an array before its elements, or " if trap.length == 0 else ""
     return PbioError(
         "PBIO_TRAP",
         f"the {name} ended: {trap.message}\n{trap.excerpt}",

@@ -128,14 +128,14 @@ def _to_doubt(query: ReadQuery, column: str, resize: _Resize) -> Doubt:
         f"{resize.length} to {resize.capacity} elements{' with zeros' if is_padded else ', and no entry names it'}"
     )
     if not is_padded:
-        hint = Remedies(
+        hint: str = Remedies(
             Remedy("to cut it, give {transforms}={}", _spell_fill(query, resize, source)),
             f"read it as {labels[0]}",
             by="; or ",
         )
         return Doubt(_CODE, reason, hint, column, labels)
     if query.plan.wording.has_options:
-        remedy = Remedy("give {transforms}={}", _spell_fill(query, resize, None))
+        remedy: str = Remedy("give {transforms}={}", _spell_fill(query, resize, None))
     else:
         remedy = f"let its sender give pbio.evolve {_to_argument(resize)}={ {target: None}!r}"
     hint = Remedy("to leave the array null in these records, {}", remedy)

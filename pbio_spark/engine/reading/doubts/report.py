@@ -140,7 +140,7 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
                 reason = f"no file describes the older format {problem.at}, so fields match by name ({problem.code})"
                 has_options = query.plan.wording.has_options
                 hint = (
-                    Remedy("give a file or a {formatStore} that has it")
+                    Remedy("give a file or a {formatStore} that has it", shell="give a file that has it")
                     if has_options
                     else "put it into the format store"
                 )

@@ -9,6 +9,7 @@ from functools import lru_cache
 from itertools import starmap
 from typing import NamedTuple
 
+from ecode.errors import EcodeError
 from ecode.remedies import Remedies, Remedy
 from ecode.types import Record
 from morph import MorphError, Transform, compile_transform
@@ -203,8 +204,8 @@ def _complete(text: TransformText, new: Format, old: Format) -> tuple[Transform,
         )
         statics = text.ecode is not None and compile_transform(ecode, new.record, old.record, is_own=True).statics
     except MorphError as error:
-        reason = error.reason.removeprefix("the transform ")
-        reason = f"is wrong: {reason}" if reason == error.reason else reason
+        cause = error.__cause__
+        reason = f"does not compile: {cause.summary}" if isinstance(cause, EcodeError) else f"is wrong: {error.reason}"
         raise PbioError("PBIO_BAD_PROGRAM", f"the transform {what} {reason}", hint=error.hint) from error
     if statics:
         raise PbioError(

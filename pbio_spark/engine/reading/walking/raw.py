@@ -41,7 +41,7 @@ _MAX_END_MARK = 64
 _CONFIRMED = "+0"
 """What `recordCount` ends with if the user vouches for it."""
 
-SIZE_HINT = Remedy("check the packing of the struct (#pragma pack, packed), {machine} and {skipBytes}")
+SIZE_HINT: str = Remedy("check the packing of the struct (#pragma pack, packed), {machine} and {skipBytes}")
 SHAPE_HINT = Remedy("a file with a trailer needs {recordCount}, and one with several kinds of record {cFrame}")
 JUNK_HINT = Remedies(
     Remedy("check {cSync}, {cLength}, {cTag}, {cChecksum} and the frame's packing"),
@@ -219,7 +219,7 @@ class RawLayout:
         hint = Remedies(
             Remedies(
                 Remedy("add the tag {} to {cStruct} and its struct to {formatName}", self.unknown_tag),
-                "if the sender has the other byte order, give machine",
+                Remedy("if the sender has the other byte order, give {machine}"),
                 by="; or, ",
             ),
             Remedy("{mode=DROPMALFORMED} leaves such files out"),
@@ -341,7 +341,7 @@ def _explain_length(struct: CStruct, length: int) -> PbioError:
     reason = f"the record has {length} bytes by cLength"
     if struct.short_records is not None:
         reason += f", too few for its frame and a trailer of {struct.short_records.trailer}"
-        hint = Remedy("check {cLength}, {cChecksum} and {cTrailer}")
+        hint: str = Remedy("check {cLength}, {cChecksum} and {cTrailer}")
     else:
         reason += f", but its struct has {struct.size}"
         if struct.flexible is not None and struct.flexible.trailer:

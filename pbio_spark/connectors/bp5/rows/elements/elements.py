@@ -12,7 +12,7 @@ import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.data.arrays import Elements
-from pbio_spark.connectors.bp5.errors import bad, placed
+from pbio_spark.connectors.bp5.errors import at_step, bad
 from pbio_spark.connectors.bp5.folder import DatasetFolder
 from pbio_spark.connectors.bp5.meta.blocks import Blocks
 from pbio_spark.connectors.bp5.meta.index import Int64s, Step
@@ -219,7 +219,7 @@ class _Rows:
         try:
             readers = {n: ArrayReader(dataset, self.folder, self.steps, one, marks=marks) for n, one in arrays.items()}
         except PbioError as error:
-            error.reason = placed(error.reason, self.steps[row].number, None)
+            at_step(error, self.steps[row].number)
             raise
         return Unit(row, shape, arrays, readers)
 
@@ -255,8 +255,7 @@ class _Rows:
         try:
             columns = self._columns(unit, box)
         except PbioError as error:
-            if not error.reason.startswith("step "):
-                error.reason = placed(error.reason, self.steps[unit.row].number, None)
+            at_step(error, self.steps[unit.row].number)
             if self.wanted.fails(error):
                 raise error.at(file=self.folder.path) from None
             if self.wanted.mode == "PERMISSIVE":

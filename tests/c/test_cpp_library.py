@@ -111,3 +111,42 @@ def test_an_assertion_beside_a_trait_still_rejects_the_wrong_machine():
 def test_naming_this_machine_keeps_the_system_s_headers():
     header = "#include <sys/uio.h>\nstruct s { char name[UIO_MAXIOV / 128]; };"
     assert pb.Format.from_c(header, machine="x86-64") == pb.Format.from_c(header)
+
+
+DETECTING = """#include <cstdint>
+#include <type_traits>
+#include <utility>
+struct Timed { int time; };
+template <class T, class = void> struct fits : std::false_type {};
+template <class T> struct fits<T, TEST> : std::true_type {};
+template <class T> using Count = std::conditional_t<fits<T>::value, std::int64_t, std::int8_t>;
+struct Pair { Count<Timed> timed; Count<int> plain; };
+"""
+
+
+@pytest.mark.parametrize(
+    "test",
+    [
+        "std::void_t<decltype(std::declval<T &>().time)>",
+        "std::enable_if_t<std::is_member_pointer_v<decltype(&std::remove_reference_t<T>::time)>>",
+        "std::enable_if_t<std::conjunction_v<std::is_default_constructible<T>, std::negation<std::is_scalar<T>>>>",
+    ],
+)
+def test_a_trait_chooses_members_for_another_machine(test):
+    form = pb.Format.from_c(DETECTING.replace("TEST", test), "Pair", machine="cortex-m")
+    assert [field.type.size for field in form.record.fields] == [8, 1]
+
+
+@pytest.mark.parametrize(
+    "test",
+    [
+        "std::enable_if_t<std::is_invocable_v<int T::*, T>>",
+        "typename std::type_identity<void>::type",
+        "std::void_t<decltype(std::addressof(std::declval<T &>().time))>",
+    ],
+)
+def test_a_trait_that_the_library_lacks_fails_only_the_structs_that_use_it(test):
+    timed = pb.Format.from_c(DETECTING.replace("TEST", test), "Timed", machine="cortex-m")
+    assert [field.type.size for field in timed.record.fields] == [4]
+    with pytest.raises(pb.PbioError, match=r"(?s)PBIO_BAD_HEADER.*library is small"):
+        pb.Format.from_c(DETECTING.replace("TEST", test), "Pair", machine="cortex-m")

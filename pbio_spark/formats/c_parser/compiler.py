@@ -57,6 +57,9 @@ _TYPEDEF = re.compile(rb"^[ \t]*typedef\s+\w+\s*\(\s*\*[^;{}#]*", re.MULTILINE)
 """Of a pointer to a function, which has no extent if its result is of an unknown type."""
 _INITIAL_VALUE = re.compile(rb"\s*=[^;]*")
 """Which the extent of a variable lacks if it is invalid."""
+_SPECIALISATION = re.compile(rb"\btemplate\s*<[^;{}]*?\b(?:struct|class|constexpr\s+\w+)\s+(\w+)\s*<[^;{}]*\Z")
+"""The beginning of one, up to a place in its arguments. Group 1 is the name of the template."""
+_TESTS_A_TYPE = re.compile(rb"void_t|decltype|typename \w+::")
 _ASSERTION = re.compile(rb"\b(static_assert|\w*STATIC_ASSERT\w*)\s*\(")
 _PARENTHESIS = re.compile(rb'"(?:\\.|[^"\\\n])*"|[()]')
 """Or a string, whose parentheses do not count."""
@@ -201,6 +204,12 @@ class Compilation:
                 is_harmless = self.setting.is_cpp and bool(_UNKNOWN_NAME.search(error.spelling))
                 if alias := re.search(rb"\busing\s+(\w+)\s*=[^;]*$", text[max(at - 400, 0) : at]):
                     self._dropped.setdefault(alias[1].decode(), self._cause_of(error))
+            head = _SPECIALISATION.search(text, max(at - 2000, 0), at) if self.setting.is_cpp else None
+            if head is not None and all(start >= head.start() for start, *_ in around):
+                would_end_all = not around and not is_harmless
+                if would_end_all or _TESTS_A_TYPE.search(head[0]):
+                    self._take_out_template(name, head, errors)
+                    is_harmless = False
             if is_harmless:
                 continue
             serious.append(error)
@@ -211,6 +220,18 @@ class Compilation:
         if serious and self._changed == before:
             raise self._cause_of(serious[0])
         return bool(serious)
+
+    def _take_out_template(self, file: str, head: re.Match[bytes], errors: Sequence[Diagnostic]) -> None:
+        """Blank a specialisation that does not compile. Its template goes too, since it would choose wrong types."""
+        name, start = head[1].decode(), head.start()
+        first = next(one for one in errors if str(one.location.file) == file and one.location.offset >= start)
+        self.causes.setdefault(name, self._cause_of(first))
+        spans = [(file, start, _end_of_declaration(head.string, start))]
+        for _, one in declarations_in(self.unit.cursor):
+            if one.spelling == name:
+                spans.append((one.extent.start.file.name, one.extent.start.offset, one.extent.end.offset))
+        for own, *span in spans:
+            self._changed[own] = _blanked(self._changed.get(own) or self.text_of(own), *span)
 
     def _extents(self) -> Callable[[str], list[tuple[int, int, Cursor | None]]]:
         """What gives the declarations in a file, each after its first and its last offset."""
@@ -238,11 +259,13 @@ class Compilation:
 
     def _cause_of(self, error: Diagnostic) -> PbioError:
         for name in re.findall(r"(\w+)'", error.spelling) if self._is_dispensable(error) else ():
-            if name in self.causes:
-                return self.causes[name]
+            if cause := self.causes.get(name) or self._dropped.get(name):
+                return cause
         hint = "the header must compile: give macros with cDefines, and begin it with the #include lines that it needs"
         if error.spelling.endswith("file not found"):
             hint = "add its folder to cIncludePath; an empty file there stands in for a header that is not needed"
+        elif error.spelling.endswith("in namespace 'std'"):
+            hint = "include its header; for another machine the C++ library is small, so copy the struct without it"
         elif "static assertion" in error.spelling:
             hint = "if it asserts a size, name the machine that the header is for"
         elif error.spelling.startswith("expected") and error.location.file is not None:
@@ -340,6 +363,16 @@ def _names_in(declaration: Cursor) -> Iterator[str]:
 
 def _end_of(text: bytes, end: int) -> int:
     return value.end() if (value := _INITIAL_VALUE.match(text, end)) else end
+
+
+def _end_of_declaration(text: bytes, start: int) -> int:
+    """The offset of the next semicolon outside braces."""
+    depth = 0
+    for token in _CODE.finditer(text, start):
+        depth += (token[0] == b"{") - (token[0] == b"}")
+        if token[0] == b";" and depth == 0:
+            return token.start()
+    return start
 
 
 def _blanked(text: bytes, start: int, end: int) -> bytes:

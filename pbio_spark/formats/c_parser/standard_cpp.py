@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import re
 
-_UNARY_TRAITS = """abstract aggregate arithmetic array class const empty enum final floating_point fundamental integral
-pod pointer polymorphic scalar signed standard_layout trivial trivially_copyable trivially_destructible union unsigned
-void"""
-_BINARY_TRAITS = "base_of convertible same"
-_TRANSFORMATIONS = "decay make_signed make_unsigned remove_const remove_cv remove_extent underlying_type"
+_UNARY_TRAITS = """abstract aggregate arithmetic array class const destructible empty enum final floating_point function
+fundamental integral lvalue_reference member_function_pointer member_object_pointer member_pointer object pod pointer
+polymorphic reference rvalue_reference scalar signed standard_layout trivial trivially_copyable trivially_destructible
+union unsigned void volatile"""
+_BINARY_TRAITS = "assignable base_of convertible same"
+_TRANSFORMATIONS = """add_lvalue_reference add_pointer add_rvalue_reference decay make_signed make_unsigned
+remove_all_extents remove_const remove_cv remove_cvref remove_extent remove_pointer remove_volatile underlying_type"""
 
 
 def _trait(name: str, parameters: str, expression: str) -> str:
@@ -32,7 +34,9 @@ def _transformation(name: str) -> str:
 
 _TYPE_TRAITS = """
 template <class T, T v> struct integral_constant {
+    using type = integral_constant; using value_type = T;
     static constexpr T value = v;
+    constexpr operator T() const { return v; }
 };
 template <bool v> using bool_constant = integral_constant<bool, v>;
 using true_type = bool_constant<true>;
@@ -43,10 +47,19 @@ template <bool v, class T = void> using enable_if_t = typename enable_if<v, T>::
 template <bool, class T, class F> struct conditional { using type = F; };
 template <class T, class F> struct conditional<true, T, F> { using type = T; };
 template <bool v, class T, class F> using conditional_t = typename conditional<v, T, F>::type;
+template <class...> using void_t = void;
+template <class T> T &&declval() noexcept;
+template <class T> struct remove_reference { using type = __remove_reference_t(T); };
+template <class T> using remove_reference_t = __remove_reference_t(T);
 """ + "".join(
     (
         *(_trait(f"is_{name}", "class T", f"__is_{name}(T)") for name in _UNARY_TRAITS.split()),
         *(_trait(f"is_{name}", "class T, class U", f"__is_{name}(T, U)") for name in _BINARY_TRAITS.split()),
+        _trait("is_constructible", "class T, class... Arguments", "__is_constructible(T, Arguments...)"),
+        _trait("is_default_constructible", "class T", "__is_constructible(T)"),
+        _trait("conjunction", "class... T", "(bool(T::value) && ...)"),
+        _trait("disjunction", "class... T", "(bool(T::value) || ...)"),
+        _trait("negation", "class T", "!T::value"),
         *map(_transformation, _TRANSFORMATIONS.split()),
     )
 )

@@ -15,7 +15,7 @@ import pytest
 from jupyter_client.manager import AsyncKernelManager
 from nbclient import NotebookClient
 from nbformat import NotebookNode, read, write
-from nbformat.v4 import new_code_cell
+from nbformat.v4 import new_code_cell, new_notebook
 from PIL import Image
 
 from tests.test_layers import ROOT
@@ -114,6 +114,16 @@ def test_notebooks_name_their_requirements_and_keep_checks_out_of_sight() -> Non
         first, *others = (cell.source for cell in read(path, as_version=4).cells)
         assert "(../README.md#install)" in first
         assert [source for source in others if re.search(r"\bassert\b|PYSPARK_PYTHON|SparkSession", source)] == []
+
+
+def test_a_plot_is_shown_once_however_the_cell_ends(tmp_path):
+    setup = "import pbio_spark as pbio, pyarrow; pbio.write(pyarrow.table({'n': [1, 2]}), 'counts')"
+    plot = "pbio.explore.values_plot('counts', 'n')"
+    cells = (setup, plot, f"{plot};", f"figure = {plot}", "figure", "pbio.explore.lineage_plot('counts')")
+    notebook = new_notebook(cells=list(map(new_code_cell, cells)))
+    NotebookClient(notebook, kernel_manager_class=KernelManager, resources={"metadata": {"path": tmp_path}}).execute()
+    pictures = [sum("image/png" in output.get("data", ()) for output in cell.outputs) for cell in notebook.cells]
+    assert pictures == [0, 1, 1, 1, 1, 1]
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -53,7 +54,16 @@ def values_plot(path: Place, field: str, x: str | None = None, **options: Any) -
     for column in sample.read[1:]:
         if not any(len(dots.values) for dots in column.dots.values()):
             raise _nothing_to_draw(column)
-    return _draw_sample(sample, str(field))
+    figure = _draw_sample(sample, str(field))
+    vars(figure)["_repr_mimebundle_"] = partial(_close_when_shown, figure)
+    return figure
+
+
+def _close_when_shown(figure: Figure, **_formats: object) -> None:
+    """A notebook calls this as it shows a figure. Its backend would show an open one again at the end of the cell."""
+    pyplot = require("matplotlib.pyplot", "viz")
+    if pyplot.get_backend().endswith("inline"):
+        pyplot.close(figure)
 
 
 def _nothing_to_draw(column: ReadColumn) -> PbioError:

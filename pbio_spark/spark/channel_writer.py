@@ -228,7 +228,8 @@ class ChannelStreamWriter(_Writer, DataSourceStreamArrowWriter):
                 "PBIO_BAD_OPTION",
                 'a channel cannot take outputMode("complete"), which replaces all rows: its log only grows',
                 file=root,
-                hint='use outputMode("append"), with withWatermark for an aggregation, or publish in foreachBatch',
+                hint='use outputMode("append"), with withWatermark for an aggregation; or "update", which needs the '
+                "JVM adapter; or publish in foreachBatch",
             )
         super().__init__(root, options, schema, overwrite, stream)
 

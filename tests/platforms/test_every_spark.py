@@ -150,3 +150,32 @@ def test_a_limit_shows_the_lag_or_is_refused(on, tmp_path):
     assert first["endOffset"] != first["latestOffset"] == last["endOffset"] == last["latestOffset"]
     assert [batch["metrics"]["recordsBehindLatest"] for batch in (first, last)] == ["1", "0"]
     assert last["description"] == f"pbio[{space.root}, channel=c]"
+
+
+def test_updated_rows_are_published_once_across_a_restart(on, tmp_path):
+    space = pb.ChannelSpace.create(str(tmp_path / "space"))
+    space.create_channel("counts", {"r": {"n": "*int64", "count": "int64"}})
+    (folder := tmp_path / "in").mkdir()
+    counts = on.readStream.format("pbio").schema("n LONG").load(str(folder)).groupBy("n").count()
+    writer = counts.writeStream.format("pbio").outputMode("update").option("channel", "counts")
+    for number, rows in enumerate(([(1,), (2,)], [(2,), (2,)])):
+        save(folder / f"{number}.ffs", {"n": "long"}, rows)
+        query = writer.start(space.root, checkpointLocation=str(tmp_path / "state"))
+        while not any(batch.batchId == number for batch in query.recentProgress):
+            query.processAllAvailable()
+        query.stop()
+        for path in (tmp_path / "state" / "commits").iterdir():
+            path.unlink()
+    published = pb.read(space.root, channel="counts")
+    assert sorted((row["n"], row["count"]) for row in published) == [(1, 1), (2, 1), (2, 3)]
+
+
+def test_updates_to_files_are_refused(on, tmp_path):
+    writer = on.readStream.format("rate").load().writeStream.format("pbio").outputMode("update")
+    with pytest.raises(AnalysisException, match="can only append"):
+        writer.start(str(tmp_path / "out"), checkpointLocation=str(tmp_path / "state"))
+    try:
+        with pytest.raises((AnalysisException, StreamingQueryException), match="can only append"):
+            writer.toTable("updated").awaitTermination(60)
+    finally:
+        on.sql("DROP TABLE IF EXISTS updated")

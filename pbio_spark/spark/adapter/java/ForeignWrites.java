@@ -59,6 +59,7 @@ final class ForeignWrites {
         public Object apply(Object root) {
             LogicalPlan plan = (LogicalPlan) root;
             if (!isStream(plan)) return BoxedUnit.UNIT;
+            Statements.checkOutputMode(plan, sinkOf(plan));
             Set idle = findIdleColumns(plan);
             if (unchecked == null || !idle.containsAll(unchecked)) {
                 check(plan);

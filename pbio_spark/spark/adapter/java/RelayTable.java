@@ -125,8 +125,12 @@ class RelayTable implements SupportsRead, SupportsWrite, SupportsMetadataColumns
 
     public WriteBuilder newWriteBuilder(LogicalWriteInfo info) {
         refresh();
-        return new RelayWrite(this, info);
+        if (writesFiles(info.options())) return new RelayWrite(this, info);
+        return new RelayWrite.ToChannel(this, info);
     }
+
+    /** Whether a write with some options goes to a folder, and not to a channel. */
+    boolean writesFiles(Map ofQuery) { return FolderSink.takes(options) && FolderSink.takes(ofQuery); }
 
     Map markedOptions() { return mark(options); }
 

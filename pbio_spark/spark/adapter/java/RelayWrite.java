@@ -6,15 +6,21 @@ import java.util.Map;
 import org.apache.spark.sql.connector.expressions.Transform;
 import org.apache.spark.sql.connector.expressions.filter.Predicate;
 import org.apache.spark.sql.connector.write.*;
+import org.apache.spark.sql.internal.connector.SupportsStreamingUpdateAsAppend;
 import org.apache.spark.sql.types.StructType;
 import org.apache.spark.sql.util.CaseInsensitiveStringMap;
 
 /** A write to a table. Its partitions and what it overwrites become options of Spark's own write of a Python source. */
-final class RelayWrite implements SupportsOverwriteV2, SupportsDynamicOverwrite, LogicalWriteInfo {
+class RelayWrite implements SupportsOverwriteV2, SupportsDynamicOverwrite, LogicalWriteInfo {
     private final RelayTable table;
     private final LogicalWriteInfo info;
     private final Map ofTable, ofQuery;
     private boolean isOverwrite;
+
+    /** In the output mode `update`, each changed row is one more event, as for Kafka. */
+    static final class ToChannel extends RelayWrite implements SupportsStreamingUpdateAsAppend {
+        ToChannel(RelayTable table, LogicalWriteInfo info) { super(table, info); }
+    }
 
     RelayWrite(RelayTable table, LogicalWriteInfo info) {
         this.table = table;

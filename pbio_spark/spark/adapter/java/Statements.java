@@ -3,10 +3,12 @@ package pbio_spark;
 import com.fasterxml.jackson.databind.node.ArrayNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.util.List;
+import java.util.Map;
 import org.apache.spark.sql.catalyst.analysis.ResolvedTable;
 import org.apache.spark.sql.catalyst.plans.logical.*;
 import org.apache.spark.sql.connector.catalog.TableChange;
 import org.apache.spark.sql.connector.expressions.Transform;
+import org.apache.spark.sql.streaming.OutputMode;
 import org.apache.spark.sql.util.CaseInsensitiveStringMap;
 
 /**
@@ -41,6 +43,14 @@ final class Statements {
             PythonSource.ask(table.name, table.pythonOptions(), question);
         }
         return statement instanceof AddColumns ? NewColumns.beforePartitions((AddColumns) statement) : statement;
+    }
+
+    /** Refuses a stream's updates to a table of files. Spark does so later, without a code or a hint. */
+    static void checkOutputMode(LogicalPlan stream, Object sink) {
+        if (!(sink instanceof RelayTable) || !Plans.argument(stream, "outputMode").equals(OutputMode.Update())) return;
+        RelayTable table = (RelayTable) sink;
+        Map options = Plans.toMap(Plans.argument(stream, "writeOptions"));
+        if (table.writesFiles(options)) refuse(table.name, "OutputMode");
     }
 
     /** Throws Python's error for something that the adapter cannot relay. */

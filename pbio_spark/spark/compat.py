@@ -29,7 +29,7 @@ if VERSION < (4, 0):
     )
 
 from pyspark.sql import datasource, functions  # noqa: E402
-from pyspark.sql.types import DataType, StructType, _parse_datatype_json_value  # noqa: E402
+from pyspark.sql.types import DataType, StructField, StructType  # noqa: E402
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -160,7 +160,8 @@ def arrow_function(function: Callable[..., pa.Array], result: DataType, columns:
 
 
 def _changed(type_: DataType, change: Callable[[dict[str, Any]], dict[str, Any]]) -> DataType:
-    return _parse_datatype_json_value(json.loads(type_.json(), object_hook=change))
+    changed = json.loads(type_.json(), object_hook=change)
+    return StructField.fromJson({"name": "", "type": changed, "nullable": True}).dataType
 
 
 def _with_nullable_void(type_: dict[str, Any]) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 import pyspark
+from py4j.protocol import Py4JError
 from pyspark import SparkContext
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
@@ -34,6 +35,9 @@ REDACTED, _STORAGE = "spark.sql.redaction.options.regex", r"(?i)^(option\.)?stor
 """The options whose values Spark hides from its plans."""
 
 _WORKER_SITE = str(Path(__file__).absolute().with_name("worker_site"))
+
+_MISSING_NAME = (AttributeError, ImportError, Py4JError, TypeError)
+"""What a private name of Spark raises once it is gone. A missing Java class is a `TypeError`."""
 
 log = logging.getLogger("pbio_spark.source")
 _registered = WeakKeyDictionary[SparkSession, bool]()
@@ -59,7 +63,7 @@ def spark_session(builder: SparkSession.Builder | None = None) -> SparkSession:
         reason = f"expected a builder of sessions, not {type(builder).__name__}"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="spark_session(SparkSession.builder.appName('name'))")
     if VARIABLE not in os.environ:
-        if SparkContext._gateway is not None:
+        if getattr(SparkContext, "_gateway", None) is not None:
             _check(shutil.which("python3"))
         os.environ[VARIABLE] = sys.executable
     session = (builder or SparkSession.builder).getOrCreate()
@@ -91,16 +95,27 @@ def register(spark: SparkSession) -> bool:
     if (strict := resolve_strict(None)) and spark.conf.get(STRICT_SETTING, None) is None:
         # Spark's processes have the environment of the JVM, which may have started earlier or on another machine.
         spark.conf.set(STRICT_SETTING, str(strict).lower())
+    try:
+        if _set_up(spark):
+            return True
+    except _MISSING_NAME as error:
+        spark.conf.set(ADAPTER, "false")  # The JVM may have got the jar meanwhile.
+        reason = f"PySpark {pyspark.__version__} lacks a name that `register` needs: {error}"
+        hint = "upgrade pbio-spark, or use an earlier Spark; until then the session works as a plain one"
+        _warn_of_no_adapter(PbioError("PBIO_NO_ADAPTER", reason, hint=hint))
+    _register_settings(spark)
+    return False
+
+
+def _set_up(spark: SparkSession) -> bool:
+    """Prepare the sources, and add the adapter if it is wanted. Returns whether it is on."""
     is_wanted = spark.conf.get(ADAPTER, "true").lower() != "false"
     with ThreadPoolExecutor(1) as beside:  # Spark searches for sources in a new Python process, which takes seconds
         prepared = beside.submit(_prepare_sources, spark)
         if is_wanted and spark not in _registered:
             _registered[spark] = _add_jar(spark)
         prepared.result()
-    if is_wanted and _registered[spark]:
-        return True
-    _register_settings(spark)
-    return False
+    return is_wanted and _registered[spark]
 
 
 def _register_settings(spark: SparkSession) -> None:
@@ -183,9 +198,13 @@ def _add_jar(spark: SparkSession) -> bool:
             spark._jsparkSession.sessionState().resourceLoader().addJar(jar.as_uri())
         spark.readStream.format("rate").load().schema  # noqa: B018 - to find any source, Spark starts the adapter
     except (PbioError, PySparkException) as error:
-        log.warning("the JVM adapter is off, so Spark pushes nothing down: %s", error)
+        _warn_of_no_adapter(error)
         return False
     return True
+
+
+def _warn_of_no_adapter(error: Exception) -> None:
+    log.warning("the JVM adapter is off, so Spark pushes nothing down: %s", error)
 
 
 def _add_for_all_threads(jvm: Any, jar: Path) -> None:

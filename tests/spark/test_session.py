@@ -10,8 +10,10 @@ from pathlib import Path
 import pytest
 from pyspark import SparkContext
 
+import pbio_spark as pbio
 from pbio_spark import spark_session
 from pbio_spark.base.errors import PbioError
+from tests.adapter import plan_of
 from tests.connectors.kafka.broker import free_ports
 from tests.pages.manual import DOCS, blocks
 from tests.test_layers import ROOT
@@ -93,7 +95,7 @@ import sys
 from pyspark.sql import SparkSession
 import pbio_spark as pbio
 with pbio.open_writer(f"{sys.argv[1]}/a.ffs", {"reading": {"temp": "float64"}}) as writer:
-    writer.write({"temp": 1.0})
+    writer.write([{"temp": 1.0}] * 2000)  # A smaller file needs no kernel.
 builder = SparkSession.builder.master("local[1]").config("spark.executorEnv.ECODE_CACHE_DIR", f"{sys.argv[1]}/lasting")
 spark = pbio.spark_session(builder.config("spark.pbio.adapter.enabled", "false"))
 assert spark.read.format("pbio").load(f"{sys.argv[1]}/a.ffs").first().temp == 1.0
@@ -123,3 +125,19 @@ def test_a_spark_that_runs_another_python_is_reported(monkeypatch: pytest.Monkey
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(PbioError, match=r"PBIO_OTHER_PYTHON.*python3, not "):
         spark_session()
+
+
+@pytest.mark.parametrize("name", ["_wrap_function", "sessionState"])
+def test_without_a_private_name_of_spark_the_session_is_plain(on, tmp_path, monkeypatch, caplog, name):
+    with monkeypatch.context() as patch:
+        if name == "sessionState":
+            patch.setattr(on._jsparkSession, name, on._jsparkSession.renamed_sessionState)
+        else:
+            patch.delattr(sys.modules["pyspark.sql.udf"], name)
+        assert not pbio.register(on)
+    (warning,) = (message for message in caplog.messages if "PBIO_NO_ADAPTER" in message)
+    assert name in warning
+    with pbio.open_writer(tmp_path / "a.ffs", {"r": {"n": "int64"}}) as writer:
+        writer.write([{"n": 1}, {"n": 2}])
+    rows = on.read.format("pbio").load(str(tmp_path)).where("n > 1")
+    assert (rows.collect(), "(Python)" in plan_of(rows)) == ([(2,)], True)

@@ -14,8 +14,7 @@ from typing import Any
 import pyspark
 from py4j.java_gateway import JavaGateway
 from py4j.protocol import Py4JError, Py4JJavaError
-from pyspark import SparkContext
-from pyspark.find_spark_home import _find_spark_home
+from pyspark import SparkContext, find_spark_home
 
 from ecode.native.cache import folder, write_whole
 from pbio_spark.base.errors import PbioError
@@ -50,7 +49,7 @@ def adapter_jar() -> Path:
 
 def installed_jar() -> Path:
     """The place among Spark's own jars, from which every session loads the adapter."""
-    return Path(_find_spark_home(), "jars", "pbio-adapter.jar")
+    return Path(find_spark_home._find_spark_home(), "jars", "pbio-adapter.jar")
 
 
 def install_jar() -> Path:
@@ -139,7 +138,7 @@ def _jvm() -> Iterator[Any]:
     if SparkContext._jvm is not None:
         yield SparkContext._jvm
         return
-    jars = os.path.join(_find_spark_home(), "jars", "*")
+    jars = os.path.join(find_spark_home._find_spark_home(), "jars", "*")
     java = os.path.join(home, "bin", "java") if (home := os.environ.get("JAVA_HOME")) else "java"
     gateway = JavaGateway.launch_gateway(classpath=jars, java_path=java, die_on_exit=True, enable_auth=True)
     try:

@@ -10,6 +10,7 @@ from pbio_spark import read_arrow
 from pbio_spark.spark.compat import VERSION
 from tests.pages.guides import blocks_in_folder
 from tests.pages.manual import DOCS, EXAMPLES, PROSE, blocks, code, run_examples
+from tests.spark.test_session import run
 from tests.test_layers import ROOT
 
 HERE = "tests/pages/test_blocks.py"
@@ -61,7 +62,7 @@ def test_every_block_has_a_test(page: str) -> None:
 @pytest.mark.parametrize(
     ("page", "language", "sections"),
     [
-        ("spark.md", "python", (*BASICS, "Reading less")),
+        ("spark.md", "python", (*BASICS, "Reading less", "Testing a job", "Registering the source yourself")),
         ("reference/spark.md", "sql", ("Rules of tables", "The JVM adapter")),
         ("operating.md", "python", ("Spark Connect", "Storage")),
     ],
@@ -85,6 +86,13 @@ def test_reading_and_writing(on, tmp_path) -> None:
         run_examples(blocks_in_folder(tmp_path, "spark.md", *BASICS))
     finally:
         on.catalog.dropTempView("loads")
+
+
+@pytest.mark.spark
+def test_registering_the_class_and_then_testing_a_job(tmp_path) -> None:
+    (job := tmp_path / "test_job.py").write_text(code("spark.md", "python", "Testing a job"))
+    registering = code("spark.md", "python", "Registering the source yourself")
+    assert "1 passed" in run(f"{registering}\nimport pytest\nraise SystemExit(pytest.main())", job)
 
 
 def test_streams(on, tmp_path) -> None:

@@ -211,17 +211,16 @@ class Trap(EcodeError):  # noqa: N818  (the word of ecode-language 15)
         reason: str = "",
         detail: str = "",
         excerpt: str = "",
-        length: int | None = None,
     ) -> None:
         self.kind, self.line, self.column, self.program, self.reason = kind, line, column, program, reason
         self.detail, self.excerpt = detail, excerpt
-        self.length = length
+        self.length: int | None = None
         place = f"{kind.replace('_', ' ')} at line {line}, column {column}"
         super().__init__(f"ECODE_{kind.upper()}", f"{place}: {detail}" if detail else place)
 
     def __reduce__(self) -> tuple[object, ...]:
-        facts = self.kind, self.line, self.column, self.program, self.reason, self.detail, self.excerpt, self.length
-        return type(self), facts
+        facts = self.kind, self.line, self.column, self.program, self.reason, self.detail, self.excerpt
+        return type(self), facts, {"length": self.length}
 
 
 def trap_at(
@@ -235,7 +234,9 @@ def trap_at(
 ) -> Trap:
     """The trap at an offset of a program's text."""
     where = diagnostic(source, at, Category.TYPE, "")
-    return Trap(kind, where.line, where.column, program, reason, detail, str(where).partition("\n")[2], length)
+    trap = Trap(kind, where.line, where.column, program, reason, detail, str(where).partition("\n")[2])
+    trap.length = length
+    return trap
 
 
 def index_detail(array: str, index: int, length: int) -> str:

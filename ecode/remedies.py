@@ -6,7 +6,7 @@ command, can spell the options in its own way, and leave out the remedies that i
 >>> hint = Remedies(Remedy("give {formatId}"), Remedy("give {formatName}={}", "formatId"), by="; or ")
 >>> hint
 'give formatId; or give formatName=formatId'
->>> spell(hint, [Entry({"formatName": "--name"}.get, elsewhere="in Spark")])
+>>> spell(hint, [EntryOptions({"formatName": "--name"}.get, elsewhere="in Spark")])
 'give --name=formatId'
 
 An f-string or `+` gives plain text, so build a longer hint with these classes too.
@@ -21,7 +21,7 @@ from typing import NamedTuple, Self
 _IN_SPARK = {"schema": ".schema(...)"}
 
 
-class Entry(NamedTuple):
+class EntryOptions(NamedTuple):
     """A way into the library that spells options otherwise than Spark, or lacks some.
 
     Attributes:
@@ -85,7 +85,7 @@ class Remedies(str):
         return self.parts, {"by": self.by}
 
 
-def spell(hint: str, entries: Sequence[Entry]) -> str:
+def spell(hint: str, entries: Sequence[EntryOptions]) -> str:
     """The text of those remedies that all entries can follow; empty if there is none.
 
     Args:
@@ -101,7 +101,7 @@ def spell(hint: str, entries: Sequence[Entry]) -> str:
     return hint
 
 
-def _fill(template: str, values: Sequence[str], entries: Sequence[Entry]) -> str:
+def _fill(template: str, values: Sequence[str], entries: Sequence[EntryOptions]) -> str:
     """The text of a remedy; empty if an entry lacks one of its options, or cannot follow one of its values."""
     text = ""
     waiting = list(values)
@@ -117,7 +117,7 @@ def _fill(template: str, values: Sequence[str], entries: Sequence[Entry]) -> str
     return text
 
 
-def _spell_option(option: str, entries: Sequence[Entry]) -> str:
+def _spell_option(option: str, entries: Sequence[EntryOptions]) -> str:
     spellings = [entry.spell_option(option) or "" for entry in entries]
     if not all(spellings):
         return ""

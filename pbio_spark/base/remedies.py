@@ -15,24 +15,24 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TypeVar
 
-from ecode.remedies import Entry, spell
+from ecode.remedies import EntryOptions, spell
 from ecode.tracebacks import CodedError
 
 R = TypeVar("R")
 
-PYTHON = Entry(lambda option: "schema=..." if option == "schema" else option)
+PYTHON = EntryOptions(lambda option: "schema=..." if option == "schema" else option)
 """The functions that read without Spark. They take its options under the same names."""
 
-_entries: ContextVar[tuple[Entry, ...]] = ContextVar("entries", default=())
+_entries: ContextVar[tuple[EntryOptions, ...]] = ContextVar("entries", default=())
 
 
-def without_options(*lacking: str, elsewhere: str) -> Entry:
+def without_options(*lacking: str, elsewhere: str) -> EntryOptions:
     """An entry that lacks some options, and leaves the spelling of the others alone."""
-    return Entry(lambda option: None if option in lacking else option, elsewhere)
+    return EntryOptions(lambda option: None if option in lacking else option, elsewhere)
 
 
 @contextmanager
-def hints_for(entry: Entry) -> Iterator[None]:
+def hints_for(entry: EntryOptions) -> Iterator[None]:
     """Spell for an entry the hints that a block shows, and that of the error which leaves it."""
     token = _entries.set((*_entries.get(), entry))
     try:

@@ -7,7 +7,7 @@ from typing import Any
 import typer
 from typer.core import TyperCommand
 
-from ecode.remedies import Entry
+from ecode.remedies import EntryOptions
 from pbio_spark.base.doubts import STRICT_VARIABLE
 from pbio_spark.base.remedies import hints_for
 
@@ -19,7 +19,7 @@ class HintingCommand(TyperCommand):
     """A command whose errors and warnings name only its own flags."""
 
     def invoke(self, ctx: Any) -> Any:
-        with hints_for(Entry(self.spell_option, "in Python or Spark", is_shell=True)):
+        with hints_for(EntryOptions(self.spell_option, "in Python or Spark", is_shell=True)):
             return super().invoke(ctx)
 
     def spell_option(self, option: str) -> str | None:

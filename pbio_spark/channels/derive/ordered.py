@@ -24,6 +24,7 @@ import numpy as np
 
 import ecode
 from ecode.caching import cached_property
+from ecode.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Change, Held
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, block_to_inputs
@@ -421,7 +422,9 @@ def _by_producer(arrived: Sequence[Arrived], child: ChannelInfo) -> Iterator[tup
             raise PbioError(
                 "PBIO_BAD_PROGRAM",
                 f"{child.name!r} keeps state, and {len(several)} tasks write events {whose} that have no order",
-                hint="name the columns of producers and numbers (producerColumn, sequenceColumn), or write in one task "
-                "(df.coalesce(1))",
+                hint=Remedy(
+                    "name the columns of producers and numbers ({producerColumn}, {sequenceColumn}), or write in "
+                    "one task (df.coalesce(1))"
+                ),
             )
     yield from found.items()

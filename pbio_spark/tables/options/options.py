@@ -10,6 +10,7 @@ from enum import StrEnum
 from functools import cache
 from typing import TYPE_CHECKING, Any, Literal
 
+from ecode.remedies import Remedy
 from ecode.types import Default, Record
 from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
@@ -746,6 +747,8 @@ def refuse_inference(schema_inference: bool) -> None:
         raise PbioError(
             "PBIO_NO_SCHEMA",
             "a stream needs its columns before the first file",
-            hint="give them with .schema(...), or set schemaInference=true to take them from the existing files; a "
-            "stream of PBIO can also keep them at a pbio.schemaLocation",
+            hint=Remedy(
+                "give them with {schema}, or set {schemaInference}=true to take them from the existing files; "
+                "a stream of PBIO can also keep them at a {pbio.schemaLocation}"
+            ),
         )

@@ -327,7 +327,7 @@ def test_schema_shows_what_the_sender_says_of_fields(pbio: Pbio, tmp_path: Path)
         writer.describe(record_to_format(record("t", fields)))
     assert pbio("schema", tmp_path / "a.ffs").out.splitlines() == [
         "t {",
-        "  at: int64              timestamp",
+        "  at: timestamp",
         "  p: float64             unit kPa, accuracy 0.1",
         "  colour: enumeration32  red = 0, green = 1",
         "  n: int32               default 3, hidden",

@@ -81,7 +81,7 @@ def test_publishing_names_the_file_and_the_line(pbio: Callable[..., Ran], tmp_pa
     space, rows = tmp_path / "space", tmp_path / "rows.jsonl"
     assert pbio("space", "init", space).code == 0
     ran = pbio("space", "create", space, "small", "--type", '{"small": {"n": "int", "at": "*timestamp"}}')
-    assert "at: *int64  timestamp" in ran.out
+    assert "at: *timestamp" in ran.out
     rows.write_text('\n{"n": 1, "at": null}\n{"at": null}\n')
     ran = pbio("space", "publish", space, "small", rows)
     assert "line 3: null" in ran.err

@@ -43,7 +43,7 @@ MADE_BY_OTHERS = (
     *(pbio.Sender, pbio.LiveSubscription, pbio.Gap, pbio.Recording),
     *(pbio.Format, pbio.ChannelSpace, pbio.Channel, pbio.Subscription, pbio.EagerSubscription, pbio.Event),
     *(pbio.RecordWriter, pbio.DerivationReport, pbio.DerivationVersion, pbio.GridConsumer, pbio.GridEvent),
-    pbio.FormatDescription,
+    *(pbio.FormatDescription, pbio.CodedError),
 )
 """Classes that no program calls."""
 

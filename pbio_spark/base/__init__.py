@@ -9,7 +9,8 @@ plugins         what the core takes from channels and connectors
 moved           the import paths of earlier releases
 forks           locks that are free in a forked child
 extras          optional libraries, and what to install if one is missing
-keywords        misspelled keyword arguments
+keywords        the names of options in Python calls: their spellings and typos
+option_values   the one validator of their values
 quantities      sizes and durations, as users write them
 text, markup    untrusted text made harmless, for terminals and for HTML
 name_clashes    other projects' packages called `ecode` or `morph`

@@ -7,7 +7,7 @@ suggestion.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from functools import wraps
+from functools import cache, wraps
 from inspect import CO_VARKEYWORDS, unwrap
 from typing import Any, ParamSpec, TypeVar
 
@@ -30,13 +30,18 @@ def fold_name(name: str) -> str:
     return name.lower() if "." in name else name.lower().replace("_", "")
 
 
+@cache
+def _by_folded_name(names: tuple[str, ...]) -> dict[str, str]:
+    return {fold_name(name): name for name in names}
+
+
 def respell_keywords(given: Mapping[str, T], known: Iterable[str]) -> dict[str, T]:
     """Keywords under their known names; unknown ones are unchanged. Raises PBIO_BAD_OPTION if one has two values.
 
     >>> respell_keywords({"on_reject": "drop", "use_ssl": False}, ["onReject"])
     {'onReject': 'drop', 'use_ssl': False}
     """
-    spellings = {fold_name(name): name for name in known}
+    spellings = _by_folded_name(tuple(known))
     first_names: dict[str, str] = {}
     respelled: dict[str, T] = {}
     for name, value in given.items():

@@ -58,6 +58,13 @@ def spark_session(builder: SparkSession.Builder | None = None) -> SparkSession:
 
     Raises PBIO_BAD_OPTION if given anything but a builder; PBIO_OTHER_PYTHON if Spark's JVM is already running and
     starts another Python.
+
+    >>> import tempfile, pbio_spark as pbio
+    >>> spark = pbio.spark_session()
+    >>> path = tempfile.mkdtemp() + "/numbers"
+    >>> spark.range(3).write.format("pbio").save(path)
+    >>> spark.read.format("pbio").load(path).count()
+    3
     """
     if builder is not None and not hasattr(builder, "getOrCreate"):
         reason = f"expected a builder of sessions, not {type(builder).__name__}"
@@ -86,6 +93,11 @@ def register(spark: SparkSession) -> bool:
         spark: a classic session, or one of Spark Connect.
 
     Raises PBIO_BAD_OPTION if given anything but a session.
+
+    >>> import pbio_spark as pbio
+    >>> from pyspark.sql import SparkSession
+    >>> pbio.register(SparkSession.builder.getOrCreate())
+    True
     """
     if not hasattr(spark, "readStream"):
         reason = f"expected a Spark session, not {type(spark).__name__}"

@@ -7,6 +7,7 @@ import os
 from collections.abc import Iterable, Mapping
 from dataclasses import fields, is_dataclass
 from datetime import datetime, timedelta
+from functools import cache
 from typing import Any
 
 from ecode.types import Record
@@ -39,12 +40,12 @@ def collect_options(arguments: Mapping[str, Any], *own: str) -> dict[str, Any]:
 
 def options_of(options: Mapping[str, Any], scope: Scope, own: Iterable[str], path: str = "") -> Options:
     """The options of a call for a path. The call also has its own arguments, which may be misspelled."""
-    names = [name for name in _respell(options, Options) if name != STORAGE_OPTIONS]
+    names = [name for name in respell_keywords(options, _list_names(Options)) if name != STORAGE_OPTIONS]
     check_known(names, scope, arguments=(*own, STORAGE_OPTIONS))
     return parse_options({**options_to_strings(options), "path": path}, scope)
 
 
-def options_to_strings(options: Mapping[str, Any], table: type[Any] = Options) -> dict[str, Any]:
+def options_to_strings(options: Mapping[str, Any], table: type = Options) -> dict[str, Any]:
     """Options of a table as Spark spells and passes them; None counts as absent. Raises PBIO_BAD_OPTION.
 
     Only `storage_options` does not become text, since it may hold objects such as credentials.
@@ -52,7 +53,7 @@ def options_to_strings(options: Mapping[str, Any], table: type[Any] = Options) -
     >>> options_to_strings({"merge_schema": False, "mode": None, "storage_options": {"use_ssl": False}})
     {'mergeSchema': 'false', 'storage': {'use_ssl': False}}
     """
-    given = {name: value for name, value in _respell(options, table).items() if value is not None}
+    given = {name: value for name, value in respell_keywords(options, _list_names(table)).items() if value is not None}
     storage_options = given.pop(STORAGE_OPTIONS, None)
     formats: list[Format] = []
     strings: dict[str, Any] = {name: _option_to_string(name, value, formats) for name, value in given.items()}
@@ -65,8 +66,9 @@ def options_to_strings(options: Mapping[str, Any], table: type[Any] = Options) -
     return strings
 
 
-def _respell(options: Mapping[str, Any], table: type[Any]) -> dict[str, Any]:
-    return respell_keywords(options, (STORAGE_OPTIONS, *(option_name(entry.name) for entry in fields(table))))
+@cache
+def _list_names(table: type) -> tuple[str, ...]:
+    return (STORAGE_OPTIONS, *(option_name(entry.name) for entry in fields(table)))
 
 
 def _option_to_string(name: str, value: Any, formats: list[Format]) -> str:

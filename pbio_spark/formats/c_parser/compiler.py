@@ -20,6 +20,7 @@ from typing import Any, TypeAlias
 from clang import cindex
 from clang.cindex import Cursor, Diagnostic, TranslationUnit
 
+from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c_parser.declarations import CSource
 from pbio_spark.formats.c_parser.process import beyond_limits
@@ -165,7 +166,10 @@ class Compilation:
         for name in sorted(self.files - {self.main}):
             is_named = _is_below(name, (*self.source.include_path, *self._system))
             if not is_named and not name.lower().endswith(_HEADER_SUFFIXES):
-                reason, hint = f"the included file {name} is not named like a header", "add its folder to cIncludePath"
+                reason, hint = (
+                    f"the included file {name} is not named like a header",
+                    Remedy("add its folder to {cIncludePath}"),
+                )
                 raise PbioError("PBIO_BAD_HEADER", reason, file=self.source.name, hint=hint)
 
     def _check_namesakes(self) -> None:
@@ -261,9 +265,13 @@ class Compilation:
         for name in re.findall(r"(\w+)'", error.spelling) if self._is_dispensable(error) else ():
             if cause := self.causes.get(name) or self._dropped.get(name):
                 return cause
-        hint = "the header must compile: give macros with cDefines, and begin it with the #include lines that it needs"
+        hint: str = Remedy(
+            "the header must compile: give macros with {cDefines}, and begin it with the #include lines that it needs"
+        )
         if error.spelling.endswith("file not found"):
-            hint = "add its folder to cIncludePath; an empty file there stands in for a header that is not needed"
+            hint = Remedy(
+                "add its folder to {cIncludePath}; an empty file there stands in for a header that is not needed"
+            )
         elif error.spelling.endswith("in namespace 'std'"):
             hint = "include its header; for another machine the C++ library is small, so copy the struct without it"
         elif "static assertion" in error.spelling:
@@ -271,7 +279,7 @@ class Compilation:
         elif error.spelling.startswith("expected") and error.location.file is not None:
             text, at = self.text_of(error.location.file.name), error.location.offset
             line = text[text.rfind(b"\n", 0, at) + 1 : at] + text[at:].partition(b"\n")[0]
-            hint += f"; the line is `{line.decode(errors='replace').strip()[:80]}`"
+            hint = Remedies(hint, f"the line is `{line.decode(errors='replace').strip()[:80]}`")
         return self.refuse(error.spelling, error, hint)
 
     def _parse(self) -> TranslationUnit:

@@ -380,7 +380,13 @@ class Scanner:
 _BP_FILES = frozenset({"md.idx", "md.0", "mmd.0", "data.0"})
 _BP_HINT = 'read its folder with spark.read.format("bp5"), or look into it with `pbio bp5 ls`'
 _FFS_HEAD = "an FFS file starts with 43 56 ff a9"
-_RAW = Remedies(_FFS_HEAD, Remedy("for C structs as fwrite stores them, give their header with {cHeader}"))
+_RAW = Remedies(
+    _FFS_HEAD,
+    Remedy(
+        "for C structs as fwrite stores them, give their header with {}",
+        Remedy("{cHeader}", shell="`pbio cat --c-header`"),
+    ),
+)
 _STRAY = f"{_FFS_HEAD}; to leave other files out, name the wanted ones with a glob, such as 'logs/*.ffs'"
 AVRO = b"Obj\1"
 _BY_TABLE = "{} makes a table of it that open_writer takes"

@@ -66,7 +66,7 @@ def list_hints(part):
             is_argument = isinstance(node, ast.keyword) and node.arg == "hint"
             if is_argument or (isinstance(node, ast.Assign) and "hint" in ast.unparse(node.targets[0]).lower()):
                 pieces = (piece.value for piece in ast.walk(node.value) if isinstance(piece, ast.Constant))
-                hints.append((f"{path.name}:{node.lineno}", " ".join(map(str, pieces))))
+                hints.append((f"{path.name}:{node.lineno}", re.sub("[{}]", "", " ".join(map(str, pieces)))))
     return hints
 
 

@@ -20,6 +20,7 @@ from ecode.native.table import address_of
 from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.columns import Plan, beyond_to_text, explain
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK, Chunk, read_into
@@ -261,8 +262,8 @@ class RawLayout:
         if missing <= 0 or remainder or self._is_end_certain(source, end):
             return None
         reason = (
-            f"{self.struct.name} has {self.size} bytes, but the {self.records} records of recordCount would fill "
-            f"the file if it had {self.size + missing}"
+            f"{self.struct.name} has {self.size} bytes, but the {self.records} records of "
+            f"{spell_hint(Remedy('{recordCount}'))} would fill the file if it had {self.size + missing}"
         )
         hint = Remedies(
             f"check the machine and the packing, or add the missing members, such as `unsigned char rest[{missing}];`",

@@ -47,7 +47,7 @@ def test_a_removed_space_is_not_taken_for_a_missing_file_of_it(tmp_path):
     space = pbio.ChannelSpace.create(tmp_path / "space")
     shutil.rmtree(tmp_path / "space")
     with pytest.raises(FileNotFoundError, match="PBIO_NO_SPACE"):
-        space.create_channel("c", ROW)
+        space.channels()
 
 
 def test_a_loop_of_links_is_not_ignored_as_a_missing_file(tmp_path):

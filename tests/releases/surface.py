@@ -38,6 +38,8 @@ def signature_facts(thing):
     is_ours = str(getattr(thing, "__module__", "")).startswith(PACKAGES)
     if not (is_ours and callable(thing)) or isinstance(thing, enum.EnumType):
         return
+    if thing.__init__ is Exception.__init__:  # Python has no signature for it
+        return
     for place, one in enumerate(inspect.signature(thing).parameters.values()):
         if keys := re.fullmatch(r"Unpack\[(\w+)\]", str(one.annotation)):
             homes = (vars(inspect.getmodule(home)) for home in (pbio_spark.Modulator, CLists, keywords, thing))

@@ -139,7 +139,7 @@ HINTS = [
     of_code("space.create_parameters('p', {'n': 0}, lazy=1, %s); channel.submit(events)", "", r"writable=\w+"),
     of_code("space.publish([Submission(events=events, %s)])", "channel=None", r"give (\w+=)", remedy=r"\1'c'"),
     *(Hint(store_price, r"\{.*\}", {"price": [1.5]}, wrong) for wrong in (5, "price double")),
-    of_code("ChannelSpace.open(path, strict=%s).channel('c').submit(events)", "'very'", 'give (".*?")'),
+    of_code("ChannelSpace.open(path, strict=%s).channel('c').submit(events)", "'very'", "give `(.*?)`", remedy=r"'\1'"),
     of_code(
         "space.derive_channel('d', %s, filter='{ return input.x > 1; }'); channel.submit(events)",
         "'cc'",

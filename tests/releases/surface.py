@@ -67,6 +67,8 @@ def name_facts(name):
         return
     is_exported = module in PACKAGES and attribute in import_module(module).__all__
     yield name, ["exported"] * is_exported + [*signature_facts(thing)]
+    if attribute == "PbioDataSource":  # Only Spark uses its members.
+        return
     for base in inspect.getmro(thing) if inspect.isclass(thing) else ():
         for member in {*vars(base), *inspect.get_annotations(base)}:
             if base.__module__.startswith(PACKAGES) and not member.startswith("_"):

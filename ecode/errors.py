@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from ecode.escaping import printable, valid_text
@@ -122,7 +122,7 @@ class Diagnostic:
         line, column: the same, counted from 1.
         excerpt: the source line.
         name: the name that is unknown, or for a mistake of type the parameter that can only be read; else empty.
-        is_about_brackets: whether brackets around an operand would end this warning.
+        _is_about_brackets: whether brackets around an operand would end this warning.
     """
 
     category: Category
@@ -132,8 +132,8 @@ class Diagnostic:
     column: int
     excerpt: str
     hint: str = ""
-    name: str = ""
-    is_about_brackets: bool = False
+    name: str = field(default="", compare=False, repr=False)
+    _is_about_brackets: bool = field(default=False, compare=False, repr=False)
 
     @property
     def code(self) -> str:

@@ -283,7 +283,7 @@ class _Checker:
         remedy = note + _ADD_BRACKETS if do_brackets_help else note
         hint = re.sub(r"\s*\n\s*", " ", f"write `{meant}` for `{self._spell(run)}`{remedy}")
         warning = diagnostic(self._source, run[0].at, Category.PARSE, reason, hint)
-        return replace(warning, is_about_brackets=do_brackets_help)
+        return replace(warning, _is_about_brackets=do_brackets_help)
 
 
 def _split(run: _Run, kinds: Collection[str]) -> tuple[list[str], list[_Run]]:

@@ -78,7 +78,7 @@ def check_stored(program: Program) -> Iterator[Suspect]:
     for warning in find_suspects(program.source):
         # Where `evolve` adds a cast or a check, it spells the expression anew, without the brackets that C can spare.
         may_be_rewritten = any(mark in warning.excerpt for mark in (OVERFLOW, TRAP, *_CASTS))
-        if not (may_be_rewritten and warning.is_about_brackets):
+        if not (may_be_rewritten and warning._is_about_brackets):
             yield _warning_to_suspect(place, warning)
     yield from check_units(place, program)
 

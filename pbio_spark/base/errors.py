@@ -177,7 +177,7 @@ class PbioError(CodedError):
         record: the ordinal of the record in the file, from 0, or words that say where it is.
     """
 
-    row: BadRow | None = None  # `at_row` sets it.
+    _row: BadRow | None = None  # `at_row` sets it, for the callers in this package.
 
     def __init__(
         self,

@@ -19,8 +19,8 @@ def at_row(error: PbioError, number: int, name: str = "", *, is_subject: bool = 
         name: the words for the row, if they are not `row` and its number.
         is_subject: as in `BadRow`.
     """
-    known = error.row or BadRow(number, error.reason, is_subject)
-    error.row = known._replace(number=number)
+    known = error._row or BadRow(number, error.reason, is_subject)
+    error._row = known._replace(number=number)
     name = name or f"row {number}"
     error.reason = f"{name} {known.problem}" if known.is_subject else f"{name}: {known.problem}"
     return error

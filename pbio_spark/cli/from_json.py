@@ -73,8 +73,8 @@ def at_lines(lines: Sequence[JsonLine]) -> Iterator[None]:
     try:
         yield
     except PbioError as error:
-        if error.row is not None:
-            line = lines[error.row.number]
+        if error._row is not None:
+            line = lines[error._row.number]
             at_row(error, line.number, f"line {line.number}")
             error.file = line.file
         raise

@@ -60,4 +60,4 @@ def warn_once(text: str, code: str | None = None) -> None:
 def at_step(error: PbioError, step: int | None, writer: int | None = None) -> PbioError:
     """Begin the reason of an error with its step and writer, unless it has them already."""
     place = [f"{name} {number}" for name, number in (("step", step), ("writer", writer)) if number is not None]
-    return at_row(error, step or 0, ", ".join(place)) if place and error.row is None else error
+    return at_row(error, step or 0, ", ".join(place)) if place and error._row is None else error

@@ -215,7 +215,7 @@ def with_row(error: PbioError, given: Rows) -> PbioError:
         "in JSON or Pointer(FLOAT64), or that of an Arrow schema, which open_writer takes with nulls='mask'"
     )
     as_it_is = PbioError(error.code, error.reason, format=error.format, field=error.field, hint=hint)
-    as_it_is.row = error.row
+    as_it_is._row = error._row
     if isinstance(given, pa.RecordBatch | pa.Table):
         return as_it_is
     name, given = error.field.removeprefix("$."), list(map(as_mapping, given))

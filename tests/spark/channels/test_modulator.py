@@ -201,7 +201,7 @@ def test_available_now_ends_where_the_log_did(space: ChannelSpace, stocks: Chann
     [
         ({"modulator": "{ return input.prise > 1; }", "parameters": None}, "'price'"),
         ({"modulator": '{"filtr": "{ return 1; }"}', "parameters": None}, "did you mean 'filter'"),
-        ({"modulator": '{"max_cost": 5}', "parameters": None}, "did you mean 'maxCost'"),
+        ({"modulator": '{"maxCots": 5}', "parameters": None}, "did you mean 'maxCost'"),
         (
             {"modulator": '{"filter": "{ return 1; }", "parameters": {"a": 1}}', "parameters": None},
             "an option of their",

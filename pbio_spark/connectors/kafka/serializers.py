@@ -107,7 +107,7 @@ class PbioSerializer:
             return self._writer.records([value])[0]
         except PbioError as error:
             refused = with_row(error, [value])
-            if row := refused.row:
+            if row := refused._row:
                 refused.reason = f"the value {row.problem}" if row.is_subject else row.problem
             raise refused from None
 

@@ -152,7 +152,7 @@ ID = one(id=(1, BIG), x=(1, BIG))
     [
         (ID, one(id=("a", TEXT), x=(1, BIG)), r"CANNOT_MERGE.*'int64' .*'string'.*\n.*\$\.id"),
         (ID, one(id=([1], pa.list_(BIG)), x=(1, BIG)), r"CANNOT_MERGE.*'int64' .*'int64\["),
-        (ID, one(id=(1, pa.timestamp("us", "UTC")), x=(1, BIG)), r"CANNOT_MERGE.*logical type.*\n.*\$\.id"),
+        (ID, one(id=(1, pa.timestamp("us", "UTC")), x=(1, BIG)), r"CANNOT_MERGE.*timestamp.*\n.*\$\.id"),
         (
             one(s=({"a": 1}, pa.struct([("a", BIG)]))),
             one(s=({"a": "1"}, pa.struct([("a", TEXT)]))),

@@ -108,6 +108,11 @@ class Liveness:
         """Whether the peer is new or has just been heard, so that it cannot have subscribed unnoticed."""
         return self.state in (NEW, UP) and now - self._entered < QUIET
 
+    def hasten_heartbeat(self) -> None:
+        """Ask a silent peer that speaks again at once, before its renewals count against it."""
+        if self.state is SILENT:
+            self._asked = -inf
+
     def take_heartbeat(self, now: float) -> bool:
         """Whether to ask the peer for an answer now."""
         is_due = now - self._asked >= HEARTBEAT

@@ -31,7 +31,7 @@ _MOST_REMEMBERED = 10_000
 _LONGEST_STEP = 1.0
 """The most seconds that count between two ticks: a process that has stood still must not blame its peers."""
 _UMASK = "run that process with umask 002 and a group that all users share; if it has ended, remove this file"
-_TCP = "open the space with tcp=LiveTcp(host, key) in both processes, with keys that trust each other"
+_TCP = "open the space with tcp=LiveTcp(host, key) in both processes, with keys that trust each other, and restart both"
 
 
 @dataclass(slots=True, eq=False)
@@ -213,6 +213,7 @@ class Peers:
             peer.has_spoken = True
             peer.has_answered |= is_answer
             if peer.liveness.state is not PeerState.UP:  # otherwise the next tick is soon enough
+                peer.liveness.hasten_heartbeat()
                 self._look(peer)
 
     def miss(self, process: str) -> None:

@@ -69,6 +69,15 @@ def test_a_peer_that_answers_heartbeats_within_a_second_stays_in_touch(seed):
             answer_at = step + choose.randint(1, 4)
 
 
+@pytest.mark.parametrize(("fact", "is_asked"), [(Fact.OVERDUE, True), (Fact.HEARD, False)])
+def test_a_peer_that_speaks_is_asked_at_once_only_if_it_was_silent(fact, is_asked):
+    peer = Liveness(0)
+    assert peer.take_heartbeat(0)
+    peer.note(fact, 1)
+    peer.hasten_heartbeat()
+    assert [peer.take_heartbeat(1), peer.take_heartbeat(1)] == [is_asked, False]
+
+
 def test_a_peer_that_only_a_survey_finds_is_named_in_time():
     assert Liveness(SURVEY).note(Fact.TIMEOUT, 14) == [Action.WARN]
 

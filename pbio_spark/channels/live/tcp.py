@@ -94,7 +94,9 @@ class LiveTcp:
         is_nowhere = address.is_unspecified and self.advertised is None
         if is_nowhere:
             hint += "; to listen at all addresses, as in a container, give that name or address as advertised="
-        if is_nowhere or type(self.port) is not int or not 0 <= self.port < 1 << 16:
+        if type(self.port) is not int:
+            raise PbioError("PBIO_BAD_OPTION", f"the port cannot be {self.port!r:.80}", hint="give it as an int")
+        if is_nowhere or not 0 <= self.port < 1 << 16:
             raise PbioError("PBIO_BAD_OPTION", f"no other machine can reach {self.host}:{self.port}", hint=hint)
         return _to_endpoint(address, self.port)
 
@@ -106,7 +108,7 @@ def advertised_endpoint(tcp: LiveTcp) -> str | None:
     hint = "advertise HOST or HOST:PORT as the other machines reach this process, with an IPv6 address in brackets"
     is_text = isinstance(tcp.advertised, str)
     parts = re.fullmatch(r"(\[.+\]|[^:]+)(?::([1-9][0-9]{0,4}))?", tcp.advertised) if is_text else None
-    if parts is None:
+    if parts is None or parts[1] == "*":  # the resolver would take a star for the loopback address
         raise PbioError("PBIO_BAD_OPTION", f"{tcp.advertised!r:.80} cannot be advertised", hint=hint)
     if parts[1].isdigit():  # the resolver would take the number for an address
         raise PbioError("PBIO_BAD_OPTION", f"{tcp.advertised!r:.80} names a port but no host", hint=hint)
@@ -151,8 +153,8 @@ def explain_unreached(peer: str, own: str, *, is_connected: bool, was_up: bool) 
                 "give its LiveTcp or --tcp the address of its machine in the network, as `hostname -I` shows it"
             )
     return (
-        f"{trouble}: if it runs, let firewalls pass connections to that address, and back to {own}; "
-        "behind a published port, give LiveTcp advertised=HOST:PORT"
+        f"{trouble}: if it runs and is not suspended, let firewalls pass connections to that address, and back to "
+        f"{own}; behind a published port, give LiveTcp advertised=HOST:PORT"
     )
 
 

@@ -66,12 +66,17 @@ def test_an_advertised_name_is_entered_as_a_number_with_the_port_that_was_chosen
 
 
 @pytest.mark.parametrize(
-    "advertised", ["", "7001", "0.0.0.0", "::1", "127.0.0.1:x", "127.0.0.1:70000", "127.0.0.1:7000", 7000]
+    "advertised", ["", "*", "7001", "0.0.0.0", "::1", "127.0.0.1:x", "127.0.0.1:70000", "127.0.0.1:7000", 7000]
 )
 def test_what_no_peer_could_dial_is_not_advertised(machine, advertised):
     with pytest.raises(PbioError) as raised:
         machine(advertised=advertised).subscribe()
     assert raised.value.code == "PBIO_BAD_OPTION"
+
+
+def test_a_port_that_is_text_is_shown_as_text(machine):
+    with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION.*'7000'"):
+        machine(port="7000").subscribe()
 
 
 def test_a_subscriber_behind_a_closed_port_is_named_and_missed_and_harms_no_other(space, machine, closed, caplog):

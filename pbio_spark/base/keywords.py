@@ -13,6 +13,7 @@ from typing import Any, ParamSpec, TypeVar
 
 from ecode.suggest import misspelled, suggest_names
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.option_values import parse_flag
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -59,27 +60,33 @@ def respell_keywords(given: Mapping[str, T], known: Iterable[str]) -> dict[str, 
 def check_keywords(call: Callable[P, R]) -> Callable[P, R]:
     """Let a function take its keywords in any spelling, and refuse unknown ones with PBIO_BAD_OPTION.
 
-    A function with `**keywords` gets the unknown ones unchanged, unless they look like typos of its own.
+    A function with `**keywords` gets the unknown ones unchanged, unless they look like typos of its own. A keyword
+    whose default is a bool is a flag, which may be given as text.
 
     >>> check_keywords(lambda *, filter=None: filter)(filtr="{ return 1; }")
     Traceback (most recent call last):
     pbio_spark.base.errors.PbioError: [PBIO_BAD_OPTION] unknown argument 'filtr'
       hint: did you mean 'filter'?
     """
-    code = unwrap(call).__code__
+    function = unwrap(call)
+    code = function.__code__
     parameters = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
     known = frozenset(parameters)
+    flags = {name for name, default in (function.__kwdefaults__ or {}).items() if isinstance(default, bool)}
+    taken_as_given = known - flags
     shown = [name for name in parameters if name not in ("self", "cls")]
     keyword_only = parameters[code.co_argcount :]
     takes_others = code.co_flags & CO_VARKEYWORDS
 
     @wraps(call)
     def checked(*given: P.args, **named: P.kwargs) -> R:
-        if not named or known.issuperset(named):
+        if not named or taken_as_given.issuperset(named):
             return call(*given, **named)
         respelled: Any = respell_keywords(named, shown)
-        for name in respelled:
-            if name not in known and (not takes_others or ("." not in name and misspelled(name, keyword_only))):
+        for name, value in respelled.items():
+            if name in flags:
+                respelled[name] = parse_flag(name, value) if isinstance(value, str) else value
+            elif name not in known and (not takes_others or ("." not in name and misspelled(name, keyword_only))):
                 raise unknown_argument(name, shown)
         return call(*given, **respelled)
 

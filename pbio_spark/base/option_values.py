@@ -59,6 +59,11 @@ def parse_strict(value: object) -> bool | Literal["all"] | None:
     return None if value is None else parse_option("strict", value, strictness)
 
 
+def parse_flag(name: str, value: object) -> bool:
+    """A flag of a call. Text is parsed, since Python would take "false" as true. Raises PBIO_BAD_OPTION."""
+    return parse_option(name, value, boolean) if isinstance(value, str) and value else bool(value)
+
+
 def boolean(value: str) -> bool:
     """`true` or `false`"""
     return {"true": True, "false": False}[value.lower()]

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, BinaryIO, Self, cast
 
 from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PathNotFoundError, PbioError
+from pbio_spark.base.option_values import parse_flag
 from pbio_spark.formats import Format
 from pbio_spark.storage.codecs import CODECS, Codec, codec_of_frame, codec_of_name
 from pbio_spark.storage.compressed import FRAME, Compressing, FrameIndex, decompressed
@@ -128,6 +129,8 @@ class FileWriter:
         owned: bool = False,
         compression: str | None = None,
     ) -> None:
+        append = parse_flag("append", append)
+        indexed = parse_flag("indexed", indexed)
         if not hasattr(file, "write"):
             _check_local(file, append=append)
             self._items = open_items(file, compression, append=append, indexed=indexed)

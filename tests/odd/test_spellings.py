@@ -96,6 +96,20 @@ def test_strict_means_the_same_everywhere(folder, channel, given, meant):
     assert is_refused("n * 10^3") == (meant == "all")
 
 
+def test_a_flag_that_is_given_as_text_means_what_it_says(tmp_path):
+    for append, rows in ("false", ROWS), ("TRUE", ROWS * 2), ("False", ROWS):
+        with pbio.open_writer(tmp_path / "a.ffs", LOAD, append=append) as writer:
+            writer.write(ROWS)
+        assert list(pbio.read(tmp_path / "a.ffs")) == rows
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    space.create_channel("loads", LOAD, live="false").submit(ROWS)
+    assert list(pbio.read(space.root, channel="loads")) == ROWS
+    assert space.create_channel("loads", LOAD, existOk="true").name == "loads"
+    assert error_of(space.create_channel, "loads", LOAD, exist_ok="false").code == "PBIO_CHANNEL_EXISTS"
+    assert error_of(space.create_channel, "loads", LOAD, exist_ok="no").code == "PBIO_BAD_OPTION"
+    assert error_of(pbio.open_writer, tmp_path / "a.ffs", LOAD, append="no").code == "PBIO_BAD_OPTION"
+
+
 def test_a_bad_value_is_the_same_error_everywhere(tmp_path):
     errors = [
         error_of(pbio.scan, tmp_path, strict="maybe"),

@@ -17,6 +17,7 @@ import pyarrow as pa
 from morph import units
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.option_values import parse_flag
 from pbio_spark.base.row_errors import at_row
 from pbio_spark.engine.columns import Encoded, RowWriter, check_rows, with_row
 from pbio_spark.engine.values.frames import as_batches
@@ -104,6 +105,8 @@ def open_writer(
     if not isinstance(path, str | os.PathLike):
         hint = "the path comes first, and then the type of the records"
         raise PbioError("PBIO_BAD_PATH", f"a path cannot be of type {path.__class__.__name__}", hint=hint)
+    append = parse_flag("append", append)
+    indexed = parse_flag("indexed", indexed)
     given = options_to_strings(options)
     parsed = options_of(options, Scope.WRITE, ("type", "append", "indexed", "beside"), os.fsdecode(path))
     (path,) = locations_of([os.fsdecode(path)], given)

@@ -61,6 +61,8 @@ class EcodeError(CodedError):
         hint: what to do about it; may be empty.
     """
 
+    hint: str
+
     def __init__(self, code: str, message: str, hint: str = "") -> None:
         self.code, self.message, self.hint = code, message, hint
         super().__init__(f"[{code}] {printable(message)}" + (f"\n  hint: {printable(hint)}" if hint else ""))

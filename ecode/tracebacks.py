@@ -28,9 +28,11 @@ class CodedError(Exception):
 
     Attributes:
         code: stable and searchable.
+        hint: what to do about it, if that is known.
     """
 
     code: str
+    hint: str | None = None
 
     def _is_told_by(self, other: BaseException) -> bool:
         """Whether the text of another error gives the reason of this one."""

@@ -39,6 +39,8 @@ class MorphError(CodedError):
         hint: what to do about it; may be empty.
     """
 
+    hint: str
+
     def __init__(self, code: str, reason: str, at: str = "", hint: str = "") -> None:
         self.code, self.reason, self.at, self.hint = code, reason, at, hint
         super().__init__(code, reason, at, hint)

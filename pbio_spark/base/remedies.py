@@ -38,8 +38,8 @@ def hints_for(entry: EntryOptions) -> Iterator[None]:
     try:
         yield
     except CodedError as error:
-        if hint := getattr(error, "hint", None):
-            vars(error).update(hint=spell_hint(hint))
+        if error.hint:
+            error.hint = spell_hint(error.hint)
         raise
     finally:
         _entries.reset(token)

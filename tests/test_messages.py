@@ -101,6 +101,20 @@ def test_messages_name_the_declared_type(tmp_path, declared, value):
     assert f"x: {declared} -> " in str(morph.edit_script(*map(pbio.parse_record, (own, other))))
 
 
+@pytest.mark.parametrize(
+    ("declared", "value"),
+    [("timestamp", "noon"), ("timestamp_ntz", "noon"), ("date", "today"), ("decimal(4,2)", 100), ("float32", 1e300)],
+)
+def test_a_bad_value_and_a_bad_predicate_name_the_declared_type(tmp_path, declared, value):
+    with pytest.raises(pbio.PbioError) as of_value:
+        write(tmp_path / "a.ffs", {"row": {"x": declared}}, value)
+    pbio.open_writer(tmp_path / "b.ffs", {"row": {"x": declared}}).close()
+    with pytest.raises(pbio.PbioError) as of_predicate:
+        pbio.read_arrow(tmp_path / "b.ffs", predicate="x > true")
+    for raised in of_value, of_predicate:
+        assert declared in raised.value.reason.replace(":", "").split()
+
+
 def test_a_step_names_the_declared_type_that_cannot_hold_a_value(tmp_path):
     old = {"row": {"x": "decimal(18,6)"}}
     write(tmp_path / "b.ffs", pbio.evolve(old, {"row": {"x": "float64"}}, changes={}), 1e30)

@@ -19,6 +19,7 @@ import pyarrow as pa
 from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.predicates import FALSE, Condition, Path, Predicate, rewritten
+from pbio_spark.formats.arrow.type_names import name_column_type
 
 _EPOCH = datetime(1970, 1, 1)
 _MICROSECOND = timedelta(microseconds=1)
@@ -40,7 +41,7 @@ def bound(predicate: Predicate, schema: pa.Schema, zone: tzinfo = UTC) -> Predic
             try:
                 values.append(None if value is None else _constant(value, type_, zone, is_prefix="with" in op))
             except (ValueError, TypeError, ArithmeticError):
-                reason = f"the predicate compares a column of type {type_} with {value!s:.80}"
+                reason = f"the predicate compares a column of type {name_column_type(type_)} with {value!s:.80}"
                 hint = "give a constant of the column's type; only strings have prefixes"
                 raise PbioError("PBIO_INCOMPATIBLE_TYPE", reason, field=f"$.{'.'.join(path)}", hint=hint) from None
         if None in values and op != "in":

@@ -23,6 +23,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from pbio_spark.base.errors import PbioError, path_to_text
+from pbio_spark.formats.arrow.type_names import name_column_type
 
 Show: TypeAlias = Callable[[pa.Scalar], Any]
 """The replacement of a time that Python cannot represent."""
@@ -149,7 +150,7 @@ def _value(value: pa.Scalar, steps: tuple[str | int, ...], show: Show | None, ma
     if not pa.types.is_temporal(value.type):
         raise PbioError(
             "PBIO_BAD_VALUE",
-            f"Python has no such {value.type}: {problem}",
+            f"Python has no such {name_column_type(value.type)}: {problem}",
             field=path_to_text(steps),
             hint="read it as a table or as batches, which keep it",
         )

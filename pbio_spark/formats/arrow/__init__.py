@@ -9,6 +9,7 @@
     arrow_to_ddl         Arrow schema -> Spark's DDL and JSON
     metadata             notes on fields <-> the metadata of columns
     value_rules          which values of Python and JSON a column takes
+    type_names           how messages name the type of a column
     defaults             a default in any spelling -> the value of a column, and the note of a field
     spark_json_to_arrow  the JSON of a Spark schema -> Arrow schema
 

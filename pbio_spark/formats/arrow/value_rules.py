@@ -21,6 +21,7 @@ import msgspec
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.formats.arrow.type_names import name_column_type
 
 _WIDER: Final = "give the column a wider type, or round the values"
 _BELOW_MICROSECONDS: Final = re.compile(r"[.,]\d{6}0*[1-9]")
@@ -34,9 +35,9 @@ def _whole(value: Any, type_: pa.DataType) -> int:
         refuse_value(value, "is not a whole number", "give a number: int(text)")
     number, bound = Decimal(value), 1 << type_.bit_width - 1
     if not number.is_finite() or number != number.to_integral_value():
-        refuse_value(value, f"loses a part as {type_}")
+        refuse_value(value, f"loses a part as {name_column_type(type_)}")
     if not -bound <= number < bound:
-        refuse_value(value, f"does not fit {type_}")
+        refuse_value(value, f"does not fit {name_column_type(type_)}")
     return int(number)
 
 
@@ -47,9 +48,9 @@ def _float(value: Any, type_: pa.DataType) -> float:
         try:
             (rounded,) = struct.unpack("<f", struct.pack("<f", rounded))
         except OverflowError:
-            refuse_value(value, f"loses a part as {type_}")
+            refuse_value(value, f"loses a part as {name_column_type(type_)}")
     if (isinstance(value, int) or math.isinf(rounded)) and rounded != number:
-        refuse_value(value, f"loses a part as {type_}")
+        refuse_value(value, f"loses a part as {name_column_type(type_)}")
     return rounded
 
 
@@ -57,11 +58,11 @@ def _decimal(value: Any, type_: pa.DataType) -> Decimal:
     is_fraction = isinstance(value, float) and not (value.is_integer() and abs(value) <= 1 << 64)
     number = _exact(repr(value) if is_fraction else value, "give a Decimal, made from a string: Decimal('1.5')")
     if not number.is_finite() or (number and number.adjusted() >= type_.precision - type_.scale):
-        refuse_value(value, f"does not fit {type_}")
+        refuse_value(value, f"does not fit {name_column_type(type_)}")
     scaled = number.quantize(Decimal(1).scaleb(-type_.scale), context=_DIGITS)
     if scaled != number:
         hint = f"round it to {type_.scale} digits after the point, or give the field a wider decimal"
-        refuse_value(value, f"loses a part as {type_}", hint)
+        refuse_value(value, f"loses a part as {name_column_type(type_)}", hint)
     return scaled
 
 
@@ -108,12 +109,12 @@ def _time(value: Any, type_: pa.DataType) -> date | int:
         "give date(2026, 1, 31) or '2026-01-31'" if is_date else "give a datetime, or text such as 2026-01-31T12:00:00"
     )
     if getattr(value, "nanosecond", 0) or (isinstance(value, str) and _BELOW_MICROSECONDS.search(value)):
-        refuse_value(value, f"loses a part as {type_}", "PBIO has microseconds: round the times")
+        refuse_value(value, f"loses a part as {name_column_type(type_)}", "PBIO has microseconds: round the times")
     if isinstance(value, str):
         try:
             moment = text_to_time(value, type_)
         except ValueError as error:
-            refuse_value(value, f"does not fit {type_}: {str(error)[:100]}", hint)
+            refuse_value(value, f"does not fit {name_column_type(type_)}: {str(error)[:100]}", hint)
         if isinstance(moment, int):  # Python has no such year
             return moment
     if not isinstance(moment, date):

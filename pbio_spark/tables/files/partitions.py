@@ -24,6 +24,7 @@ from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.columns import exactly, text_to_number
 from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, Path, Predicate, conditions
 from pbio_spark.engine.pushdown.pruning import assuming
+from pbio_spark.formats.arrow.type_names import name_column_type
 from pbio_spark.tables.files.listing import ListedFile
 
 _INTEGER = re.compile(r"[+-]?\d{1,38}", re.ASCII)
@@ -179,7 +180,7 @@ def partition_value(text: str | None, field: pa.Field, path: str) -> pa.Scalar:
     except (pa.ArrowInvalid, pa.ArrowNotImplementedError, ValueError):
         raise PbioError(
             "PBIO_BAD_PARTITIONS",
-            f"the folder {field.name}={text} does not have a value of type {field.type}",
+            f"the folder {field.name}={text} does not have a value of type {name_column_type(field.type)}",
             file=path,
             hint=Remedy(
                 "give the column {} its type with {schema}, or in the last file at {pbio.schemaLocation}", field.name

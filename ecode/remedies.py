@@ -14,6 +14,7 @@ An f-string or `+` gives plain text, so build a longer hint with these classes t
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Sequence
 from string import Formatter
 from typing import NamedTuple, Self
@@ -38,7 +39,8 @@ class Remedy(str):
     """One thing that a user can do, which needs all the options that it names.
 
     Args:
-        template: a literal, in which `{name}` is an option, and `{}` is the next value.
+        template: a literal, in which `{name}` is an option, and `{}` is the next value. For a shell, the value in
+            `{name}={}` is quoted, unless it has double quotes already.
         values: other remedies, or anything that is shown as it is, such as the user's own names.
         shell: what a command says instead, unless the template names options and the command has them all.
     """
@@ -105,6 +107,8 @@ def _fill(template: str, values: Sequence[str], entries: Sequence[EntryOptions])
     """The text of a remedy; empty if an entry lacks one of its options, or cannot follow one of its values."""
     text = ""
     waiting = list(values)
+    is_shell = any(entry.is_shell for entry in entries)
+    follows_option = False
     for literal, option, _, _ in Formatter().parse(template):
         text += literal
         if option is None:
@@ -113,7 +117,9 @@ def _fill(template: str, values: Sequence[str], entries: Sequence[EntryOptions])
         words = _spell_option(part, entries) if option else spell(part, entries)
         if part and not words:
             return ""
-        text += words
+        is_argument = is_shell and follows_option and literal == "=" and not option
+        text += shlex.quote(words) if is_argument and not words.startswith('"') else words
+        follows_option = bool(option)
     return text
 
 

@@ -112,7 +112,7 @@ def entries_to_hint(entries: Sequence[SuggestedEntry], purpose: str, *, has_entr
 
 def spell_entries(steps: Mapping[MissingStep, _Changes]) -> str:
     entries = ({"from": step.source, "to": step.target, "changes": changes} for step, changes in steps.items())
-    return Remedy("{transforms}=[{}]", ", ".join(map(changes_to_json, entries)))
+    return Remedy("{transforms}={}", f"[{', '.join(map(changes_to_json, entries))}]")
 
 
 def suggest_changes(

@@ -16,6 +16,7 @@
     datafiles  batches of encoded events, their files, and the footers of these
     presence   the current subscribers
     numbers    the doubts about a number such as `trip@2`
+    rejections the error for events that reach no wanted type
     versions   the types that a channel has had, as one history
     types      the type of a channel, and its format
     log        commits in order, and the state that they add up to

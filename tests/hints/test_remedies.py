@@ -14,7 +14,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from ecode.remedies import EntryOptions, Remedy, spell
-from pbio_spark import ChannelSpace, PbioError, evolve, read_arrow
+from pbio_spark import ChannelSpace, Format, PbioError, evolve, read_arrow
 from pbio_spark.tables.options.options import Options, option_name
 from pbio_spark.wire.container import GO_ON
 from tests.hints.following import measured, put
@@ -111,7 +111,7 @@ def test_a_command_with_few_flags_names_only_these(pbio, caplog, command, path):
     ("command", "remedy"),
     [
         ("convert unlinked -o out.csv", "--reader-format"),
-        ("convert unlinked --all -o out", "--transforms=["),
+        ("convert unlinked --all -o out", "--transforms='["),
         ("convert latin.ffs -o out.csv", "--encoding"),
         ("cat raw.bin", "--c-header"),
         ("cat raw.bin --c-header r.h", "--skip-bytes"),
@@ -122,6 +122,25 @@ def test_a_command_with_few_flags_names_only_these(pbio, caplog, command, path):
 )
 def test_a_command_keeps_the_remedies_that_it_has(pbio, command, remedy):
     assert remedy in pbio(*command.split()).err
+
+
+@pytest.mark.usefixtures("files")
+def test_the_entry_in_a_hint_can_be_pasted_into_a_shell(pbio):
+    command = "convert unlinked --reader-format=r@1 -o out.parquet"
+    flag = re.search(r"--transforms=.*?\]'?", pbio(*command.split()).err)[0]
+    pbio(*shlex.split(f"{command} {flag}"))
+    assert pq.read_table("out.parquet")["x"].to_pylist() == pytest.approx([7, 0.007])
+
+
+@pytest.mark.parametrize("on_unfilled", [None, "warn"])
+def test_a_subscriber_is_not_told_of_thresholds(on_unfilled):
+    channel = ChannelSpace.create("space").create_channel("c", {"r": {"x": "int32", "y": "int32"}})
+    channel.submit({"x": 1, "y": 2})
+    wanted = Format.of({"r": {"x": "int32", "p": "int32", "q": "int32"}})
+    with pytest.raises(PbioError, match="PBIO_REJECTED") as raised:
+        channel.subscribe({wanted: print}, start="earliest", on_unfilled=on_unfilled).run()
+    assert "add a transform" in raised.value.hint
+    assert "Threshold" not in raised.value.hint
 
 
 @pytest.mark.usefixtures("files")

@@ -21,6 +21,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.derivation import ParameterBlock, block_to_record
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.derive.plain import PlainProgram
+from pbio_spark.channels.rejections import reject_events
 from pbio_spark.channels.types import WHOLE
 from pbio_spark.channels.versions import load_versions
 from pbio_spark.engine.columns import (
@@ -44,7 +45,6 @@ from pbio_spark.engine.columns import (
     with_state,
 )
 from pbio_spark.engine.reading.catalogue import Catalogue
-from pbio_spark.engine.reading.plan import rejection_to_error
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ProgramContext, ReadRequest, Selection
 from pbio_spark.formats import Format
@@ -221,7 +221,7 @@ def compiled(stage: Stage, form: Format, formats: FormatStore) -> StageStep:
     planner = ReadPlanner(stage.request(schema), Catalogue([form, stage.input, *described], formats))
     route = planner.resolve(form)
     if isinstance(route, Rejection):
-        raise rejection_to_error(route)
+        raise reject_events(route)
     if is_plain or stage.is_tight:
         _check_cost(route, stage.work)
     if is_plain:

@@ -24,12 +24,13 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.grouping import column_of
+from pbio_spark.channels.rejections import reject_events
 from pbio_spark.channels.types import WHOLE, channel_format
 from pbio_spark.channels.versions import ChannelVersions, load_versions
 from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.parts import read_batches
-from pbio_spark.engine.reading.plan import FilePart, ReadPlan, rejection_to_error
+from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.planning.trial_read import TrialRead, misfit_to_doubt
 from pbio_spark.engine.reading.request import ReadRequest, Selection
@@ -81,7 +82,7 @@ class Admission:
             plans = self.plans(info, forms)
             for converter in plans[0].plan.converters.values() if columns else ():
                 if isinstance(converter, Rejection):
-                    raise rejection_to_error(converter)
+                    raise reject_events(converter)
             # A part never begins at offset 0, where a file has its magic.
             data = b"".join((b"\0", encoded.buffer))
             part = FilePart("the events", 1, len(data))

@@ -17,12 +17,13 @@ from morph.planning.null_room import with_null_decimals
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.log.state import ChannelInfo
+from pbio_spark.channels.rejections import reject_events
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
 from pbio_spark.channels.types import AnyType, channel_format, event_format, stored_format
 from pbio_spark.channels.versions import describe_event, load_versions
 from pbio_spark.engine.reading.catalogue import Catalogue, ReaderType, resolve_label
-from pbio_spark.engine.reading.plan import ReadPlan, rejection_to_error
+from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.planning.reader_programs import check_filter
 from pbio_spark.engine.reading.request import ErrorPolicy, ReadRequest, Selection, records_to_targets
@@ -155,7 +156,7 @@ class SubscriberPlanner:
                 return self._new_planner(form.record, None).plan(InputSummary([form])), None
             if self._options.on_reject == "drop":
                 return None
-            raise rejection_to_error(route)
+            raise reject_events(route)
         type_ = route.target
         assert type_ is not None
         if type_ not in self._planners:

@@ -9,7 +9,7 @@ from ecode.types import Record
 from morph import Rejection
 from pbio_spark.base.doubts import Strict, resolve_strict
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.plan import rejection_to_error
+from pbio_spark.channels.rejections import reject_events
 from pbio_spark.engine.reading.planning.column_paths import (
     NAMES_SHOWN,
     first_mistake,
@@ -70,8 +70,9 @@ def refuse_unfilled(
             _raise(name, sorted(outer, key=lambda path: path != mistake), reaching)
     if rejection is None or lacking is not None:
         return None
-    error = rejection_to_error(rejection)
-    error.hint = f"{rejection.hint or 'ask for a type that events reach'}; on_unfilled='warn' waits for one that does"
+    error = reject_events(rejection)
+    remedy = error.hint if rejection.hint else "ask for a type that events reach"
+    error.hint = f"{remedy}; on_unfilled='warn' waits for an event that reaches the type"
     return error
 
 

@@ -25,6 +25,7 @@ from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.numbers import doubt_evolution
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.publish.admission import plan_as, some
+from pbio_spark.channels.rejections import reject_events
 from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.follower import LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
@@ -34,7 +35,6 @@ from pbio_spark.channels.upkeep.value_checks import may_refuse_values
 from pbio_spark.channels.versions import ChannelVersions, find_version, load_versions
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.catalogue import Catalogue
-from pbio_spark.engine.reading.plan import rejection_to_error
 from pbio_spark.engine.reading.planner import ReadPlanner
 from pbio_spark.engine.reading.planning.column_paths import is_below
 from pbio_spark.engine.reading.planning.trial_read import TrialRead, misfit_to_doubt
@@ -199,7 +199,7 @@ class Evolution:
             if isinstance(answer, Rejection) and not any(
                 pair.comparison.mismatch_ratio == 1 for pair in answer.considered[:1]
             ):
-                raise rejection_to_error(answer)  # it is not due to a step without a way back
+                raise reject_events(answer)  # it is not due to a step without a way back
             trial = TrialRead(plan, [form])
             return trial if trial.may_find_misfits or may_refuse_values(answer) else None
 

@@ -14,12 +14,7 @@ from ecode.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.base.keywords import check_keywords
-from pbio_spark.base.option_values import (
-    StrictValue,
-    boolean,
-    parse_option,
-    parse_strict,
-)
+from pbio_spark.base.option_values import StrictValue, boolean, parse_option, parse_strict
 from pbio_spark.base.quantities import Duration, Size
 from pbio_spark.channels.channel import Channel
 from pbio_spark.channels.commits.checked import Keep, check_name, check_transaction, keep_to_value

@@ -39,10 +39,7 @@ from morph.versions import IMPLIED, record_to_shape
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_keywords
-from pbio_spark.base.option_values import (
-    StrictValue,
-    parse_strict,
-)
+from pbio_spark.base.option_values import StrictValue, parse_strict
 from pbio_spark.formats.body.layouts import layouts_to_body
 from pbio_spark.formats.body.opt_info import (
     EVOL,

@@ -18,9 +18,7 @@ from typing import Any, Self
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import given_twice
-from pbio_spark.base.option_values import (
-    repr_to_json,
-)
+from pbio_spark.base.option_values import repr_to_json
 from pbio_spark.storage.hadoop import DEFAULT_FS, USER, hadoop_to_arguments
 from pbio_spark.storage.identity import overridden
 from pbio_spark.storage.locations import (

@@ -19,10 +19,7 @@ from typing import Literal
 import numpy as np
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.option_values import (
-    one_of,
-    parse_option,
-)
+from pbio_spark.base.option_values import one_of, parse_option
 from pbio_spark.base.quantities import Duration, to_seconds
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.commits.groups import Int64s

@@ -10,10 +10,7 @@ from ecode.limits import SOURCE_WORK
 from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_init_keywords
-from pbio_spark.base.option_values import (
-    one_of,
-    parse_option,
-)
+from pbio_spark.base.option_values import one_of, parse_option
 from pbio_spark.base.quantities import Duration, span_to_microseconds
 from pbio_spark.channels.commits.checked import is_text
 from pbio_spark.channels.commits.derivation import MOST_TRAPS, NO_BLOCK, Derivation, ParameterBlock, When

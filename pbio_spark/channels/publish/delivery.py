@@ -6,10 +6,7 @@ import time
 from collections.abc import Iterable, Mapping
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.option_values import (
-    one_of,
-    parse_option,
-)
+from pbio_spark.base.option_values import one_of, parse_option
 from pbio_spark.base.quantities import Duration, to_seconds
 from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit import Data

@@ -11,11 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypedDict
 from ecode.remedies import Remedy
 from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.option_values import (
-    boolean,
-    one_of,
-    parse_option,
-)
+from pbio_spark.base.option_values import boolean, one_of, parse_option
 from pbio_spark.base.quantities import Duration, Size, parse_duration
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence.missed import LossPolicy

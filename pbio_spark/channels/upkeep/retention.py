@@ -18,10 +18,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.option_values import (
-    boolean,
-    parse_option,
-)
+from pbio_spark.base.option_values import boolean, parse_option
 from pbio_spark.base.quantities import Duration, span_to_microseconds
 from pbio_spark.channels import times
 from pbio_spark.channels.commits.commit import Trim, Trims

@@ -11,10 +11,7 @@ from ecode.suggest import suggest_names
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.keywords import respell_keywords
-from pbio_spark.base.option_values import (
-    one_of,
-    parse_option,
-)
+from pbio_spark.base.option_values import one_of, parse_option
 from pbio_spark.formats.c.unpacking import FlexibleArray, ShortRecords, Unpacking
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.machine import MACHINES, Machine, machine_named

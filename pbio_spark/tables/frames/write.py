@@ -10,11 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal, Unpack
 import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.option_values import (
-    StrictValue,
-    one_of,
-    parse_option,
-)
+from pbio_spark.base.option_values import StrictValue, one_of, parse_option
 from pbio_spark.engine.values.frames import as_batches, count_bytes, find_gaps
 from pbio_spark.engine.values.rows import rows_to_batch
 from pbio_spark.formats import Format

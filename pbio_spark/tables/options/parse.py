@@ -24,10 +24,7 @@ from typing import Any, TypeVar
 from ecode.remedies import Remedies, Remedy
 from ecode.suggest import suggest_names
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.option_values import (
-    WRONG,
-    parse_option,
-)
+from pbio_spark.base.option_values import WRONG, parse_option
 from pbio_spark.base.plugins import load_plugin
 from pbio_spark.formats.open_store import is_kafka
 from pbio_spark.storage.locations import resolve_one_slash

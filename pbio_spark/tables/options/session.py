@@ -7,10 +7,7 @@ from dataclasses import fields
 from typing import Any
 
 from pbio_spark.base.doubts import Strict
-from pbio_spark.base.option_values import (
-    parse_option,
-    strictness,
-)
+from pbio_spark.base.option_values import parse_option, strictness
 
 STRICT_SETTING = "spark.pbio.strict"
 

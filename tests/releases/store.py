@@ -26,6 +26,7 @@ IS_SINCE_1_0 = hasattr(ChannelSpace, "evolve_channel")
 IS_SINCE_1_2 = find_spec("morph.history") is not None
 IS_SINCE_1_3 = IS_SINCE_1_2 and find_spec("morph.planning.pins") is not None
 IS_SINCE_1_4 = find_spec("pbio_spark.formats.versioning") is not None
+IS_SINCE_1_7 = hasattr(pbio_spark, "CodedError")
 ROOT = "@ROOT@"
 """Stands for the folder of the data in the offsets of streams."""
 
@@ -202,6 +203,13 @@ def store_finite(root):
         writer.write({"depth": float("nan")})
 
 
+def store_fee(root):
+    """Since 1.7: notes of version 4, for the default of a decimal that has a fraction."""
+    sale = {"sale": {"id": "int64", "fee": {"type": "decimal(10,2)", "default": 1.5}}}
+    with pbio_spark.open_writer(root / "fee.ffs", sale) as writer:
+        writer.write({"id": 1, "fee": Decimal("0.25")})
+
+
 def store_schema(root):
     """Since 1.3: the stored schema of a stream, whose file is gone."""
     from pbio_spark.spark.datasource import PbioDataSource
@@ -310,5 +318,7 @@ if __name__ == "__main__":
         store_skipped(Path(sys.argv[1]))
     for store in (store_origin, store_senders, store_returned, store_union) if IS_SINCE_1_4 else ():
         store(Path(sys.argv[1]))
+    if IS_SINCE_1_7:
+        store_fee(Path(sys.argv[1]))
     if not IS_FIRST_RELEASE:
         store_in_kafka(Path(sys.argv[1]), sys.argv[2])

@@ -30,6 +30,7 @@ from tests.releases.store import (
     feed,
     meters,
     store_evolution,
+    store_fee,
     store_finite,
     store_origin,
     store_returned,
@@ -55,6 +56,14 @@ def test_a_type_that_returned_with_another_meaning_keeps_it(root):
 def test_a_step_with_later_words_of_ecode_runs(root):
     assert b'{"version":3' in (root / "finite.ffs").read_bytes()
     assert list(pbio.read(root / "finite.ffs", readerFormat="oldest")) == [{"level": -1.0}]
+
+
+@since("1.7", store_fee)
+def test_a_stored_default_of_a_decimal_keeps_its_fraction(root):
+    (sale,) = pbio.read_formats(root / "fee.ffs")
+    pbio.write(pa.table({"id": [2]}), root / "later.ffs", writeFormat=sale)
+    assert [str(row["fee"]) for row in pbio.read([root / "fee.ffs", root / "later.ffs"])] == ["0.25", "1.50"]
+    assert b'{"version":4' in sale.body
 
 
 @since("1.4", store_origin)

@@ -44,7 +44,7 @@ refuse_foreign_packages()
 from ecode.exports import lazy_exports  # noqa: E402
 from pbio_spark.base.text import prepare_logs  # noqa: E402
 
-__version__ = "1.7.0"
+__version__ = "1.8.0.dev0"
 
 if TYPE_CHECKING:
     from ecode.tracebacks import CodedError as CodedError

@@ -19,6 +19,7 @@ def run(code, path):
     return ran.stdout
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("changed", "is_zip_used"),
     [({}, False), ({"sql/benchmark/run.py": ""}, False), ({"worker.py": "x = 2"}, True), ({"vendor.py": ""}, True)],
@@ -42,8 +43,13 @@ def test_the_users_own_module_runs_too_and_no_thread_starts(tmp_path):
 
 
 def test_the_path_of_real_workers_leads_to_the_installed_copy(on, tmp_path):
+    # Idle workers that earlier tests have left may have another path, so only those that run meanwhile count.
+    before = {worker: worker.num_ctx_switches() for worker in find_workers(OF_TASKS)}
     on.range(1).write.save(str(tmp_path / "table"), "pbio")
-    (path,) = {worker.environ()["PYTHONPATH"] for worker in find_workers(OF_TASKS)}
-    assert "pyspark.zip" in path
-    assert _WORKER_SITE in path
-    assert ".zip" not in run("import pyspark, py4j; print(pyspark.__file__, py4j.__file__)", path)
+    busy = [worker for worker in find_workers(OF_TASKS) if worker.num_ctx_switches() != before.get(worker)]
+    paths = {worker.environ()["PYTHONPATH"] for worker in busy}
+    assert paths
+    for path in paths:
+        assert "pyspark.zip" in path
+        assert _WORKER_SITE in path
+        assert ".zip" not in run("import pyspark, py4j; print(pyspark.__file__, py4j.__file__)", path)

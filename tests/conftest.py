@@ -14,8 +14,6 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, settings
 
-from ecode.native import lazy
-
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
@@ -24,7 +22,7 @@ ROOT = Path(__file__).parents[1]
 pytest_plugins = [
     "pytester",
     "tests.selection",
-    "tests.tiers",
+    "tests.machine_code",
     "tests.command",
     "tests.adapter",
     "tests.connectors.kafka.fixtures",
@@ -95,12 +93,6 @@ def plain_captured_logs() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(PySparkLogger, "addHandler", add_handler)
         yield
-
-
-@pytest.fixture(scope="session", autouse=True)
-def reads_by_machine_code() -> None:
-    """Nearly all inputs of tests are small. Tests of the plain-Python way of reading such inputs ask for it."""
-    lazy.FEW_BYTES = 0
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -1,7 +1,18 @@
-"""Which tests a run leaves out, and its last lines, which say so: the suite never shrinks in silence."""
+"""Which command runs a test, and the last lines of a run, which say what it left out.
+
+A test shows its tier by a marker on its module, its function or its case. If it has both markers, `release` counts.
+
+    no marker    make test            It takes about half a second, or is the one slower test of its feature.
+    more         make test-more       It takes longer, or needs more than Python, Java and gcc.
+    release      make test-release    It repeats a check of CI with another seed, input, system or deployment.
+
+`release_cases("*-be32")` on a function counts as `release` for the cases whose ID matches one of its patterns.
+It names what CI leaves out, so a case that is added later runs in CI unless it matches too.
+"""
 
 import os
 from collections import Counter
+from fnmatch import fnmatchcase
 
 import pytest
 
@@ -9,15 +20,40 @@ from tests.corpus import CORPUS
 
 LONG = bool(os.environ.get("PBIO_LONG"))
 
-OTHER_TIERS = {"check": "`make test` and `make test-more`", "test": "`make test-more`", "more": "`make test`"}
+COMMANDS = {"test": "`make test`", "more": "`make test-more`", "release": "`make test-release`"}
+"""The command that runs each tier."""
 
 LONG_TIMEOUT = 6 * 3600
 """The seconds after which a long form counts as hanging; pyproject.toml has those of other tests."""
 
+_chosen_tiers = []
 
-def sample(values, every):
-    """The parameters of a campaign: one in `every` always runs, and the others are `long`."""
-    return [pytest.param(value, marks=pytest.mark.long if n % every else ()) for n, value in enumerate(values)]
+
+def sample(values, in_ci):
+    """Return the seeds of a model, or other parameters that repeat one check, with the markers of their tiers.
+
+    CI runs the first `in_ci` values. The very first runs on machine code, and in the tier of its function. For example,
+    `sample(range(4), in_ci=2)` marks 0 as `machine_code`, 1 as `more`, and 2 and 3 as `release`.
+
+    A seed that has found a fault must always run, so list it beside the sample.
+    """
+    first, *others = values
+    return [
+        pytest.param(first, marks=pytest.mark.machine_code),
+        *marked(pytest.mark.more, others[: in_ci - 1]),
+        *marked(pytest.mark.release, others[in_ci - 1 :]),
+    ]
+
+
+def marked(marker, values):
+    """Return the values of one parameter, each with the marker."""
+    return [pytest.param(value, marks=marker) for value in values]
+
+
+def need(tool):
+    """Fail a test of `make test`. Call this before the use of anything but Python, Java and gcc."""
+    if _chosen_tiers == ["test"]:
+        pytest.fail(f"only `make test-more` has {tool}: mark this test `more`", pytrace=False)
 
 
 def missing(reason):
@@ -27,10 +63,28 @@ def missing(reason):
     pytest.skip(reason)
 
 
+def tier_of(item):
+    patterns = [pattern for marker in item.iter_markers("release_cases") for pattern in marker.args]
+    if item.get_closest_marker("release") or any(fnmatchcase(item.callspec.id, pattern) for pattern in patterns):
+        # Whoever asks `make test test-more` for the long forms wants all of their seeds.
+        return "more" if LONG else "release"
+    return "more" if item.get_closest_marker("more") else "test"
+
+
+def pytest_addoption(parser):
+    parser.addoption("--tier", action="append", choices=COMMANDS, help="run only this tier; it may be repeated")
+
+
+def pytest_configure(config):
+    _chosen_tiers[:] = config.option.tier or COMMANDS
+
+
 @pytest.hookimpl(tryfirst=True)  # so that -m and xdist see the markers
-def pytest_collection_modifyitems(items):
+def pytest_collection_modifyitems(config, items):
     from pbio_spark.spark.compat import VERSION
 
+    config.hook.pytest_deselected(items=[item for item in items if tier_of(item) not in _chosen_tiers])
+    items[:] = [item for item in items if tier_of(item) in _chosen_tiers]
     for item in items:
         for fixture, marker in (("spark", "spark"), ("brokers", "broker")):
             if fixture in item.fixturenames:
@@ -40,8 +94,6 @@ def pytest_collection_modifyitems(items):
         item.add_marker(pytest.mark.xdist_group("jvm" if is_jvm else item.location[0]))
         if LONG or "PBIO_KILLS" in os.environ:
             item.add_marker(pytest.mark.timeout(LONG_TIMEOUT))
-        if item.get_closest_marker("long") and not LONG:
-            item.add_marker(pytest.mark.skip("they are long campaigns; `make test-more LONG=1` runs them"))
         if item.get_closest_marker("triggers") and VERSION < (4, 2):
             item.add_marker(pytest.mark.skip("they need the triggers of Spark 4.2"))
 
@@ -53,8 +105,8 @@ def pytest_terminal_summary(terminalreporter):
     terminalreporter.section("left out")
     for reason, count in skipped.most_common():
         terminalreporter.line(f"{count:5} tests: {reason}")
-    if others := OTHER_TIERS.get(terminalreporter.config.getoption("tier", None)):
-        terminalreporter.line(f"The other tests are those of {others}.")
+    if others := [command for tier, command in COMMANDS.items() if tier not in _chosen_tiers]:
+        terminalreporter.line(f"The other tiers are those of {' and '.join(others)}.")
     if not CORPUS.is_dir():
         terminalreporter.line("With the corpus, its tests become about 1,000, and mutation tests get more inputs.")
     if not LONG:

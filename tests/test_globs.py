@@ -160,6 +160,7 @@ def test_braces_with_slashes() -> None:
     assert expand("[{]a/b,c}") == ["[{]a/b,c}"]
 
 
+@pytest.mark.more
 def test_braces_stand_for_so_many_paths_at_most() -> None:
     with pytest.raises(ValueError, match="more than"):
         expand("{a/b,c}" * 20)

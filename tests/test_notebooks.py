@@ -18,6 +18,7 @@ from nbformat import NotebookNode, read, write
 from nbformat.v4 import new_code_cell, new_notebook
 from PIL import Image
 
+from tests.selection import sample
 from tests.test_layers import ROOT
 
 NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
@@ -102,7 +103,7 @@ def _shown(output: Any) -> str:
 
 
 @pytest.mark.spark
-@pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", sample(NOTEBOOKS, in_ci=1), ids=lambda path: path.stem)
 @pytest.mark.more
 def test_notebooks_run_and_show_what_they_are_stored_with(path: Path) -> None:
     assert shown(execute(path)) == shown(read(path, as_version=4)), "`make notebooks` stores what they show now"
@@ -116,6 +117,7 @@ def test_notebooks_name_their_requirements_and_keep_checks_out_of_sight() -> Non
         assert [source for source in others if re.search(r"\bassert\b|PYSPARK_PYTHON|SparkSession", source)] == []
 
 
+@pytest.mark.more
 def test_a_plot_is_shown_once_however_the_cell_ends(tmp_path):
     setup = "import pbio_spark as pbio, pyarrow; pbio.write(pyarrow.table({'n': [1, 2]}), 'counts')"
     plot = "pbio.explore.values_plot('counts', 'n')"

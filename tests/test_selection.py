@@ -1,18 +1,18 @@
-"""A run says what it left out."""
+"""Markers decide which command runs a test and how it reads, and a run says what it left out."""
 
-import json
 import re
 
 import pytest
 
 from tests.conftest import ROOT
-from tests.tiers import BUDGET, COVERING, DURATIONS, LONGEST
+
+pytestmark = pytest.mark.more
 
 SUITE = """
 import pytest
 def test_plain(): pass
 def test_topic(broker): pass
-@pytest.mark.long
+@pytest.mark.release
 def test_campaign(): pass
 """
 
@@ -21,79 +21,85 @@ def test_campaign(): pass
 def run(pytester, monkeypatch):
     """Runs a small suite on a machine without Java."""
     pytester.makepyfile(SUITE)
-    for name, value in {"PYTHONPATH": ROOT, "JAVA_HOME": pytester.path, "PBIO_LONG": "", "CI": ""}.items():
+    unset = dict.fromkeys(("PBIO_LONG", "PBIO_MACHINE_CODE", "CI"), "")
+    for name, value in {"PYTHONPATH": ROOT, "JAVA_HOME": pytester.path, **unset}.items():
         monkeypatch.setenv(name, str(value))
     return lambda *flags: pytester.runpytest_subprocess(
-        "-ptests.selection", "-ptests.tiers", "-ptests.connectors.kafka.fixtures", *flags
+        "-ptests.selection", "-ptests.machine_code", "-ptests.connectors.kafka.fixtures", *flags
     )
 
 
+def list_passed(result):
+    return re.findall(r"::test_(\S+) PASSED", str(result.stdout))
+
+
 def test_the_last_lines_count_what_was_left_out(run):
-    run().stdout.fnmatch_lines(["*left out*", "*1 tests:*Java*", "*1 tests:*LONG=1*", "*1 passed, 2 skipped*"])
+    lines = ["*left out*", "*1 tests:*Java*", "*those of `make test-release`.", "*1 passed, 1 skipped, 1 deselected*"]
+    run("--tier", "test", "--tier", "more").stdout.fnmatch_lines(lines)
 
 
 def test_a_missing_broker_fails_in_ci(run, monkeypatch):
     monkeypatch.setenv("CI", "true")
-    run().assert_outcomes(passed=1, skipped=1, errors=1)
+    run().assert_outcomes(passed=2, errors=1)
 
 
-TIMED = """
-import pytest, time
-from tests.tiers import BUDGET, need
-def test_new(): time.sleep(BUDGET)
-@pytest.mark.parametrize("seed", range(3))
-def test_campaign(seed): pass
-@pytest.mark.essential
-@pytest.mark.parametrize("seed", range(2))
+MARKED = """
+import pytest
+from tests.selection import need, sample
+def test_new(): pass
+@pytest.mark.parametrize("seed", [*sample(range(3), in_ci=2), 99])
 def test_model(seed): pass
-@pytest.mark.spark
-def test_query(): pass
+@pytest.mark.more
+@pytest.mark.parametrize("seed", sample(range(2), in_ci=1))
+def test_slow_model(seed): pass
+@pytest.mark.release_cases("big-*", "*-old")
+@pytest.mark.parametrize("age", ["old", "new"])
+@pytest.mark.parametrize("order", ["big", "little"])
+def test_pair(order, age): pass
 @pytest.mark.more
 def test_server(): need("a server")
 def test_unmarked(): need("a server")
 """
 
 
-def test_tiers_follow_durations_and_leave_no_test_out(run, pytester):
-    pytester.makepyfile(test_timed=TIMED)
-    pytester.mkdir("tests")
-    seconds = {"test_campaign": BUDGET, "test_model": 99, "test_query": LONGEST}
-    (durations := pytester.path / DURATIONS).write_text(json.dumps({"test_timed.py": seconds}))
-    (pytester.path / COVERING).write_text("test_timed.py::test_campaign[1]\n")
-    outputs = [str(run("test_timed.py", "-v", "--tier", tier).stdout) for tier in ("check", "test", "more")]
-    assert [re.findall(r"::test_(\S+) PASSED", output) for output in outputs] == [
-        ["new", "campaign[0]", "model[0]"],
-        ["new", "campaign[0]", "campaign[1]", "model[0]", "query"],
-        ["campaign[2]", "model[1]", "server"],
+def test_tiers_follow_markers_and_leave_no_test_out(run, pytester):
+    pytester.makepyfile(test_marked=MARKED)
+    results = [run("test_marked.py", "-v", "--tier", tier) for tier in ("test", "more", "release")]
+    assert list(map(list_passed, results)) == [
+        ["new", "model[0]", "model[99]", "pair[little-new]"],
+        ["model[1]", "slow_model[0]", "server"],
+        ["model[2]", "slow_model[1]", "pair[big-old]", "pair[big-new]", "pair[little-old]"],
     ]
-    assert "mark this test `more`" in outputs[1]
-    run("test_timed.py", "--store-durations").assert_outcomes(passed=9)
-    assert "test_new" in json.loads(durations.read_text())["test_timed.py"]
-    durations.write_text(json.dumps({"test_timed.py": {"test_query": LONGEST + 1}}))
-    run("test_timed.py::test_query", "--tier", "more").assert_outcomes(passed=1)
+    assert "mark this test `more`" in str(results[0].stdout)
 
 
-SIGNS = """
-def sign(x):
-    if x < 0:
-        return -1
-    return 1
+def test_the_long_forms_leave_no_seed_to_a_release(run, pytester, monkeypatch):
+    pytester.makepyfile(test_marked=MARKED)
+    monkeypatch.setenv("PBIO_LONG", "1")
+    run("test_marked.py", "--tier", "test", "--tier", "more").assert_outcomes(passed=13, deselected=0)
+
+
+READS = """
+import pytest
+import pbio_spark as pbio
+from ecode.native import lazy
+from tests.selection import sample
+
+@pytest.mark.parametrize("seed", [7, *sample(range(2), in_ci=2)])
+def test_compiles(seed, tmp_path, monkeypatch):
+    with pbio.open_writer(tmp_path / "a.ffs", {"r": {"n": "int64"}}) as writer:
+        writer.write({"n": seed})
+    in_python, run = [], lazy.LazyKernel.run
+    monkeypatch.setattr(lazy.LazyKernel, "run", lambda *arguments: in_python.append(1) or run(*arguments))
+    assert pbio.read_arrow(tmp_path).to_pylist() == [{"n": seed}]
+    assert not in_python
 """
-TESTS_OF_SIGNS = """
-from signs import sign
-def test_fast(): assert sign(1) == 1
-def test_same_branch(): assert sign(2) == 1
-def test_slowest(): assert sign(-2) == -1
-def test_new_branch(): assert sign(-1) == -1
-"""
 
 
-def test_the_cheapest_test_of_a_branch_that_fast_tests_miss_is_chosen(run, pytester, monkeypatch):
-    monkeypatch.setenv("COVERAGE_RCFILE", str(ROOT / "pyproject.toml"))
-    pytester.makepyfile(signs=SIGNS, test_signs=TESTS_OF_SIGNS)
-    pytester.mkdir("tests")
-    seconds = {"test_same_branch": 1, "test_slowest": 3, "test_new_branch": 2}
-    (pytester.path / DURATIONS).write_text(json.dumps({"test_signs.py": seconds}))
-    run("test_signs.py", "-n1", "--dist=loadgroup", "--cov=signs", "--cov-branch", "--cov-context=test")
-    run("test_signs.py", "--collect-only", "-ptests.covering")
-    assert (pytester.path / COVERING).read_text() == "test_signs.py::test_new_branch\n"
+@pytest.mark.parametrize(("everywhere", "compiling"), [("", [0]), ("1", [7, 0, 1])], ids=["marked", "everywhere"])
+def test_a_small_read_runs_machine_code_only_on_request(run, pytester, monkeypatch, everywhere, compiling):
+    pytester.makepyfile(test_reads=READS)
+    monkeypatch.setenv("PBIO_MACHINE_CODE", everywhere)
+    result = run("test_reads.py", "-v", "--tb=line")
+    assert list_passed(result) == [f"compiles[{seed}]" for seed in compiling]
+    assert str(result.stdout).count("E   assert not [1") == 3 - len(compiling)

@@ -125,6 +125,7 @@ def shared_like(record):
     return next(shared(link, prefix="u") for link in LINKS if shared(link) == record)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("link", LINKS)
 @pytest.mark.parametrize("use", USES)
 def test_a_function_ends(use, link):
@@ -140,6 +141,7 @@ DECLARED = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", DECLARED)
 def test_types_that_a_program_declares_are_used_or_refused(name):
     first, members, levels, refusal = DECLARED[name]
@@ -162,6 +164,7 @@ def test_a_kernel_of_a_large_variable_is_refused_before_all_of_it_is_written():
         ecode.compile(f"{{ {types} t14 v; static t14 w; w = v; return 1; }}").kernel()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("link", STORED)
 @pytest.mark.parametrize(
     "command",
@@ -221,6 +224,7 @@ ENTRIES = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("link", STORED)
 @pytest.mark.parametrize("entry", ENTRIES)
 def test_reading_and_writing_end(tmp_path, entry, link):
@@ -228,6 +232,7 @@ def test_reading_and_writing_end(tmp_path, entry, link):
     assert refusal(ENTRIES[entry], tmp_path / "a.ffs", form) in (None, *CODES)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("declare", [with_dataclasses, with_header])
 def test_declaring_ends(tmp_path, declare):
     assert len(declare(tmp_path / "a").structs) > 26

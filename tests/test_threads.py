@@ -37,6 +37,7 @@ threading.Thread(target=work).start()
 """
 
 
+@pytest.mark.more
 def test_a_thread_that_outlives_the_main_one_writes_and_reads(tmp_path):
     ran = subprocess.run([sys.executable, "-c", PROGRAM], cwd=tmp_path, capture_output=True, text=True, check=False)
     assert ran.stdout == "[0, 1, 2]\n", ran.stderr
@@ -69,7 +70,6 @@ def test_work_runs_once_if_threads_start_only_later(refuse_threads, failures):
     assert sorted(calls) == list(range(20))
 
 
-@pytest.mark.essential
 def test_a_scan_that_can_start_only_one_thread_gives_all_rows_in_order(tmp_path, monkeypatch, refuse_threads):
     for part in range(12):
         pbio.write(pa.table({"n": range(part * 100, part * 100 + 100)}), tmp_path / f"t/part={part:02}")
@@ -125,7 +125,6 @@ worker.join(60)
 """
 
 
-@pytest.mark.essential
 def test_a_worker_that_is_forked_while_a_thread_plans_can_scan(tmp_path):
     ran = subprocess.run([sys.executable, "-c", FORKING], cwd=tmp_path, capture_output=True, text=True, check=False)
     assert ran.stdout == "[{'n': 7}] [{'n': 7}]\n", ran.stderr
@@ -148,7 +147,6 @@ def list_shared_objects():
                         yield f"{found.name}.{name}.{part}", member
 
 
-@pytest.mark.essential
 def test_each_lock_of_a_module_or_a_class_is_free_after_a_fork():
     shared = dict(list_shared_objects())
     locks = {name: value for name, value in shared.items() if isinstance(value, BLOCKING)}

@@ -40,6 +40,7 @@ def files_in(shown: str) -> set[str]:
     return {Path(file).name for file in re.findall(r'File "([^"]+)"', shown)}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("program", "code"),
     [
@@ -65,6 +66,7 @@ def test_an_import_leaves_the_hooks_of_the_program_alone() -> None:
     assert subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, text=True) == "True\n"
 
 
+@pytest.mark.more
 def test_a_handler_keeps_its_frame(tmp_path: Path) -> None:
     program = """def handle(event):
     pbio.read_arrow("absent.ffs")
@@ -74,18 +76,21 @@ channel.subscribe(handle, start="earliest").run()
     assert re.findall(r", in (\S+)", stderr_of(tmp_path, CHANNEL + program)) == ["<module>", "handle"]
 
 
+@pytest.mark.more
 def test_the_variable_brings_the_frames_back(tmp_path: Path) -> None:
     shown = stderr_of(tmp_path, 'pbio.read_arrow("a.ffs", filter=bad)', PBIO_TRACEBACK="1")
     assert files_in(shown) > {"program.py", "api.py", "planner.py"}
     assert "CompileError" in shown
 
 
+@pytest.mark.more
 def test_a_command_shows_frames_only_with_the_variable(tmp_path: Path) -> None:
     program = "import sys, pbio_spark.cli; sys.argv = 'pbio cat a.ffs --columns x'.split(); pbio_spark.cli.main()"
     assert stderr_of(tmp_path, program).startswith("[PBIO_UNKNOWN_COLUMN]")
     assert "api.py" in files_in(stderr_of(tmp_path, program, PBIO_TRACEBACK="1"))
 
 
+@pytest.mark.more
 def test_a_defect_keeps_its_traceback(tmp_path: Path) -> None:
     shown = stderr_of(tmp_path, DEFECT)
     assert (files_in(shown), shown.splitlines()[-1]) == ({"program.py", "api.py"}, "KeyError: 'a.ffs'")
@@ -99,6 +104,7 @@ def test_showing_an_error_leaves_it_whole(tmp_path: Path) -> None:
     assert traceback.format_exception(raised.value) == whole
 
 
+@pytest.mark.more
 def test_a_cause_that_says_more_is_shown(tmp_path: Path) -> None:
     program = """try:
     pbio.read_arrow("absent.ffs")
@@ -110,6 +116,7 @@ except pbio.PbioError as error:
     assert files_in(shown) == {"program.py"}
 
 
+@pytest.mark.more
 def test_a_notebook_shows_the_cell_and_the_message(tmp_path: Path) -> None:
     cells = [nbformat.v4.new_code_cell(text) for text in (SET_UP, 'pbio.read_arrow("a.ffs", filter=bad)', DEFECT)]
     notebook = nbformat.v4.new_notebook(cells=cells)

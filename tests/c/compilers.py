@@ -9,8 +9,7 @@ import tempfile
 from functools import cache
 from pathlib import Path
 
-from tests.selection import missing
-from tests.tiers import need
+from tests.selection import missing, need
 
 STRICT = ("-Wall", "-Wextra", "-Werror", "-pedantic")
 

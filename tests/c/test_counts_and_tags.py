@@ -53,6 +53,7 @@ def log(tmp_path_factory):
     return write_log(tmp_path_factory.mktemp("radar"), 300)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("header", "options"),
     [
@@ -70,6 +71,7 @@ def test_a_counted_array_ends_before_the_rest_of_its_record(log, header, options
     assert table["points"].to_pylist() == points_of(*range(300))
 
 
+@pytest.mark.more
 def test_counted_by_changes_no_format(log):
     def read_ids(**options):
         return pb.read_arrow(log, **SWEEPS, **options, metadataColumn="at")["at"][0]["format_id"]
@@ -90,6 +92,7 @@ def test_a_count_that_is_no_member_is_a_doubt(log):
         pb.read_arrow(log, **{**SWEEPS, "cHeader": header}, strict="all")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("member", ["char type[4]", "uint8_t type[4]", "uint32_t type", "__be32 type"])
 def test_letters_are_the_bytes_of_the_tag_in_the_order_of_the_file(log, member):
     header = "#include <linux/types.h>\n" + RADAR.replace("char type[4]", member)
@@ -97,6 +100,7 @@ def test_letters_are_the_bytes_of_the_tag_in_the_order_of_the_file(log, member):
     assert table["code"].to_pylist() == list(range(300))
 
 
+@pytest.mark.more
 def test_the_letters_of_a_file_s_header_choose_its_struct_and_digits_take_quotes(tmp_path):
     header = "struct top { char magic[4]; }; struct one { short n; }; struct two { int n; };"
     writer = """#include <stdio.h>
@@ -113,6 +117,7 @@ def test_the_letters_of_a_file_s_header_choose_its_struct_and_digits_take_quotes
     assert table["n"].to_pylist() == [2, 1]
 
 
+@pytest.mark.more
 def test_a_constant_takes_precedence_over_its_letters(log):
     header = "#define NOTE 0x5A524D23\n" + RADAR.replace("char type[4]", "uint32_t type")
     assert len(pb.read_arrow(log, **{**FRAMES, "cHeader": header, "cStruct": {"NOTE": "note"}})) == 300
@@ -148,24 +153,28 @@ def read_messages(folder, tags, **options):
     return table["n"].to_pylist(), compiler.call_count
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("machine", "long_tag"), [("native", 108), ("esp32", 104)])
 def test_all_named_tags_take_one_more_compilation(tmp_path, machine, long_tag):
     tags = OTHERS | {"LONG_SIZE": "wanted", "NEXT(ID_39)": "wanted"}
     assert read_messages(tmp_path, tags, machine=machine) == ([40, long_tag], 2)
 
 
+@pytest.mark.more
 def test_letters_among_constants_are_not_compiled_one_by_one(tmp_path):
     values, runs = read_messages(tmp_path, OTHERS | {f"A{letter}": "wanted" for letter in "ABCDEFGH"})
     assert values == [0x4241]
     assert runs <= 4
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("bad", ["MISSING", "TEXT", "OPEN"])
 def test_the_error_names_the_one_bad_constant(tmp_path, bad):
     with pytest.raises(pb.PbioError, match=f"PBIO_BAD_OPTION.*'{bad}'"):
         read_messages(tmp_path, {"ID_1": "other", "ID_2": "other", bad: "wanted", "ID_3": "other"})
 
 
+@pytest.mark.more
 def test_counts_and_letters_in_the_tasks_of_spark_and_in_a_stream(spark, log, tmp_path):
     frame = spark.read.format("pbio").options(**SWEEPS, maxPartitionBytes=8000).load(str(log))
     assert frame.rdd.getNumPartitions() > 1
@@ -184,6 +193,7 @@ namespace dbn::v3 { struct StatMsg { Head head; std::int32_t flags; std::int64_t
 """
 
 
+@pytest.mark.more
 def test_versions_of_one_name_are_named_with_their_namespaces(tmp_path):
     writer = """#include <cstdio>
     int main() {
@@ -206,6 +216,7 @@ def test_versions_of_one_name_are_named_with_their_namespaces(tmp_path):
     assert table["quantity"].to_pylist() == [5, 2**31 - 1, 7, 2**31 - 1]
 
 
+@pytest.mark.more
 def test_a_transform_tells_equal_structs_of_two_namespaces_apart(tmp_path):
     header = "struct H { int v; };" + "".join(f"namespace v{n} {{ struct S {{ H h; int q; }}; }}" for n in (1, 2))
     writer = "#include <cstdio>\nint main() { v1::S s[] = {{{1}, 5}, {{2}, 7000}}; fwrite(s, sizeof s, 1, stdout); }"

@@ -47,6 +47,7 @@ def list_units(form):
     return [field.notes.units for field in form.record.fields]
 
 
+@pytest.mark.more
 def test_durations_and_time_points_are_numbers_with_units_on_any_machine(tmp_path):
     (tmp_path / "tick.hpp").write_text(TICKS)
     (tmp_path / "log").write_bytes(run(needed("g++", "-std=c++20"), TICKS + WRITER, tmp_path))
@@ -57,6 +58,7 @@ def test_durations_and_time_points_are_numbers_with_units_on_any_machine(tmp_pat
         assert list_units(form) == ["ns", "us", "min", "ms", "s", "3.0517578125e-05 s", None, None]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("hertz", [100, 32768, 44100])
 def test_the_entry_in_the_hint_converts_any_tick_to_seconds(tmp_path, hertz):
     header = f"#include <chrono>\nstruct Rec {{ std::chrono::duration<int, std::ratio<1, {hertz}>> t; }};"
@@ -72,6 +74,7 @@ def test_the_entry_in_the_hint_converts_any_tick_to_seconds(tmp_path, hertz):
     assert pb.read_arrow(tmp_path, transforms=entries, strict="all", **options)["t"].to_pylist() == [pytest.approx(0.5)]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("machine", "unit", "size"), [("win64", "100 ns", 4), ("arm64-apple-macos", "us", 8)])
 def test_the_clocks_are_those_of_the_machine_s_library(machine, unit, size):
     header = "#include <chrono>\nstruct S { std::chrono::system_clock::time_point at; std::chrono::hours age; };"
@@ -102,11 +105,13 @@ def test_what_stands_beside_the_members_compiles_for_another_machine():
     assert (time.notes.units, sides.notes.symbols) == ("ns", (("buy", 0), ("none", 255)))
 
 
+@pytest.mark.more
 def test_an_assertion_beside_a_trait_still_rejects_the_wrong_machine():
     with pytest.raises(pb.PbioError, match=r"PBIO_BAD_HEADER.*static assertion failed"):
         pb.Format.from_c(TICKS.replace("== 40", "== 48"), "Tick", machine="aarch64")
 
 
+@pytest.mark.more
 @pytest.mark.skipif(platform.machine() != "x86_64" or platform.system() != "Linux", reason="they need Linux on x86-64")
 def test_naming_this_machine_keeps_the_system_s_headers():
     header = "#include <sys/uio.h>\nstruct s { char name[UIO_MAXIOV / 128]; };"
@@ -124,6 +129,7 @@ struct Pair { Count<Timed> timed; Count<int> plain; };
 """
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "test",
     [
@@ -137,6 +143,7 @@ def test_a_trait_chooses_members_for_another_machine(test):
     assert [field.type.size for field in form.record.fields] == [8, 1]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "test",
     [

@@ -9,7 +9,7 @@ import pytest
 from pyubx2 import calc_checksum
 
 import pbio_spark as pb
-from tests.selection import LONG
+from tests.selection import LONG, sample
 
 HEADER = """#pragma pack(1)
 #define MARK 0x62B5
@@ -36,7 +36,8 @@ def read(tmp_path):
     return read
 
 
-@pytest.mark.parametrize("seed", range(200 if LONG else 6))
+@pytest.mark.more
+@pytest.mark.parametrize("seed", sample(range(200 if LONG else 6), in_ci=3))
 def test_with_a_crc_exactly_the_untouched_records_are_read_in_any_parts(read, seed):
     chance, parts, untouched = random.Random(seed), [], []
     for time in range(400):
@@ -62,6 +63,7 @@ def test_long_junk_and_a_torn_end_with_a_checksum(read):
         read(record(1) + record(2)[:-1], **options)
 
 
+@pytest.mark.more
 def test_a_record_that_is_torn_after_its_checksum_does_not_swallow_the_next(read):
     options = FRAMED | {"cChecksum": {"name": "ccsds", "at": -4}, "cLength": "size + 10", "mode": "DROPMALFORMED"}
     assert read(record(0) + b"\r" + record(1) + b"\r\n" + record(2) + b"\r\n", **options) == [1, 2]
@@ -71,6 +73,7 @@ DIGITS = b"123456789"
 CRC = {"algorithm": "crc", "order": "big"}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("checksum", "data"),
     [
@@ -102,6 +105,7 @@ def test_a_checksum_that_says_too_little_is_refused(read, checksum):
         read(record(1), **FRAMED, cChecksum=checksum)
 
 
+@pytest.mark.more
 def test_without_a_checksum_text_and_a_wrong_length_cost_no_other_record(read, caplog):
     assert read(b"".join(b"$TXT\r\n" + record(n) for n in range(9)), **FRAMED, mode="DROPMALFORMED") == list(range(9))
     data = bytearray(b"".join(map(record, range(40))))
@@ -117,6 +121,7 @@ def test_without_a_checksum_text_and_a_wrong_length_cost_no_other_record(read, c
     assert read(data, **strict, mode="DROPMALFORMED") == [0, 1, *range(18, 40)]
 
 
+@pytest.mark.more
 def test_records_of_one_size_keep_their_places_in_flash(read, caplog):
     pages = [b"".join(struct.pack("<Iff", n, 1, 2) for n in range(first, first + 99)) for first in (0, 99)]
     data, header = b"".join(page + b"\xff" * 1200 for page in pages), "struct r { uint32_t time; float a, b; };"
@@ -130,6 +135,7 @@ def test_records_of_one_size_keep_their_places_in_flash(read, caplog):
     assert "ends with records of only 0xFF" in caplog.text
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("sync", ["mark == 0xA55A", "!(mark != 0xA55A)"])
 def test_records_with_a_sync_word_are_found_at_any_offset(read, sync):
     records = b"".join(struct.pack("<HH", 0xA55A, n) for n in range(9))
@@ -137,6 +143,7 @@ def test_records_with_a_sync_word_are_found_at_any_offset(read, sync):
     assert read(b"?" + records, **options) == list(range(9))
 
 
+@pytest.mark.more
 def test_a_struct_without_its_frame_gets_a_warning(read, caplog):
     read(record(1), **FRAMED)
     assert not caplog.text
@@ -144,6 +151,7 @@ def test_a_struct_without_its_frame_gets_a_warning(read, caplog):
     assert "make head its first member" in caplog.text
 
 
+@pytest.mark.more
 def test_sizes_and_byte_orders_are_the_compilers(read):
     header = """#include <linux/types.h>
     #include <math.h>
@@ -159,6 +167,7 @@ def test_sizes_and_byte_orders_are_the_compilers(read):
         read(data, **options, skipBytes="sizeof(nothing)")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "text",
     [
@@ -175,6 +184,7 @@ def test_check_sees_a_unit_in_any_comment(tmp_path, pbio, text):
     assert "LOSS" in pbio("check", tmp_path / "1.h", tmp_path / "2.h").out
 
 
+@pytest.mark.more
 def test_single_records_between_lines_of_text(tmp_path):
     (tmp_path / "a").write_bytes(b"".join(b"ready\r\n" * 3 + bytes([0xAB, 0xCD, 6, 0, n, 0]) for n in range(9)))
     options = {"cHeader": "struct s { unsigned short sync, size, n; };", "cSync": "sync == 0xCDAB", "cLength": "size"}

@@ -36,6 +36,7 @@ def test_a_trailer_is_no_doubt(tmp_path, count, trailer):
     assert pbio.read_arrow(tmp_path, cHeader=HEADER, strict="all", **COUNTED)["x"].to_pylist() == [*range(count)]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("text", "encoding", "newline"), [("表", "shift_jis", "\r\n"), ("功", "big5", "\n")])
 def test_a_comment_that_swallows_a_member_is_a_doubt_for_its_struct_alone(tmp_path, caplog, text, encoding, newline):
     def read(comment, name, strict):
@@ -52,6 +53,7 @@ def test_a_comment_that_swallows_a_member_is_a_doubt_for_its_struct_alone(tmp_pa
     assert read(f"{text}.", "row", "all") == [{"a": 1, "b": 2}]
 
 
+@pytest.mark.more
 def test_a_member_across_the_start_of_the_trailer_is_a_doubt(tmp_path):
     def read(members):
         header = f"#pragma pack(1)\nstruct r {{ unsigned char size; {members} }};"

@@ -50,22 +50,26 @@ def top(version=0, samples=0):
     return struct.pack("<4sHH", b"LOG", version, samples)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("framing", [{}, {"cSync": "seq < 6000"}, {"cLength": "file.version == 1 ? 8 : 24"}])
 def test_the_header_chooses_the_struct(logs, framing):
     assert pbio.read_arrow(logs, **BOTH, **framing, maxPartitionBytes=10_000, strict="all").to_pylist() == ROWS
     assert pbio.read_arrow(logs, **BY_VERSION, **framing, formatName="old")["temp"].to_pylist() == [2935] * 3000
 
 
+@pytest.mark.more
 def test_a_log_whose_version_has_no_sync_is_split_between_records(logs):
     options = {**BY_VERSION, "formatName": "old", "cSync": "file.version == 1 || seq == 7", "maxPartitionBytes": 9001}
     assert pbio.read_arrow(logs / "1.bin", **options)["seq"].to_pylist() == [*range(3000)]
 
 
+@pytest.mark.more
 def test_letters_in_the_header_choose_the_struct(logs):
     options = BY_VERSION | {"cTag": "file.magic", "cStruct": {"LOG": "old"}}
     assert pbio.read_arrow(logs / "1.bin", **options)["seq"].to_pylist() == [*range(3000)]
 
 
+@pytest.mark.more
 def test_compressed_and_empty_files_and_a_torn_header(logs, tmp_path):
     for path in logs.iterdir():
         (tmp_path / f"{path.name}.gz").write_bytes(gzip.compress(path.read_bytes()))
@@ -77,12 +81,14 @@ def test_compressed_and_empty_files_and_a_torn_header(logs, tmp_path):
         pbio.read_arrow(tmp_path, **BOTH)
 
 
+@pytest.mark.more
 def test_spark_splits_the_files(on, logs):
     rows = on.read.format("pbio").load(str(logs), **BOTH, maxPartitionBytes=20_000)
     assert rows.rdd.getNumPartitions() > 2
     assert rows.toArrow().sort_by("seq").to_pylist() == ROWS
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("framing", [{}, {"cSync": "seq < 9000"}])
 def test_an_unknown_version_is_corruption(logs, framing):
     paths = [logs, logs.parent / "3.bin"]
@@ -94,6 +100,7 @@ def test_an_unknown_version_is_corruption(logs, framing):
     assert pbio.read_arrow(paths, **BOTH, **framing, mode="PERMISSIVE")["seq"].null_count == 1
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_stored", [False, True])
 def test_a_stream_meets_new_firmwares(logs, tmp_path, is_stored):
     (folder := tmp_path / "logs").mkdir()
@@ -127,6 +134,7 @@ def test_describe_compares_the_structs_of_one_table(logs):
     assert pbio.read_arrow(logs, **options, readerFormat="new", transforms=steps).to_pylist() == ROWS
 
 
+@pytest.mark.more
 def test_the_header_gives_the_length_also_after_corruption(tmp_path):
     header = HEADER + "struct trace { int32_t seq; int16_t values[]; };"
     options = {"cHeader": header, "cStruct": "trace", "cFileHeader": "top", "cLength": "4 + 2 * file.samples"}
@@ -144,6 +152,7 @@ def test_the_header_gives_the_length_also_after_corruption(tmp_path):
     assert pbio.read_arrow(tmp_path, **options, maxPartitionBytes=999).to_pylist() == wanted
 
 
+@pytest.mark.more
 def test_the_header_and_the_frame_choose_together(tmp_path):
     header = f"""{HEADER} struct head {{ uint8_t sync, kind; }};
     struct narrow {{ struct head head; int16_t n; }}; struct wide {{ struct head head; int32_t n; }};"""
@@ -154,6 +163,7 @@ def test_the_header_and_the_frame_choose_together(tmp_path):
     assert pbio.read_arrow(tmp_path, **options, formatName="narrow,wide")["n"].to_pylist() == [-1, 70_000]
 
 
+@pytest.mark.more
 def test_a_member_called_file_keeps_its_meaning(tmp_path):
     header = HEADER + "struct row { struct { uint16_t samples; } file; };"
     (tmp_path / "log").write_bytes(top(1, 2) + struct.pack("<3H", 4, 0, 2))

@@ -69,11 +69,13 @@ def test_a_header_of_firmware() -> None:
     assert [field.notes.units for field in form.record.struct("vector").fields] == ["m/s", "m/s"]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", ["vector_t", "vector", "struct vector"])
 def test_a_struct_is_named_by_its_typedef_or_its_tag(name) -> None:
     assert fields(Format.from_c(FIRMWARE, name)) == ["x: float32 m/s", "y: float32 m/s"]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("machine", "types"),
     [
@@ -95,11 +97,13 @@ def test_enums_are_integers_on_request_and_with_negative_values() -> None:
     assert fields(Format.from_c(header, enums_as="number")) == ["plain: uint32", "status: int32"]
 
 
+@pytest.mark.more
 def test_the_types_of_stdint_need_no_include_and_may_be_the_header_s_own() -> None:
     assert fields(Format.from_c("struct a { uint16_t n; bool b; };")) == ["n: uint16", "b: boolean8"]
     assert fields(Format.from_c("typedef short bool; struct a { bool b; };")) == ["b: int16"]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("comment", "unit"),
     [
@@ -116,6 +120,7 @@ def test_a_comment_names_the_unit(comment, unit) -> None:
     assert [field.notes.units for field in form.record.fields] == [unit, None]
 
 
+@pytest.mark.more
 def test_a_header_sees_gcc() -> None:
     header = "#if __GNUC__ >= 5 && !defined __clang__\n#pragma pack(1)\n#endif\nstruct a { char c; int x; };"
     assert [Format.from_c(header, machine=name).base_length for name in ("cortex-m", "win64")] == [5, 8]
@@ -134,6 +139,7 @@ def test_one_struct_may_have_other_members_in_each_place() -> None:
     assert [record.struct(field.type.name).fields[0].name for field in record.fields] == ["i", "f", "i"]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("header", "reason", "hint"),
     [
@@ -152,6 +158,7 @@ def test_what_a_record_cannot_hold_is_refused_by_name(header, reason, hint) -> N
     assert hint in error.hint
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("header", "more", "said"),
     [
@@ -190,6 +197,7 @@ def test_a_bad_header_says_why(header, more, said) -> None:
     assert said in str(error)
 
 
+@pytest.mark.more
 def test_include_reads_only_the_folders_that_are_named(tmp_path) -> None:
     named, other = tmp_path / "named é", tmp_path / "other"
     for folder in (named / "sub", other):
@@ -212,6 +220,7 @@ def test_without_libclang_the_error_names_the_extra(monkeypatch) -> None:
     assert "pip install 'libclang>=" in refusal("struct never_parsed { int x; };").hint
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "header",
     [
@@ -235,6 +244,7 @@ def test_macros_are_defined(pbio, tmp_path) -> None:
     assert pbio("check", tmp_path / "a.h", tmp_path / "a.h", "--c-defines", json.dumps(defines)).code == 0
 
 
+@pytest.mark.more
 def test_other_declarations_may_use_unknown_names(tmp_path) -> None:
     (tmp_path / "driver.h").write_bytes(b"struct port { /* M\xfcller */ UART *uart;\n#define N 3\n};\r\n")
     header = """#include <pthread.h>
@@ -246,6 +256,7 @@ def test_other_declarations_may_use_unknown_names(tmp_path) -> None:
     assert fields(Format.from_c(header, "a", include_path=[tmp_path])) == ["c: char[3] m"]
 
 
+@pytest.mark.more
 def test_the_types_of_posix() -> None:
     header = "#include <sys/types.h>\nstruct a { off_t size; uid_t owner; };"
     assert fields(Format.from_c(header, machine="i386")) == ["size: int32", "owner: uint32"]

@@ -11,7 +11,7 @@ import pbio_spark as pb
 from pbio_spark.engine.reading.walking import raw_frames
 from tests.c.logs import FRAMES, HEADER, UBX, framed, position, sky, ubx_log
 from tests.corpus import CORPUS, needs_corpus
-from tests.selection import LONG
+from tests.selection import LONG, sample
 from tests.spark.channels.query import Query
 from tests.spark.local import plan
 
@@ -32,6 +32,7 @@ def times(table):
     return table["time"].to_pylist()
 
 
+@pytest.mark.more
 def test_each_struct_is_a_format_and_other_tags_are_counted(read, caplog):
     log = ubx_log(6) + framed(1028, "größe".encode())
     assert read(log, **POSITIONS).select(["time", "lon"]).to_pydict() == {
@@ -86,7 +87,8 @@ def test_a_torn_last_record(read, size):
     assert times(read(log, **POSITIONS, truncatedTail="ignore")) == [0, 1]
 
 
-@pytest.mark.parametrize("seed", range(100 if LONG else 8))
+@pytest.mark.more
+@pytest.mark.parametrize("seed", sample(range(100 if LONG else 8), in_ci=3))
 def test_random_logs_read_alike_in_any_parts(tmp_path, monkeypatch, seed):
     chance, parts, wanted = random.Random(seed), [], []
     for n in range(3000):
@@ -101,6 +103,7 @@ def test_random_logs_read_alike_in_any_parts(tmp_path, monkeypatch, seed):
     assert len(plan(tmp_path, **LENIENT, maxPartitionBytes=50_000).partitions()) > 10
 
 
+@pytest.mark.more
 def test_big_endian_bit_fields_without_sync_split_by_a_walk(tmp_path):
     header = """#pragma pack(1)
     struct primary { unsigned short version : 3, kind : 2, apid : 11, count, length; };
@@ -117,6 +120,7 @@ def test_big_endian_bit_fields_without_sync_split_by_a_walk(tmp_path):
     assert len(plan(tmp_path, **options).partitions()) > 3
 
 
+@pytest.mark.more
 def test_one_struct_with_a_magic_number_ends_at_erased_flash(read):
     options = {"cHeader": "struct r { char magic[2]; short time; };", "cSync": "magic[0] == 'O' && magic[1] == 'K'"}
     assert times(read(b"OK\1\0OK\2\0" + b"\xff" * 64, **options, mode="DROPMALFORMED")) == [1, 2]
@@ -149,12 +153,14 @@ def test_each_file_says_where_its_records_are(tmp_path, read, more):
             read(damaged, **POINTS, **more)
 
 
+@pytest.mark.more
 def test_no_hint_turns_a_trailer_into_rows(read):
     with pytest.raises(pb.PbioError, match="recordCount") as caught:
         read(bytes(8) + b"trailer", cHeader="struct r { int a; };")
     assert "truncatedTail" not in str(caught.value)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("limit", [{}, pytest.param({"maxBytesPerTrigger": 40}, marks=pytest.mark.triggers)])
 def test_a_stream_follows_a_growing_log_across_restarts(tmp_path, limit):
     chance, options = random.Random(1), {**POSITIONS, "mode": "PERMISSIVE", **limit}
@@ -185,12 +191,14 @@ def test_a_log_is_not_split_inside_records_that_carry_others(read):
     assert times(read(log, **POSITIONS, maxPartitionBytes=20_000)) == [*range(300)]
 
 
+@pytest.mark.more
 def test_lone_records_among_other_tags_of_unknown_length(read):
     options = {**LENIENT, "cLength": None, "cStruct": '{"258": "position"}'}
     log = b"".join(position(n)[:-2] + sky(n) for n in range(9))
     assert times(read(log, **options)) == [*range(9)]
 
 
+@pytest.mark.more
 def test_a_long_magic_number_is_enough_to_resume(read):
     options = {"cHeader": "struct r { int magic, time; };", "cSync": "magic == 0x1A2B3C4D", "mode": "DROPMALFORMED"}
     assert times(read(b"".join(b"x" + struct.pack("<ii", 0x1A2B3C4D, n) for n in range(6)), **options)) == [*range(6)]
@@ -207,6 +215,7 @@ def test_a_strict_stream_does_not_wait_behind_corruption(tmp_path):
         Query(tmp_path, **POSITIONS).batch()
 
 
+@pytest.mark.more
 def test_versions_and_a_transform(tmp_path):
     (tmp_path / "a.v1").write_bytes(ubx_log(1, 1))
     (tmp_path / "b.v2").write_bytes(ubx_log(1, 2))
@@ -216,6 +225,7 @@ def test_versions_and_a_transform(tmp_path):
     assert pb.read_arrow(tmp_path, **options, transforms=transforms)["millimetres"].to_pylist() == [7000, 7]
 
 
+@pytest.mark.more
 def test_spark(on, tmp_path):
     (tmp_path / "log").write_bytes(ubx_log(5000) + b"trailer")
     rows = on.read.format("pbio").load(str(tmp_path), **LENIENT, maxPartitionBytes=60_000)
@@ -251,11 +261,13 @@ def test_mistakes_in_the_options(read, options, reason):
         read(b"", **POSITIONS | options)
 
 
+@pytest.mark.more
 def test_a_frame_whose_expression_fails_is_corruption(read):
     log = ubx_log(2) + b"\xb5\x62" + bytes(4) + ubx_log(2, 2)
     assert times(read(log, **LENIENT | {"cLength": "size + 8 + 0 / group"})) == [0, 1, 2, 3]
 
 
+@pytest.mark.more
 @needs_corpus
 def test_a_receiver_beside_its_own_reader():
     from pyubx2 import UBX_PROTOCOL, UBXReader
@@ -268,6 +280,7 @@ def test_a_receiver_beside_its_own_reader():
     assert ([tuple(row.values()) for row in table.to_pylist()], len(wanted)) == (wanted, 21)
 
 
+@pytest.mark.more
 @needs_corpus
 def test_points_and_trades():
     las = """#pragma pack(1)

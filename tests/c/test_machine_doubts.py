@@ -20,6 +20,7 @@ def count_doubts(caplog):
     return sum(CODE in message for message in caplog.messages)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("members", "options"),
     [
@@ -40,6 +41,7 @@ def test_a_plain_char_needs_a_machine(log, caplog, members, options):
     assert len(pbio.read_arrow(log, **options, strict=True, machine="native")) == 1
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("members", "options"),
     [
@@ -59,6 +61,7 @@ def test_the_machine_of_a_pattern_decides_the_sign(log, machine, value):
     assert pbio.read_arrow(log, cHeader=header, strict=True).to_pylist() == [{"c": value, "n": 1}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("machine", ["riscv64", "ppc64le"])
 def test_a_processor_has_linux_if_the_header_needs_its_types(log, machine):
     log.write_bytes(struct.pack("<qqI4x", -1, 2, 3))
@@ -68,6 +71,7 @@ def test_a_processor_has_linux_if_the_header_needs_its_types(log, machine):
     ]
 
 
+@pytest.mark.more
 def test_a_layout_that_depends_on_the_system_is_a_doubt(log, caplog):
     header = "#include <stdint.h>\nstruct sample { int_fast16_t n; };"
     rows = pbio.read_arrow(log, cHeader=header, machine="riscv64")

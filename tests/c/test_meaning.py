@@ -29,6 +29,7 @@ def refusal(*given, **more) -> str:
     return str(caught.value)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("include", "condition"),
     [
@@ -43,6 +44,7 @@ def test_the_macros_of_the_library_are_those_of_the_machine(include, condition) 
     assert [[*offsets(header, machine=name)] for name in ("sparc", "x86-64")] == [["big"], ["little"]]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("header", "more", "said"),
     [
@@ -94,6 +96,7 @@ def test_what_may_change_the_layout_is_refused_by_name(header, more, said) -> No
     assert said in refusal(header, **more)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("header", "more"),
     [
@@ -143,6 +146,7 @@ static_assert(sizeof(Motion) == 32);
 """
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("flags", "machine"), [((), "native"), (("-funsigned-char",), "aarch64")])
 def test_the_plain_structs_of_cpp_are_read(tmp_path, flags, machine) -> None:
     (tmp_path / "log.h").write_text(CPP)
@@ -165,6 +169,7 @@ def test_functions_and_initial_values_of_a_class_may_use_unknown_names() -> None
     assert offsets(header, machine="esp32") == {"c": 0, "x": 4}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("machine", "packing"),
     [
@@ -194,6 +199,7 @@ def test_a_target_that_clang_lacks_is_unknown(machine) -> None:
         Format.from_c("struct a { int x; };", machine=machine)
 
 
+@pytest.mark.more
 def test_this_machine_has_the_headers_of_its_system(tmp_path) -> None:
     header = "#include <stdio.h>\n#include <stdlib.h>\n#include <math.h>\n#include <sys/stat.h>\n"
     header += "struct a { char line[BUFSIZ]; ino_t file; };\n"
@@ -201,6 +207,7 @@ def test_this_machine_has_the_headers_of_its_system(tmp_path) -> None:
     assert Format.from_c(header).base_length == int(size)
 
 
+@pytest.mark.more
 def test_a_quoted_include_is_the_file_beside_the_header_as_it_is_now(tmp_path) -> None:
     folders = [tmp_path / "v1", tmp_path / "v2"]
     for folder, kind in zip(folders, ("char", "short"), strict=True):
@@ -219,6 +226,7 @@ def test_other_files_beside_the_header_are_not_quoted(tmp_path) -> None:
     assert "not named like a header" in said
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("end", ["\r", "\r\n"])
 def test_units_do_not_depend_on_line_ends(end) -> None:
     form = Format.from_c(
@@ -243,6 +251,7 @@ def test_all_structs_of_a_header_take_one_process(monkeypatch) -> None:
 MACROS = "#define M0 1+1\n" + "".join(f"#define M{n + 1} {'+'.join([f'M{n}'] * 8)}\n" for n in range(14))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("header", "limits"),
     [
@@ -258,6 +267,7 @@ def test_a_header_cannot_harm_the_process(monkeypatch, header, limits) -> None:
     assert "libclang fails on the header" in refusal(header)
 
 
+@pytest.mark.more
 def test_a_header_cannot_wait_for_ever(monkeypatch, tmp_path) -> None:
     monkeypatch.setattr(process, "WALL_SECONDS", 1)
     os.mkfifo(tmp_path / "pipe.h")

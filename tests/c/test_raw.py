@@ -73,6 +73,7 @@ def test_files_split_between_records(tmp_path) -> None:
     assert places == [(n, 3 + 12 * n, 12) for n in range(1000)]
 
 
+@pytest.mark.more
 def test_a_length_that_does_not_fit_shows_both_and_what_would(tmp_path) -> None:
     header = "struct a { char c; double x; };"
     error = refusal(save(tmp_path / "a", bytes(36)), cHeader=header, machine="x86-64")
@@ -165,6 +166,7 @@ def zstd_frames(data: bytes) -> bytes:
     )
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("limit", [1, "1g"])
 @pytest.mark.parametrize(("suffix", "compress"), [("gz", gzip.compress), ("bz2", bz2.compress), ("zst", zstd_frames)])
 def test_compressed_logs(tmp_path, suffix, compress, limit) -> None:
@@ -186,6 +188,7 @@ def test_a_compressed_log_splits_at_its_frames(tmp_path) -> None:
     assert pa.Table.from_batches(batches(reader))["seq"].to_pylist() == [*range(400_000)]
 
 
+@pytest.mark.more
 def test_a_stream_follows_growing_and_rotated_logs(logs) -> None:
     options = {"cHeader": json.dumps(VERSIONS), "recursiveFileLookup": True, "readerFormat": "v2/**"}
     options["transforms"] = json.dumps(UPGRADE)
@@ -209,6 +212,7 @@ def test_a_stream_follows_growing_and_rotated_logs(logs) -> None:
     assert batch() == []
 
 
+@pytest.mark.more
 def test_tasks_need_no_libclang(logs) -> None:
     reader = plan(logs, cHeader=json.dumps(VERSIONS), recursiveFileLookup=True)
     task = """
@@ -238,6 +242,7 @@ def test_the_command_line(pbio, logs, tmp_path) -> None:
     ]
 
 
+@pytest.mark.more
 def test_spark_reads_and_streams(spark, logs, tmp_path) -> None:
     options = {"cHeader": json.dumps(VERSIONS), "recursiveFileLookup": "true"}
     frame = spark.read.format("pbio").options(**options).load(str(logs))
@@ -251,6 +256,7 @@ def test_spark_reads_and_streams(spark, logs, tmp_path) -> None:
     assert sorted(spark.table("raw_logs").collect()) == sorted(frame.collect())
 
 
+@pytest.mark.more
 def test_from_pbio_decodes_a_struct_in_each_value(spark) -> None:
     from pbio_spark.functions import from_pbio, schema_of_pbio
 

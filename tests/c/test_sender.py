@@ -56,6 +56,7 @@ def generate(pbio, tmp_path):
     return to_file
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("compiler", "machine"),
     [
@@ -139,6 +140,7 @@ def has_nan(value: Any) -> bool:
     return value != value if parts is None else any(map(has_nan, parts))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("flags", "machine"), [("-fsanitize=undefined", "native"), pytest.param("-m32", "i386", marks=pytest.mark.more)]
 )
@@ -170,6 +172,7 @@ def test_records_of_any_type_are_the_bytes_of_our_own_writer(generate, tmp_path,
     assert run(command, source, tmp_path) == expected
 
 
+@pytest.mark.more
 def test_a_gateway_takes_the_thin_stream(generate, tmp_path) -> None:
     generate(LOAD, "load.h")
     space = ChannelSpace.create(str(tmp_path / "space"))
@@ -193,6 +196,7 @@ def test_a_gateway_takes_the_thin_stream(generate, tmp_path) -> None:
     assert [event["values"] for event in published(space.channel("counts"))] == [row["values"] for row in ROWS]
 
 
+@pytest.mark.more
 def test_the_format_carries_its_transforms_and_the_file_their_targets(generate, tmp_path) -> None:
     first, second, third = ({"T": {name: "int64"}} for name in ("s", "ms", "us"))
     old, middle = (Format.of(parse_record(one)) for one in (first, second))
@@ -310,6 +314,7 @@ struct pack {
 """
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("compiler", ["gcc -std=c11 -Wconversion -Wshadow", "g++ -std=c++11"])
 @pytest.mark.parametrize("has_guard", [False, True])
 def test_the_sender_of_a_header_writes_its_own_struct(generate, tmp_path, compiler, has_guard) -> None:
@@ -332,6 +337,7 @@ def test_the_sender_of_a_header_writes_its_own_struct(generate, tmp_path, compil
     assert pbio_spark.read_arrow(tmp_path / "a.ffs").to_pylist() == [row]
 
 
+@pytest.mark.more
 def test_the_sender_of_a_struct_in_a_namespace(generate, tmp_path) -> None:
     header = "namespace gps { enum class Mode : char { A, B }; struct Fix { Mode mode = Mode::B; int lat = 5; }; }\n"
     (tmp_path / "fix.hpp").write_text(header)
@@ -343,6 +349,7 @@ def test_the_sender_of_a_struct_in_a_namespace(generate, tmp_path) -> None:
     assert pbio_spark.read_arrow(tmp_path / "a.ffs").to_pylist() == [{"mode": "B", "lat": 5}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", ["iovec", "key_t", "EINTR"])
 def test_names_of_the_c_library_are_avoided(generate, tmp_path, name) -> None:
     generate({name: dict.fromkeys(("EAGAIN", "SOCK_RAW", "BIG_ENDIAN", "MSG_ID", "linger"), "int8")}, "made.h")
@@ -350,6 +357,7 @@ def test_names_of_the_c_library_are_avoided(generate, tmp_path, name) -> None:
     assert run(needed("g++", *STRICT), source, tmp_path) == b""
 
 
+@pytest.mark.more
 def test_structs_that_share_others_are_generated_once(pbio, tmp_path) -> None:
     levels = {f"s{n}": dict.fromkeys("xy", f"s{n + 1}") for n in range(24)}
     assert pbio("generate", "c", json.dumps({**levels, "s24": {"x": "int8"}})).out.count("\n") < 1000

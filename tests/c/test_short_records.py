@@ -85,12 +85,14 @@ def read(tmp_path):
     return read_bytes
 
 
+@pytest.mark.more
 def test_mavlink_equals_pymavlink(flight):
     path, options, messages = flight
     assert pbio.read_arrow(path, **options)["gps"].to_pylist() == messages
     assert pbio.read_arrow(path, **options, maxPartitionBytes=9000, maxBatchBytes=2000)["gps"].to_pylist() == messages
 
 
+@pytest.mark.more
 def test_mavlink_in_tasks_of_spark(on, flight):
     path, options, messages = flight
     rows = on.read.format("pbio").load(str(path), **options, maxPartitionBytes=40_000)
@@ -98,6 +100,7 @@ def test_mavlink_in_tasks_of_spark(on, flight):
     assert rows.toArrow()["gps"].to_pylist() == messages
 
 
+@pytest.mark.more
 def test_mavlink_in_a_stream_that_restarts(flight, tmp_path):
     path, options, messages = flight
     offset, rows = None, []
@@ -123,6 +126,7 @@ struct row { uint8_t size; struct pair pair; enum : uint8_t { ON = 1 } state; ch
 """
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("machine", ["x86-64", "sparc"])
 def test_each_kind_of_member_is_null_unless_the_record_has_all_of_it(read, machine):
     body = b"\x55\x01\x02" + b"\x01" + "é".encode() + b"\x33\x00\x07" * 2
@@ -140,6 +144,7 @@ def test_each_kind_of_member_is_null_unless_the_record_has_all_of_it(read, machi
     ]
 
 
+@pytest.mark.more
 def test_a_flexible_array_of_a_short_record(read):
     options = {**POSITIONS, "cStruct": '{"0x135": "sky"}', "columns": ["time", "satellites"]}
     log = sky(1) + framed(0x135, b"\x09") + framed(0x135, struct.pack("<IB", 2, 8))
@@ -150,6 +155,7 @@ def test_a_flexible_array_of_a_short_record(read):
     assert read(log, **options, cShortRecords="zero").to_pylist() == zeros
 
 
+@pytest.mark.more
 def test_a_counted_array_of_a_short_record(read):
     header = "struct r { unsigned char size, n, values[] __attribute__((counted_by(n))); };"
     options = {"cHeader": header, "cLength": "size", "cShortRecords": "null"}
@@ -158,6 +164,7 @@ def test_a_counted_array_of_a_short_record(read):
         read(bytes([1, 3, 2, 7]), **options)
 
 
+@pytest.mark.more
 def test_predicates_programs_and_transforms_see_the_nulls(read):
     log = position(1) + framed(258, struct.pack("<Iii", 2, 0, 0)) + position(3)
     options = {**POSITIONS, "cShortRecords": "null"}
@@ -168,6 +175,7 @@ def test_predicates_programs_and_transforms_see_the_nulls(read):
     assert read(log, **options, readerFormat=metres, transforms=step)["metres"].to_pylist() == [0.007, None, 0.007]
 
 
+@pytest.mark.more
 def test_bad_short_records_are_explained(read):
     options = {"cHeader": "struct r { char size; enum { ON = 1 } state; };", "machine": "x86-64", "cLength": "size"}
     with pytest.raises(pbio.PbioError, match=r"(?s)BAD_RECORD.*too few for its frame and a trailer of 2"):
@@ -183,6 +191,7 @@ def record(length):
     return framed(258, bytes(length - 8))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("lengths", "is_doubted"),
     [([24], False), ([22], True), ([25, 32], False), ([23], True), ([24, 32], True), ([22, 24], True)],
@@ -196,6 +205,7 @@ def test_lengths_that_suggest_a_wrong_struct_are_a_new_doubt(tmp_path, caplog, l
     assert len(pbio.read_arrow(tmp_path, **POSITIONS, cShortRecords="null", strict="all")) == 2 * len(lengths)
 
 
+@pytest.mark.more
 def test_the_end_of_a_large_log_is_sampled_for_the_structs_that_are_read(read):
     log = sky(1) + record(24) * 9000 + record(32)
     options = {**POSITIONS, "cStruct": '{"258": "position", "0x135": "sky"}', "strict": "all"}
@@ -204,6 +214,7 @@ def test_the_end_of_a_large_log_is_sampled_for_the_structs_that_are_read(read):
     assert len(read(log, **options, formatName="sky")) == 1
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_stream_doubts_a_longer_record_of_a_later_batch(tmp_path, restarts):
     (tmp_path / "1").write_bytes(record(24))

@@ -10,6 +10,8 @@ import pytest
 import pbio_spark as pbio
 from tests.spark.ingest.job import Job
 
+pytestmark = pytest.mark.more
+
 HEADER = "struct head { unsigned count; }; struct sample { int magic, n; };"
 COUNTED = {"cHeader": HEADER, "cStruct": "sample", "cFileHeader": "head", "recordCount": "count"}
 

@@ -80,6 +80,7 @@ def flights(tmp_path):
     return folder
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("options", [{}, {"recordsPerBatch": 7}, {"scanLimit": 1}])
 def test_each_topic_equals_pyulog(tmp_path, options):
     (path := tmp_path / "a.ulg").write_bytes(make_log())
@@ -93,6 +94,7 @@ def test_each_topic_equals_pyulog(tmp_path, options):
         assert table["timestamp"].type == "int64"
 
 
+@pytest.mark.more
 def test_the_examples_of_the_page(flights, spark, pbio, monkeypatch):
     for name, latitude in (("a.ulg", OLD), ("c", NEW)):
         (flights / name).write_bytes(make_log(latitude, more="uint8_t satellites_used;"))
@@ -139,6 +141,7 @@ def test_a_number_that_is_used_again(tmp_path):
     assert times(tmp_path) == [*range(50), 99]
 
 
+@pytest.mark.more
 def test_corrupt_bytes_are_bad_records_or_coded_errors(tmp_path):
     chance, log, path = random.Random(1), make_log(), tmp_path / "a.ulg"
     path.write_bytes(log[: -59 * 5] + bytes(99) + log[-59 * 5 :])
@@ -185,6 +188,7 @@ def test_a_corrupt_message_of_another_topic_hides_no_row(tmp_path, head):
     assert times(tmp_path, mode="DROPMALFORMED") == list(range(50))
 
 
+@pytest.mark.more
 def test_a_bad_sector_costs_only_its_own_rows(tmp_path):
     chance, log = random.Random(0), make_log(count=9000)
     for size in [512] * 30 + [150_000]:
@@ -201,6 +205,7 @@ def test_information_is_read_only_by_its_name(tmp_path):
     assert {form.name for form in pb.read_formats(path)} == {GPS, "motors"}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("topic", [GPS, "ulog_info"])
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_stream_reads_each_row_of_two_uploads_once(tmp_path, topic, restarts):
@@ -215,6 +220,7 @@ def test_a_stream_reads_each_row_of_two_uploads_once(tmp_path, topic, restarts):
     assert sorted(rows, key=str) == sorted(pb.read(tmp_path, formatName=topic, columns=schema.names), key=str)
 
 
+@pytest.mark.more
 @pytest.mark.triggers
 def test_a_stored_schema_grows_with_a_firmware(flights, tmp_path):
     options = {"formatName": GPS, "schemaLocation": str(tmp_path / "schema"), "maxBytesPerTrigger": 2000}

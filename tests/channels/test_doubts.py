@@ -59,6 +59,7 @@ def reopen(space):
     return pbio.ChannelSpace.open(space.root, strict=space.strict)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("state", [peaks(), {"filter": "{ static double top; top += input.temp; return 1; }"}])
 def test_replaced_code_keeps_state_of_another_unit(space, doubted, state):
     space.derive_channel("peaks", space.create_channel("c", OLD), **state)
@@ -67,6 +68,7 @@ def test_replaced_code_keeps_state_of_another_unit(space, doubted, state):
         space.replace_channel("peaks", **state, max_traps=10)
 
 
+@pytest.mark.more
 def test_a_field_that_was_renamed_and_converted_makes_state_stale(space, doubted):
     space.derive_channel("peaks", space.create_channel("c", OLD), **peaks())
     space.evolve_channel("c", pbio.evolve(OLD, oven("degC", "celsius"), changes={"temp": "celsius"}))
@@ -81,6 +83,7 @@ def test_a_field_that_was_only_renamed_leaves_state_valid(space, caplog):
     assert not caplog.messages
 
 
+@pytest.mark.more
 def test_other_state_starts_anew_without_a_doubt(space, caplog):
     channel = space.create_channel("c", OLD)
     space.derive_channel("peaks", channel, **peaks())
@@ -91,6 +94,7 @@ def test_other_state_starts_anew_without_a_doubt(space, caplog):
     assert (caplog.messages, read(space.channel("peaks"))) == ([], [40, 90])
 
 
+@pytest.mark.more
 def test_a_running_total_goes_on_after_another_field_has_changed_its_unit(space, caplog):
     transform = "{ state.total += input.n; output.total = state.total; return 1; }"
     code = {"state": {"total": 0}, "transform": transform, "type": {"sum": {"total": "int64"}}}
@@ -147,6 +151,7 @@ def test_another_program_has_evolved_the_channel_of_a_handle(space, doubted):
     assert read(space.create_channel("c", OLD, exist_ok=True)) == [212]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("modulator", [None, Modulator(filter="{ return input.n >= 0; }")], ids=["plain", "filtered"])
 @pytest.mark.parametrize(
     "later", [NEW, pbio.evolve(OLD, oven("degF", "heat"), changes={"temp": "heat"})], ids=["converted", "renamed"]

@@ -79,6 +79,7 @@ def send_and_end(root, fails):
         doomed(counts)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("method", ["fork", "forkserver", "spawn"])
 @pytest.mark.parametrize(("fails", "code", "stored"), [(False, 0, [7]), (True, 120, [0, 7])])
 def test_a_worker_of_any_start_method_stores_its_last_events(space, counts, method, fails, code, stored):
@@ -94,6 +95,7 @@ sys.exit(child.exitcode)
     assert [event.values["n"] for event in everything(counts)] == stored
 
 
+@pytest.mark.more
 def test_a_program_stores_what_its_exit_handlers_send_and_fails_with_its_last_commit(space, counts):
     program = """
 import atexit, sys
@@ -131,6 +133,7 @@ assert has_event.wait(60)
 """
 
 
+@pytest.mark.more
 def test_a_daemon_thread_that_waits_for_live_events_ends_quietly(space):
     space.create_channel("counts", COUNT, live=True)
     ran = subprocess.run([sys.executable, "-c", WAITING_AT_EXIT, space.root], cwd=ROOT, capture_output=True, text=True)

@@ -18,7 +18,7 @@ from tests.children import end, start, wait_for_lines
 from tests.hadoop.fixtures import unused_url
 from tests.selection import LONG
 
-pytestmark = pytest.mark.kills
+pytestmark = [pytest.mark.more, pytest.mark.kills]
 
 KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 4))
 """Of the processes, by turns."""
@@ -69,6 +69,7 @@ def test_processes_publish_to_one_space_at_once_while_its_store_fails(tmp_path: 
 
 
 @pytest.mark.parametrize("root", ["disk", "hdfs"], indirect=True)
+@pytest.mark.release_cases("hdfs")
 def test_processes_that_are_killed_lose_and_double_nothing(tmp_path: Path, root: str) -> None:
     space = space_with_channels(root)
     chance = random.Random(7)

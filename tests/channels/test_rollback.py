@@ -16,6 +16,7 @@ def read_column(handle, name):
     return [event.values[name] for event in handle.subscribe(start="earliest", on_unfilled="ignore").events()]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("added", "kept"), [("b", 0), ("bc", 0), ("bc", 1), ("bcd", 1)])
 @pytest.mark.parametrize(("changes", "factor"), [({}, 1), ({"a": "a / 1000"}, 1000)])
 def test_an_earlier_type_becomes_a_new_version(tmp_path, added, kept, changes, factor):
@@ -48,6 +49,7 @@ def test_a_field_that_was_dropped_and_added_again_survives_the_return(tmp_path):
     assert read_column(older, "a") == read_column(last, "a") == [1, 2]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("added", ["b", "bc"])
 def test_programs_of_the_returning_version_can_start_before_the_evolution(tmp_path, caplog, added):
     versions = [to_format("a", *added[:count]) for count in range(len(added) + 1)]
@@ -88,6 +90,7 @@ def check_scales(space, factors):
     assert pbio.read_arrow(space.root, channel="c")["a"][0].as_py() == max(factor for _, factor in factors)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("spell", [to_schema, to_dict])
 @pytest.mark.parametrize("order", list(permutations(range(3))), ids=str)
 def test_programs_that_differ_only_in_scale_start_in_any_order(tmp_path, spell, order):
@@ -97,6 +100,7 @@ def test_programs_that_differ_only_in_scale_start_in_any_order(tmp_path, spell, 
     check_scales(pbio.ChannelSpace.create(tmp_path / "space"), [factors[place] for place in order])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("spell", "is_declared"), [(to_schema, False), (to_dict, False), (to_dict, True)])
 def test_a_plain_type_means_the_first_version_after_a_return(tmp_path, spell, is_declared):
     wide = pbio.evolve(spell("a"), spell("a", "b"), changes={}) if is_declared else spell("a", "b")
@@ -107,6 +111,7 @@ def test_a_plain_type_means_the_first_version_after_a_return(tmp_path, spell, is
     check_scales(space, [(spell("a"), 1.0), (last, 4.0)])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("starts_from_channel", [False, True])
 def test_a_chain_of_schemas_drops_a_field(tmp_path, starts_from_channel):
     wide, changes = pbio.evolve(to_schema("a"), to_schema("a", "b"), changes={}), {"a": "a / 4", "b": None}

@@ -17,6 +17,7 @@ from pbio_spark.tables.write.record_writer import open_writer
 from tests.channels.spaces import COUNT, READING, again, everything, values
 
 
+@pytest.mark.more
 def test_all_there_is_works_in_a_bucket(bucket: str) -> None:
     space = ChannelSpace.create(bucket)
     counts = space.create_channel("counts", COUNT)
@@ -51,6 +52,7 @@ def test_a_bucket_is_never_made(bucket: str) -> None:
     assert fsspec.filesystem("s3").ls("") == [bucket.removeprefix("s3://").partition("/")[0]]
 
 
+@pytest.mark.more
 def test_what_others_do_in_a_bucket_is_seen_at_once(bucket: str) -> None:
     """A file system caches its listings, and does not notice other processes."""
     folder, store = Folder(bucket), FolderStore(bucket)
@@ -68,6 +70,7 @@ def test_what_others_do_in_a_bucket_is_seen_at_once(bucket: str) -> None:
     assert set(store) == {known, new}
 
 
+@pytest.mark.more
 def test_what_a_file_system_remembers_of_the_bucket_hides_nothing(bucket: str) -> None:
     space = ChannelSpace.create(bucket)
     space.create_channel("counts", COUNT).submit({"n": 1})

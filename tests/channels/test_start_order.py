@@ -20,6 +20,7 @@ def taken(subscription):
     return [event.values for event in subscription.events()]
 
 
+@pytest.mark.more
 @both_kinds
 @pytest.mark.parametrize("order", list(permutations((1, 2, 3))), ids=str)
 def test_any_order(space, order, live):
@@ -50,6 +51,7 @@ def test_code_that_keeps_another_meaning_is_named(space, caplog, code, warnings)
     assert caplog.text.count("temp has another meaning") == warnings
 
 
+@pytest.mark.more
 def test_a_parameter_in_another_unit_is_not_the_one_that_was_set(space):
     def subscribe(version, least):
         warm = Modulator(filter="{ return input.temp > param.least; }", parameters={"least": least})
@@ -96,6 +98,7 @@ def test_a_recording_takes_a_late_old_program(space):
     assert values(space.channel("stored")) == [row(2, 1, None)]
 
 
+@pytest.mark.more
 def test_subscribers_of_filters_upgrade_and_roll_back_with_their_backlog(space):
     for start, version in enumerate((1, 2, 3, 1, 2), 1):
         channel = restart(space, VERSIONS[version - 1])
@@ -116,6 +119,7 @@ def test_replaced_code_keeps_its_version_and_the_subscriber_its_own(space, caplo
     assert (temps(desk), "temp has another meaning" in caplog.text) == ([100], True)
 
 
+@pytest.mark.more
 @both_kinds
 def test_rows_for_a_filtered_channel_mean_the_version_of_its_handle(space, live):
     old, new = (
@@ -158,6 +162,7 @@ def test_a_newer_program_derives_the_shared_channel_between_two_calls_of_an_old_
     assert values(shared) == [row(1, 1)]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("least", "backlog"), [(1.0, [9]), (5.0, [9]), (7.0, [9]), (2.0, [3, 9])])
 def test_a_subscriber_returns_with_its_first_its_last_or_new_parameters(space, least, backlog):
     def subscribe(least):

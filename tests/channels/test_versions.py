@@ -52,6 +52,7 @@ def test_a_new_row_changes_no_other(space, live):
     assert events == [(100, number) for number in (None, None, None, *range(6))]
 
 
+@pytest.mark.more
 def test_two_handles_of_one_program_keep_their_versions(space):
     old = space.create_channel("c", OLD)
     evolve(space, NEW)
@@ -68,6 +69,7 @@ def test_two_handles_of_one_program_keep_their_versions(space):
     )
 
 
+@pytest.mark.more
 def test_keys_of_structures_tell_the_version(space):
     old, new = ({"car": {"tyres": "tyre[]"}, "tyre": {name: "*float64"}} for name in ("psi", "bar"))
     channel = restart(space, old)
@@ -108,6 +110,7 @@ def test_a_named_subscriber_keeps_its_version_until_it_names_another(space):
     assert temps(again(space).channel("c").subscribe(name="alarm")) == [100, 0]
 
 
+@pytest.mark.more
 @both_kinds
 def test_the_code_of_a_restarted_program_sees_its_version(space, live):
     restart(space, live=live)
@@ -135,6 +138,7 @@ def test_added_fields_keep_the_space_open_to_earlier_releases(space):
     assert last_commit_format(space) == 5
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_filter", [True, False])
 def test_programs_below_replaced_code_keep_their_unit(space, is_filter):
     def code(unit):
@@ -155,6 +159,7 @@ def test_programs_below_replaced_code_keep_their_unit(space, is_filter):
     assert (again(space).channels(), list(problems(space))) == (space.channels(), [])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_shared", [False, True])
 def test_a_subscriber_returns_with_replaced_code_to_its_backlog(space, is_shared):
     channel, warm = restart(space), Modulator(filter="{ return input.temp > 50; }")
@@ -171,6 +176,7 @@ def test_a_subscriber_returns_with_replaced_code_to_its_backlog(space, is_shared
             returned.acknowledge()
 
 
+@pytest.mark.more
 def test_evolutions_without_a_program_are_steps(space):
     channel, fields = restart(space, {"r": {"x": "float32"}}), {"x": "float64"}
     old, high = channel.subscribe(), space.derive_channel("high", "c", filter="{ return input.x > 0; }")
@@ -190,6 +196,7 @@ def test_evolutions_without_a_program_are_steps(space):
     )
 
 
+@pytest.mark.more
 def test_a_channel_of_a_schema_evolves_from_that_schema(space):
     old = pa.table({"a": [1.0, None], "b": [None, 2]})
     new = old.rename_columns(["c", "b"])
@@ -249,6 +256,7 @@ def test_kept_events_may_be_said_to_lack_a_field(space):
     assert values(space.channel("c")) == [{"n": 1, "a": None, "b": None}]
 
 
+@pytest.mark.more
 @both_kinds
 @pytest.mark.parametrize(
     "code", [{"filter": "{ return 9 / input.temp; }"}, {"filter": "{ static int n; n++; return 9 / input.temp; }"}]
@@ -273,6 +281,7 @@ def test_an_event_that_code_cannot_get_is_a_gap(space, live, code):
             pbio.read_arrow(space.root, channel="small")
 
 
+@pytest.mark.more
 def test_a_filter_of_the_current_version_moves_its_subscriber(space):
     restart(space).subscribe(name="alarm").close()
     space.evolve_channel("c", NEW).submit({"temp": 100.0, "door": "open"})

@@ -7,11 +7,14 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from pbio_spark.tables.api import read
 from pbio_spark.tables.write.record_writer import open_writer
 from tests.command import Ran
 
 
+@pytest.mark.more
 def test_cat_shows_what_is_empty_as_reading_does(pbio: Callable[..., Ran], tmp_path: Path) -> None:
     type_ = {
         "e": {

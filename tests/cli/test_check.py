@@ -31,6 +31,7 @@ def unit(name: str, type_: str = "double") -> dict[str, str]:
     return {"type": type_, "units": name}
 
 
+@pytest.mark.more
 def test_the_page_is_true(pbio, tmp_path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
     session = manual.code("changes.md", "console")
@@ -97,6 +98,7 @@ def test_a_suggestion_has_renames_and_leaves_the_rest_null(pbio) -> None:
     assert pbio("check", old, new, "--transform", suggestion, "--allow", "m,t\u00a0C").code == 0
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("before", "after", "written", "read"),
     [
@@ -141,6 +143,7 @@ def test_changes_are_data() -> None:
     ]
 
 
+@pytest.mark.more
 def test_a_suggestion_passes_the_gate_and_converts_records(pbio, tmp_path) -> None:
     same = {"v": "int[]", "m": "int[2][2]", "tag": "char[4]", "ps": "p[]", "maybe": "*p", "if": "*int", 'a "b"': "int"}
     old, new = typed(**same, temp="double"), typed(**same, temperature="double")
@@ -191,6 +194,7 @@ def test_names_of_records(pbio, tmp_path) -> None:
     assert (ran.code, "NEW has no records of this name" in ran.out) == (1, True)
 
 
+@pytest.mark.more
 def test_the_flags_of_headers(pbio, tmp_path) -> None:
     for name, member in (("a.h", "long n;"), ("b.h", "int n;")):
         (tmp_path / name).write_text(f"struct other {{ int x; }}; struct frame {{ {member} void *next; }};")
@@ -222,6 +226,7 @@ ACCEL = "struct v {{ float x; }};\nstruct r {{\n struct v accel[2]; // unit: {}\
 BITS = "struct r {{ struct {{ {}; }} in; }};"
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("header", "old", "new", "loss"),
     [
@@ -245,6 +250,7 @@ def test_headers_are_compared_with_widths_constants_and_units(pbio, tmp_path, he
     assert pb.Format.from_c(tmp_path / "old.h").id.hex() in ran.out
 
 
+@pytest.mark.more
 def test_an_enum_that_is_read_as_numbers_must_keep_them(pbio, tmp_path) -> None:
     (tmp_path / "old.h").write_text(STATE.format("OFF, ON"))
     (tmp_path / "new.h").write_text(STATE.format("ON, OFF"))

@@ -62,10 +62,12 @@ def read(path: Path, options: Options = SPLIT) -> list[int]:
     return [n for split in splits for batch in read_splits(plan, [split], options) for n in batch["n"].to_pylist()]
 
 
+@pytest.mark.more
 def test_a_sound_file_is_read(path: Path) -> None:
     assert read(path) == list(range(COUNT))
 
 
+@pytest.mark.more
 def test_a_flipped_bit_in_a_value_is_an_error_with_its_block(path: Path, pbio: Pbio) -> None:
     with path.open("rb") as file:
         items = list(Scanner(file).items())
@@ -83,12 +85,14 @@ def test_a_flipped_bit_in_a_value_is_an_error_with_its_block(path: Path, pbio: P
     assert f"from offset {block.start} to {block.end}" in ran.err
 
 
+@pytest.mark.more
 def test_a_flipped_bit_where_the_outline_looks_first_is_one_too(path: Path) -> None:
     flip(path, path.stat().st_size - 5)
     with pytest.raises(PbioError, match="PBIO_CHECKSUM"):
         read(path)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("offset", [100_000, -5])
 def test_checksums_outlast_a_copy_and_a_new_index(path, pbio, offset):
     os.utime(path, (1e9, 1e9))
@@ -101,6 +105,7 @@ def test_checksums_outlast_a_copy_and_a_new_index(path, pbio, offset):
     assert pbio("index", "--checksums", path).code == pbio("verify", path).code == 0
 
 
+@pytest.mark.more
 def test_a_file_that_has_grown_keeps_the_checksums_of_its_start(path, pbio, caplog):
     with open_writer(path, FORM, append=True) as writer:
         writer.write({"n": COUNT, "values": np.zeros(1 << 16)})
@@ -111,6 +116,7 @@ def test_a_file_that_has_grown_keeps_the_checksums_of_its_start(path, pbio, capl
     assert "PBIO_CHECKSUM" in pbio("verify", path).err
 
 
+@pytest.mark.more
 def test_a_rewritten_file_has_no_checksums(path: Path, pbio: Pbio) -> None:
     with open_writer(path, FORM) as writer:
         writer.write(pa.table({"n": range(COUNT), "values": [np.zeros(1 << 16)] * COUNT}))
@@ -128,6 +134,7 @@ def test_a_write_with_checksums_stores_them(tmp_path: Path, rows: int) -> None:
         read_arrow(path)
 
 
+@pytest.mark.more
 def test_verify_opens_a_file_once(path: Path, pbio: Pbio, monkeypatch: pytest.MonkeyPatch) -> None:
     opened: list[str] = []
     open_file = storage_files._open_file

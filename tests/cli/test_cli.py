@@ -54,6 +54,7 @@ def test_cat_names_each_of_several_files(pbio: Pbio, readings: Path) -> None:
     assert pbio("cat", "-n", 1, readings, other).out.splitlines()[::2] == [f"==> {readings} <==", f"==> {other} <=="]
 
 
+@pytest.mark.more
 def test_cat_follows_the_conventions_of_the_corpus(pbio: Pbio) -> None:
     ffs_json("formats.json")  # skips where the corpus is not
     paths = sorted((CORPUS / "ffs").glob("generated/*.ffs")) + sorted((CORPUS / "ffs").glob("foreign/*.ffs"))
@@ -83,6 +84,7 @@ def _without_empty(value: Any) -> Any:
     return value
 
 
+@pytest.mark.more
 def test_standard_input_may_be_a_pipe_or_a_file(readings: Path) -> None:
     command = [sys.executable, "-c", "from pbio_spark.cli import main; main()", "count", "-"]
     piped = subprocess.run(command, input=readings.read_bytes(), capture_output=True, check=True)
@@ -91,6 +93,7 @@ def test_standard_input_may_be_a_pipe_or_a_file(readings: Path) -> None:
     assert piped.stdout == redirected.stdout == b"4\n"
 
 
+@pytest.mark.more
 def test_json_lines_may_come_through_a_pipe(tmp_path: Path) -> None:
     space = tmp_path / "space"
     ChannelSpace.create(str(space)).create_channel("load", record("load", [Field("n", INT32)]))
@@ -110,6 +113,7 @@ def test_json_lines_may_come_through_a_pipe(tmp_path: Path) -> None:
     assert [row["n"] for row in read(written)] == [1]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("shell", ["cat $(yes {} | head -3000) | head -1", "schema {} | true", "cat --help | true"])
 def test_a_reader_that_goes_away_is_told_nothing(readings: Path, shell: str) -> None:
     script = f"{sys.executable} -c 'from pbio_spark.cli import main; main()' {shell.format(readings)}"

@@ -86,6 +86,7 @@ def test_csv_refuses_what_it_cannot_hold(pbio: Callable[..., Ran], readings: Pat
     assert not (tmp_path / "x.csv").exists()
 
 
+@pytest.mark.more
 def test_json_lines_come_back_as_they_went(pbio: Callable[..., Ran], tmp_path: Path) -> None:
     type_ = {"t": {"i": "int", "x": "double", "at": "timestamp", "day": "date", "d": "decimal(10,2)", "b": "binary"}}
     type_["t"] |= {"n": "int", "v": "float32[n]", "p": "*q", "s": "string"}
@@ -144,6 +145,7 @@ def test_a_null_becomes_what_the_user_says(pbio: Callable[..., Ran], tmp_path: P
     assert pbio("cat", tmp_path / "rows.ffs").out == 'rows {"n":1}\nrows {"n":-1}\nrows {"n":-1}\n'
 
 
+@pytest.mark.more
 def test_nulls_come_back(pbio: Callable[..., Ran], tmp_path: Path) -> None:
     source, rows, back = tmp_path / "rows.jsonl", tmp_path / "rows.ffs", tmp_path / "back.jsonl"
     source.write_text('{"n": 1, "b": true, "v": [1, null]}\n{"n": null, "b": null, "v": null}\n')

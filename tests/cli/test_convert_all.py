@@ -30,6 +30,7 @@ def read_each(folder, names, **options):
     return {name: [row | {"file_path": row["file_path"]["file_path"]} for row in rows] for name, rows in tables.items()}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("buffered", [1, 1 << 20])
 def test_flights_of_two_firmwares(folder, pbio, monkeypatch, buffered):
     monkeypatch.setattr("pbio_spark.cli.to_tables.BUFFERED", buffered)
@@ -43,6 +44,7 @@ def test_flights_of_two_firmwares(folder, pbio, monkeypatch, buffered):
     assert "PBIO_PATH_EXISTS" in pbio("convert", "in", "--all", "-o", "out/").err
 
 
+@pytest.mark.more
 def test_corruption_leaves_nothing_or_is_skipped(folder, pbio):
     (folder / "a").write_bytes(make_log()[:-59] + bytes(9) + make_log()[-59:-1])
     assert "PBIO_BAD_ITEM" in pbio("convert", "in", "--all", "-o", "out").err
@@ -51,6 +53,7 @@ def test_corruption_leaves_nothing_or_is_skipped(folder, pbio):
     assert {name: len(rows) for name, rows in read_tables(folder).items()} == {GPS: 50, "motors": 49, "ulog_info": 2}
 
 
+@pytest.mark.more
 def test_names_stay_text_and_versions_are_converted(folder, pbio):
     names = ["../up", "_a=*", "größe"]
     for name in names:
@@ -65,6 +68,7 @@ def test_names_stay_text_and_versions_are_converted(folder, pbio):
     assert read_tables(folder) == read_each(folder, names)
 
 
+@pytest.mark.more
 def test_a_framed_log_with_a_field_of_the_columns_name(folder, pbio):
     (folder.parent / "log.h").write_text("struct a { int tag; }; struct b { int tag, file_path; };")
     (path := folder / "a").write_bytes(struct.pack("<4i", 1, 2, 7, 1))
@@ -84,6 +88,7 @@ def test_a_glob_of_parquet_files(folder, pbio, glob):
     assert list(pb.read("a.ffs")) == [{"n": 1}, {"n": 2}]
 
 
+@pytest.mark.more
 def test_a_bad_value_is_located_in_its_file(folder, pbio):
     (folder.parent / "log.h").write_text("struct a { enum { OFF, ON } state; };")
     for name, state in (("a", 1), ("b", 7), ("c", 0)):
@@ -94,6 +99,7 @@ def test_a_bad_value_is_located_in_its_file(folder, pbio):
     assert read_tables(folder) == read_each(folder, ["a"], cHeader="log.h", mode="DROPMALFORMED")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("odd", ["a", "z"])
 def test_a_table_that_cannot_be_merged_stops_all_or_is_left_out(folder, pbio, odd):
     for number, (type_, thrust) in enumerate((("float", 0.5), ("float[2]", [0.5, 1.0]))):

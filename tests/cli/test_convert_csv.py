@@ -25,6 +25,7 @@ def convert(pbio, tmp_path):
     return run
 
 
+@pytest.mark.more
 def test_nested_arrays_and_null_structures_become_columns(convert, tmp_path):
     type_ = {"imu": {"grid": "int32[2][2]", "at": "*point", "ends": "point[1]"}, **POINT}
     row = {"grid": [[1, 2], [3, 4]], "at": {"x": 5, "label": "=1"}, "ends": [{"x": 6, "label": "b"}]}
@@ -43,6 +44,7 @@ def test_an_array_has_the_size_of_the_reader_or_else_of_the_longest_version(conv
     assert convert(old, new, "--reader-format", "imu@1") == ["v[0],v[1]", "1,2", "3,4"]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("type_", [{"imu": {"at": "point", "at.x": "int32"}, **POINT}, {"imu": {"v": "int16[20000]"}}])
 def test_a_taken_name_and_a_huge_array_are_refused(pbio, tmp_path, type_):
     ran = pbio("convert", put(tmp_path / "a.ffs", type_), "-o", tmp_path / "out.csv")

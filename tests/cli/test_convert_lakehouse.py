@@ -33,6 +33,7 @@ def convert(pbio, tmp_path, caplog):
     return convert
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("has_checkpoint", [False, True])
 def test_a_table_converts_until_rows_are_deleted(convert, tmp_path, has_checkpoint):
     root = tmp_path / "lake/my table"

@@ -70,6 +70,7 @@ def make_day(day, traits, *, is_old):
     return table.append_column("more", [["x"]]) if "more" in traits else table
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "days",
     [["old", "new"], ["old", "old nulls", "new"], ["old", "old more", "new"], ["old", "new nulls", "new more", "new"]],

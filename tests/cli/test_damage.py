@@ -58,6 +58,7 @@ def test_verify_says_that_a_file_is_sound(pbio: Pbio, readings: Path) -> None:
     assert pbio("verify", "-q", readings).out == ""
 
 
+@pytest.mark.more
 def test_verify_finds_everything_in_the_corpus_sound(pbio: Pbio) -> None:
     ffs_json("formats.json")
     files = [*(CORPUS / "ffs").rglob("*.ffs"), *(CORPUS / "ffs" / "golden").glob("[fi]*.bin")]

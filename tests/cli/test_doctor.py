@@ -18,6 +18,7 @@ def states(ran):
     return {line.split()[1]: line.split()[0] for line in ran.out.splitlines() if not line.startswith(" ")}
 
 
+@pytest.mark.more
 @pytest.mark.spark
 def test_a_sound_machine(pbio, tmp_path, monkeypatch):
     monkeypatch.setenv("PYSPARK_PYTHON", sys.executable)

@@ -25,6 +25,8 @@ from tests.cli.conftest import NEW, OLD
 from tests.command import Ran
 from tests.connectors.bp5.made import make
 
+pytestmark = pytest.mark.more
+
 
 def verbs(command: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, Any]]:
     for name, verb in command.commands.items():

@@ -63,6 +63,7 @@ def test_what_a_type_does_not_hold_is_named(
     assert said in ran.err
 
 
+@pytest.mark.more
 def test_a_type_holds_what_lines_cannot_say(pbio: Callable[..., Ran], tmp_path: Path) -> None:
     source, made, back = tmp_path / "rows.jsonl", tmp_path / "rows.ffs", tmp_path / "back.jsonl"
     source.write_text('{"a": 18446744073709551615, "d": null, "s": null}\n{"a": 0, "d": "2026-01-31", "s": ["x"]}\n')
@@ -77,6 +78,7 @@ def test_a_type_holds_what_lines_cannot_say(pbio: Callable[..., Ran], tmp_path: 
     assert "'*(string[])'" in ran.err
 
 
+@pytest.mark.more
 def test_publishing_names_the_file_and_the_line(pbio: Callable[..., Ran], tmp_path: Path) -> None:
     space, rows = tmp_path / "space", tmp_path / "rows.jsonl"
     assert pbio("space", "init", space).code == 0

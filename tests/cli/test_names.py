@@ -20,6 +20,7 @@ def version(**fields):
     return pb.Format.of(pb.record(f"T{FORGED}", [*own, pb.Field(f"s{FORGED}", pb.Ref(inner.name))], [inner]))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "command",
     [

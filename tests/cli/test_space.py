@@ -146,6 +146,7 @@ def test_describe_shows_which_subscribers_lag_and_which_have_expired(
     assert "subscribers" not in pbio("space", "describe", root, "notes").out
 
 
+@pytest.mark.more
 def test_describe_shows_the_age_of_a_backlog_and_what_was_lost(pbio, tmp_path, monkeypatch) -> None:
     def health():
         subscribers = json.loads(pbio("space", "describe", space.root, "counts", "--json").out)["subscribers"]
@@ -242,6 +243,7 @@ def test_compact_and_vacuum(pbio: Pbio, root: Path) -> None:
     assert pbio("space", "verify", root).code == 0
 
 
+@pytest.mark.more
 def test_events_with_dates_that_python_lacks_are_shown(pbio: Pbio, root: Path, tmp_path: Path) -> None:
     schema = pa.schema([("n", pa.int32()), ("day", pa.date32())])
     table = pa.table([pa.array([0, 1, 2], pa.int32()), pa.array([0, 2932897, 1], pa.date32())], schema=schema)

@@ -38,6 +38,7 @@ def configuration(folder, save, pbio):
     return read_config(str(save("a.toml", '[grid]\narchive = "Küche"\n'))).grid.archive
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("reader", [lines, type_, transform, configuration])
 @pytest.mark.parametrize(
     ("encoding", "mark", "end", "named"),
@@ -83,6 +84,7 @@ def test_limits(tmp_path, pbio, monkeypatch, text, type_, code):
     assert (ran.code, ran.err.partition("]")[0]) == (1, f"[{code}")
 
 
+@pytest.mark.more
 def test_cat_shows_decimals_and_no_control_characters(tmp_path, pbio):
     row = {"s": "ü\x9b\x7f\u202e", "d": Decimal("19.99"), "wide": [Decimal(f"-{'9' * 36}.01")]}
     with pb.open_writer(tmp_path / "a", {"r": {"s": "string", "d": "decimal(9,2)", "wide": "decimal(38,2)[1]"}}) as out:

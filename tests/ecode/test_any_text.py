@@ -89,6 +89,7 @@ def run(program: ecode.Program) -> None:
         program.run({"input": {"n": 2, "z": [1, 2], "s": "abc", "e": 3}}, budget=200)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "source",
     [

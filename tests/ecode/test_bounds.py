@@ -98,6 +98,7 @@ def holds(bound, least, most):
     return may_hold(bound_to_predicate(bound, ()), lambda _: Statistics(least, most), len(least))
 
 
+@pytest.mark.more
 @settings(max_examples=10_000 if LONG else 60)
 @given(PROGRAMS, st.lists(st.tuples(PART, PART), min_size=1, max_size=8))
 def test_what_passes_meets_all_bounds(text: str, parts: list[tuple[dict[str, Any], dict[str, Any]]]) -> None:

@@ -74,6 +74,7 @@ def test_run(files: list[str]) -> None:
     assert json.loads(lines[1])["trap"].startswith("[ECODE_DIVISION_BY_ZERO]")
 
 
+@pytest.mark.more
 def test_a_reader_that_goes_away_is_told_nothing(files: list[str]) -> None:
     script = f"{sys.executable} -c 'from ecode.cli import main; main()' check {' '.join(files)} | true"
     ran = subprocess.run(["bash", "-c", f"{script}; echo ${{PIPESTATUS[0]}}"], capture_output=True, text=True)

@@ -8,6 +8,8 @@ from tests.corpus import CORPUS, needs_corpus
 from tests.ecode import corpus
 from tests.selection import sample
 
+pytestmark = pytest.mark.more
+
 OWN = Path(__file__).parents[1] / "golden" / "ecode"
 FOLDER = CORPUS / "ecode"
 PARTS = 12
@@ -21,7 +23,7 @@ def test_the_interpreter_runs_the_corpus() -> None:
 
 
 @needs_corpus
-@pytest.mark.parametrize("part", sample(range(PARTS), PARTS))
+@pytest.mark.parametrize("part", sample(range(PARTS), in_ci=1))
 def test_kernels_run_the_corpus(part: int) -> None:
     for case in list(corpus.cases(FOLDER))[part::PARTS]:
         corpus.check(case, corpus.ENGINES["numba"])

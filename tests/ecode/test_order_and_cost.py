@@ -30,6 +30,7 @@ def test_a_loop_that_a_negative_field_makes_long_has_no_constant_cost(loop):
     assert 1000 == outcome.returned < outcome.work <= program.analysis.cost.at({"rounds(1)": 1000})
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "body",
     [

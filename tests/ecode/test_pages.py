@@ -33,6 +33,7 @@ def examples() -> list[Any]:
     return found
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("description", "source", "said"), examples())
 def test_example(description: Description, source: str, said: list[str]) -> None:
     options = {"functions": [ecode.PRINTF], "records": description.records, "limits": ecode.Limits(budget=10_000)}

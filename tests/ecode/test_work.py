@@ -66,6 +66,7 @@ WORKING = [
 ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("text", WORKING)
 def test_both_engines_charge_the_same_at_the_same_place(text: str) -> None:
     program = program_of(text)
@@ -78,7 +79,8 @@ def test_both_engines_charge_the_same_at_the_same_place(text: str) -> None:
         assert "ECODE_BUDGET_EXCEEDED" in one
 
 
-@pytest.mark.parametrize("size", sample((30, 0, 8, 100, 400, 900, 2000), 4))  # each size is another kernel
+@pytest.mark.more
+@pytest.mark.parametrize("size", sample((30, 400, 0, 8, 100, 900, 2000), in_ci=2))  # each size is another kernel
 @pytest.mark.parametrize("text", WORKING)
 def test_both_engines_allocate_the_same(text: str, size: int) -> None:
     one, other = trapped(program_of(text, output_bytes=size), EVENT)
@@ -94,6 +96,7 @@ def test_the_analysis_bounds_what_is_charged() -> None:
             assert program.run({"input": EVENT}).work <= cost.at(dict.fromkeys(names, 100)), text
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("text", "event"),
     [
@@ -108,6 +111,7 @@ def test_string_functions_are_linear(text: str, event: dict[str, Any]) -> None:
     assert trapped(program, event) == ("", "")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("text", "trap"),
     [

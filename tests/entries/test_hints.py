@@ -70,6 +70,7 @@ def list_hints(part):
     return hints
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("part", ENTRIES)
 def test_the_hints_in_the_sources_name_options_of_their_entries(part):
     assert list_hints(part)
@@ -114,6 +115,7 @@ COMMANDS = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("command", COMMANDS)
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_command_names_only_its_own_flags(tmp_path, monkeypatch, pbio, caplog, fault, command):
@@ -137,6 +139,7 @@ def test_convert_takes_the_encoding_that_its_hint_names(tmp_path, pbio):
     assert "wörd" in (tmp_path / "a.jsonl").read_text(encoding="utf-8")
 
 
+@pytest.mark.more
 @pytest.mark.spark
 def test_a_stream_with_a_stored_schema_is_offered_no_option_that_excludes_it(spark, tmp_path):
     (tmp_path / "in").mkdir()

@@ -42,7 +42,7 @@ DIFFERENCES = [
 ]
 """The differences that are meant: these entries do not read these inputs, for this reason."""
 
-LONG = [
+REPEATED = [
     ([entries.spark_adapter, entries.spark_stream], where(lambda given: given.error), "the batch read has the error"),
     (
         [entries.spark_stream],
@@ -50,7 +50,7 @@ LONG = [
         "other streams take the same path",
     ),
 ]
-"""The cells that take seconds and run only with LONG=1, and why that is enough."""
+"""The cells that take seconds and run only before a release, and why that is enough."""
 
 
 def reasons(table, entry, name):
@@ -61,7 +61,7 @@ def cells(some_entries):
     for name in INPUTS:
         for entry in some_entries:
             if not reasons(DIFFERENCES, entry, name):
-                marks = [pytest.mark.long] if reasons(LONG, entry, name) else []
+                marks = [pytest.mark.release] if reasons(REPEATED, entry, name) else []
                 yield pytest.param(name, entry, id=f"{name}-{entry.__name__}", marks=marks)
 
 
@@ -87,11 +87,13 @@ def check(read, entry):
         assert error_code(raised.value) == given.error
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "entry"), list(cells([entry for entry in ENTRIES if entry not in IN_SPARK])))
 def test_without_spark(name, entry, folder_of, request):
     check(Read(INPUTS[name], folder_of(name), request), entry)
 
 
+@pytest.mark.more
 @pytest.mark.usefixtures("spark")
 @pytest.mark.parametrize(("name", "entry"), list(cells(IN_SPARK)))
 def test_in_spark(name, entry, folder_of, request):
@@ -99,4 +101,4 @@ def test_in_spark(name, entry, folder_of, request):
 
 
 def test_the_tables_name_only_inputs_that_exist():
-    assert {name for _, names, _ in (*DIFFERENCES, *LONG) for name in names} <= set(INPUTS)
+    assert {name for _, names, _ in (*DIFFERENCES, *REPEATED) for name in names} <= set(INPUTS)

@@ -63,6 +63,7 @@ def space(tmp_path):
     return space
 
 
+@pytest.mark.more
 @spellings(WHOLE, LABELS)
 def test_reader_format(type_, tmp_path, space):
     assert list(pbio.read(write(tmp_path / "new.ffs", NEW, IN_M), readerFormat=type_)) == [IN_KM]
@@ -97,6 +98,7 @@ def test_the_key_of_a_handler(type_, space):
     assert [event.values for event in events] == [IN_KM]
 
 
+@pytest.mark.more
 @spellings(WHOLE, LABELS)
 def test_the_type_of_a_channel_and_of_events(type_, space):
     channel = space.create_channel("old", type_)

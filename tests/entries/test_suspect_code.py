@@ -144,6 +144,7 @@ def enter(entry: str, folder: Path, strict: Any) -> object:
     }[entry]()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "entry", ["ecode", "upgrade", "filter", "entry", "step", "cSync", "derive", "replace", "modulator", "subscriber"]
 )
@@ -259,12 +260,14 @@ def test_a_readers_transform_is_held_against_the_units_of_its_columns(tmp_path: 
     assert "/ 1000.0" in hint_of(UNITS, lambda: pbio.scan(path, **options).to_arrow())
 
 
+@pytest.mark.more
 def test_pint_is_not_loaded_without_units_or_for_equal_ones() -> None:
     pairs = [(OLD, NEW), (with_units(v="MB"), with_units(x="MB", y="MB"))]
     script = f"import sys, pbio_spark\nfor pair in {pairs}: pbio_spark.evolve(*pair, changes={{'v': 'x - y'}})\n"
     assert subprocess.check_output([sys.executable, "-c", script + "print('pint' in sys.modules)"]) == b"False\n"
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("text", "code", "meant"),
     [

@@ -53,6 +53,7 @@ def from_kafka(folder, old, new, row):
     return pbio.PbioDeserializer(folder, old)(pbio.PbioSerializer(new, folder)(row))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("read", [from_file, from_channel, from_subscription, from_live_channel, from_kafka])
 @pytest.mark.parametrize(
     ("narrow", "wide", "fitting", "beyond"),
@@ -82,6 +83,7 @@ def test_a_value_beyond_the_type_is_a_new_doubt(
         deliver(beyond, "all")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "entry",
     [

@@ -29,6 +29,7 @@ def read(request, tmp_path):
     return read_
 
 
+@pytest.mark.more
 def test_a_new_member_is_a_doubt_only_on_the_way_to_the_old_enumeration(tmp_path, read):
     write(tmp_path / "1.ffs", OLD, {"rh": 40.0, "state": "RUN"})
     write(tmp_path / "2.ffs", NEW, {"humidity": 41.0, "state": "CHARGING"})

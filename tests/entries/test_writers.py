@@ -94,6 +94,7 @@ def generated_c(path, model, request):
     path.write_bytes(run(needed("gcc", "-std=c99", *STRICT), program, path.parent))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "write",
     [
@@ -162,6 +163,7 @@ def test_a_serialiser_stores_the_history(tmp_path):
         assert pbio.PbioDeserializer(store, pbio.parse_record(V1))(record) == AS_OLDEST
 
 
+@pytest.mark.more
 def test_a_topic_stores_the_history(broker, topic):
     pbio.KafkaStore(f"kafka://{broker}/{topic}").put(NEWEST)
     assert ids(pbio.KafkaStore(f"kafka://{broker}/{topic}")) == IDS

@@ -13,7 +13,7 @@ from tests.everyday.jobs import NAMED, UNNAMED
 from tests.everyday.runs import ParquetRun, Run
 from tests.hints.following import find_first_remedy
 
-pytestmark = pytest.mark.spark
+pytestmark = [pytest.mark.more, pytest.mark.spark]
 NULL_COLUMN = re.compile("'coupon' is null|lack coupon")
 
 

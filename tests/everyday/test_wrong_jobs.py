@@ -49,6 +49,7 @@ LOSSES = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", LOSSES)
 def test_a_loss_fails_until_its_first_hint_is_followed(name):
     rows = LOSSES[name]()

@@ -6,7 +6,7 @@ import pytest
 
 import pbio_spark as pbio
 from tests.evolution.changes import BAD, CHANGES, spell
-from tests.selection import LONG
+from tests.selection import LONG, sample
 
 UNCHANGED = ("16 renumbered byte", "33 another epoch")
 """Without `evolve`, only the patterns of `cHeader` tell their versions apart."""
@@ -22,6 +22,7 @@ def read(folder, **options):
     return comparable(pbio.read_arrow(folder, **options).sort_by("id").to_pylist())
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("name", "by"),
     [(name, by) for name in CHANGES for by in ("evolve", "option") if by == "evolve" or name not in UNCHANGED],
@@ -80,7 +81,8 @@ def draw_changes(chance):
     return drawn[:4]
 
 
-@pytest.mark.parametrize("seed", range(60) if LONG else range(40, 44))
+@pytest.mark.more
+@pytest.mark.parametrize("seed", sample(range(60) if LONG else range(40, 44), in_ci=1))
 def test_changes_follow_each_other(tmp_path, seed):
     """Each version holds the same record, so a read as a version gives that version's record every time."""
     drawn, rows, form = draw_changes(chance := Random(seed)), [], None

@@ -47,6 +47,7 @@ def export(space, folder, day, **options):
     pbio.write(pbio.scan(space.root, channel="in", predicate=f"id = {day}"), folder, mode="append", **options)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("first", [FRACTION, SCHEMA], ids=["dict", "schema"])
 def test_daily_exports_of_a_channel_join_its_later_versions(space, tmp_path, caplog, first):
     folder, version = tmp_path / "out", first

@@ -32,6 +32,7 @@ def read(folder, transforms=ENTRIES, **options):
     return pbio.read_arrow(folder, transforms=transforms, **options).sort_by("id").to_pydict()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("layouts", [LAYOUTS, *list(combinations(LAYOUTS, 3))[1:-1:2]], ids=str)
 def test_entries_chain_in_both_directions_whichever_layouts_are_there(tmp_path, layouts):
     types = write(tmp_path, layouts)
@@ -109,6 +110,7 @@ def test_a_step_between_two_layouts_serves_their_neighbours(tmp_path):
     assert read(tmp_path, [{"from": new, "to": old, "changes": {"fix": "sats"}}], readerFormat=new)["sats"] == [3, 3, 9]
 
 
+@pytest.mark.more
 def test_patterns_tell_equal_structs_apart(tmp_path):
     headers = dict.fromkeys(("1.bin", "2.bin", "3.bin", "4.bin", "5.bin"), "struct r { long id, t; };")
     for id_, (name, time) in enumerate(zip(headers, (1005, 1005, 5, 5, -5), strict=True)):
@@ -140,6 +142,7 @@ def test_a_rename_converts_its_unit_before_an_expression(tmp_path, stride):
     assert [table[name] for name, *_ in stages] == [[value] * len(stages) for *_, value in stages]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("stride", [1, 3], ids=["all", "only the ends"])
 def test_entries_follow_a_list_and_its_fields_through_their_names(tmp_path, stride):
     stages = [("a", "x"), ("a", "y"), ("b", "z"), ("b", "w")][::stride]
@@ -149,6 +152,7 @@ def test_entries_follow_a_list_and_its_fields_through_their_names(tmp_path, stri
         assert read(tmp_path, entries, readerFormat=version)[outer] == [[{inner: 7}, None]] * len(stages)
 
 
+@pytest.mark.more
 def test_scalars_become_an_array_that_is_renamed(tmp_path):
     write_rows(tmp_path, ({"r": {"x": "int", "y": "int"}}, {"x": 1, "y": 2}), ({"r": {"p": "int[2]"}}, {"p": [3, 4]}))
     table = read(tmp_path, [{"changes": {"x": "at[0]", "y": "at[1]"}}, {"changes": {"at": "p"}}])

@@ -13,7 +13,7 @@ import pbio_spark as pbio
 from morph.compatibility import compatibility
 from tests.evolution.changes import spell, states
 from tests.formats.test_evolve_changes import read_as_old, run, typed
-from tests.selection import LONG
+from tests.selection import LONG, sample
 
 INTEGERS = [f"{sign}int{bits}" for sign in ("", "u") for bits in (8, 16, 32, 64)]
 OPERATORS = {
@@ -43,7 +43,8 @@ def draw_expression(chance, depth):
     return f"({a} {op} {b})", lambda row: [*(x := first(row)), *(y := second(row)), int(OPERATORS[op](x[-1], y[-1]))]
 
 
-@pytest.mark.parametrize("seed", range(100 if LONG else 4))
+@pytest.mark.more
+@pytest.mark.parametrize("seed", sample(range(100 if LONG else 4), in_ci=2))
 def test_integers_agree_with_python(seed):
     chance = Random(seed)
     for _ in range(100):
@@ -96,6 +97,7 @@ def test_values(target, source, text, values):
     assert [run(form, a=value) for value in values] == [x if x == "trap" else {"x": x} for x in values.values()]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("source", "text", "store"),
     [("float64", "a * 1e7", "{}e-7"), ("float32", "a * 100", "{}e-2"), ("float64", "(a - 273.15) / 0.01", None)],
@@ -161,6 +163,7 @@ def test_a_field_that_is_split_is_not_made_of_one_part():
     assert pbio.evolve(typed(sec="int32", ms="int32"), typed(t="float64"), changes=changes).transforms[0].upgrade == ()
 
 
+@pytest.mark.more
 def test_nulls_of_alternatives_and_elements(tmp_path):
     rows = [{"a": 1, "b": None, "v": [None], "p": [{"q": 4}]}, {"a": None, "b": 2, "v": [3], "p": [{"q": None}]}]
     new, old = pa.Table.from_pylist([*rows, {}]), pa.schema(dict.fromkeys("xyz", pa.int64()))
@@ -178,6 +181,7 @@ def test_a_new_name_needs_a_default_or_an_expression(tmp_path, caplog):
     assert "lacks the value 'on hold'" in caplog.text
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("old", "new", "values"),
     [
@@ -205,11 +209,13 @@ def test_an_element_by_itself_is_a_copy():
     assert run(form, at=[1.0, 0.0016]) == {"id": 0, "x": 1000.0, "n": 2}
 
 
+@pytest.mark.more
 def test_a_function_of_a_null_string_is_null(tmp_path):
     form = pbio.evolve(typed(x="*float64"), typed(s="string"), changes={"x": "atof(s)"})
     assert read_as_old(tmp_path, form, [{"s": "2"}, {"s": None}]) == [{"x": 2.0}, {"x": None}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("old", "changes", "value"),
     [

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from tests.evolution.reads import KINDS, run_reads
-from tests.selection import LONG
+from tests.selection import LONG, marked, sample
 
 QUICK_SEEDS = range(12)
 """These take every kind of read; the others draw a few, since most reads compile a kernel."""
@@ -14,8 +14,9 @@ RARE_SEEDS = (97, 1206, 1210, 1223)
 branches with the same division of integers."""
 
 
-@pytest.mark.parametrize("seed", range(2000) if LONG else [*QUICK_SEEDS, *RARE_SEEDS])
-@pytest.mark.essential
+@pytest.mark.parametrize(
+    "seed", range(2000) if LONG else [*sample(QUICK_SEEDS, in_ci=2), *marked(pytest.mark.more, RARE_SEEDS)]
+)
 def test_reads_agree_with_the_model(tmp_path, caplog, seed):
     caplog.set_level("ERROR", "pbio_spark")  # warnings would bury the report
     report = []

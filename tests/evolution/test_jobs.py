@@ -12,7 +12,7 @@ import pytest
 from tests.evolution.branches import LASTING_NAMES, Fleet
 from tests.evolution.jobs import LANDING, NEW, TABLE, Column, Job, Pipeline
 from tests.evolution.places import list_doubts
-from tests.selection import LONG
+from tests.selection import LONG, sample
 
 THOROUGH_SEEDS = range(3)
 """These run more jobs, and check each with every reader. The others draw one reader, since reads take most time."""
@@ -99,14 +99,14 @@ def outcomes():
     print("", *(f"{outcome}: {count}" for outcome, count in sorted(counts.items())), sep="\n")
 
 
-@pytest.mark.parametrize("seed", range(1000 if LONG else 16))
-@pytest.mark.essential
+@pytest.mark.parametrize("seed", sample(range(1000 if LONG else 16), in_ci=6))
 def test_meaning_survives_any_jobs(tmp_path, outcomes, seed):
     is_thorough = seed in THOROUGH_SEEDS
     Referee(Pipeline(tmp_path, seed), outcomes, is_thorough).play(jobs=8 if is_thorough else 4)
 
 
-@pytest.mark.parametrize("seed", range(8 if LONG else 2))
+@pytest.mark.more
+@pytest.mark.parametrize("seed", sample(range(8 if LONG else 2), in_ci=1))
 def test_meaning_survives_jobs_in_spark(spark, tmp_path, outcomes, seed):
     pipeline = Pipeline(tmp_path, seed, engines=["spark"])
     pipeline.send()
@@ -128,8 +128,7 @@ def test_a_job_that_computes_every_column_of_the_later_versions_is_right_or_repo
     referee.judge(replace(copy, reader=None, engine="arrow", action="double"), is_strict_first=False)
 
 
-@pytest.mark.parametrize("seed", range(300 if LONG else 8))
-@pytest.mark.essential
+@pytest.mark.parametrize("seed", sample(range(300 if LONG else 8), in_ci=4))
 def test_jobs_that_name_types_or_ids_stay_right_across_forks_backfills_and_added_columns(tmp_path, seed):
     steps = list(Fleet(tmp_path, seed, "all", LASTING_NAMES).play(10))
     finished = [step for step in steps if "error" not in step]

@@ -29,6 +29,7 @@ def assert_new_doubt(job, code, caplog):
     return result
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("type_", "step", "stored", "expected"),
     [
@@ -63,6 +64,7 @@ def test_net_prices_do_not_pass_as_gross_ones(tmp_path, caplog):
     assert assert_new_doubt(lambda strict: read(tmp_path, strict=strict), "PBIO_TWO_MEANINGS", caplog) == [119, 119]
 
 
+@pytest.mark.more
 def test_a_step_for_nullable_elements_is_tried_too(tmp_path):
     def order(type_):
         return pa.schema({"id": pa.int32(), "items": pa.list_(pa.struct({"x": type_}))})
@@ -86,6 +88,7 @@ def test_a_calibration_survives_a_return_to_the_first_unit(tmp_path, step):
     assert read(write(tmp_path, (v3, {"x": 200.0})), "probe@1") == [pytest.approx(201.0)]
 
 
+@pytest.mark.more
 def test_two_changes_are_no_rollback(tmp_path):
     first = probe("int64")
     v1, v2, v3 = make_history(
@@ -111,6 +114,7 @@ def test_two_changes_of_one_element_are_no_rollback(tmp_path):
     assert read(tmp_path, v2) == read(tmp_path, v3) == [None]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("index", "expected"), [("new.n - 1 - i", None), ("j++", [1.0, 2.0, 3.0])], ids=["reversed", "in order"]
 )
@@ -161,6 +165,7 @@ def test_a_step_that_keeps_a_range_runs_for_older_readers_and_is_a_doubt_for_new
     assert read(tmp_path, "probe@2", transforms=[entry]) == [3, -5]
 
 
+@pytest.mark.more
 def test_an_upgrade_settles_the_doubt_about_a_square_and_its_root(tmp_path, caplog):
     def write_history(folder, *upgrades):
         steps = (probe(note="string"), {"x": "x * x"}), (probe(), {"x": "sqrt(x)", "note": None})

@@ -29,6 +29,7 @@ def meters(request, tmp_path):
     return job, [RENAME] if is_stored else [RENAME, {"from": THIRD, "to": SECOND, **SPLIT}]
 
 
+@pytest.mark.more
 def test_a_link_takes_the_step_for_a_field_that_it_cannot_fill(meters):
     job, entries = meters
     assert pbio.read_arrow(job.folder, transforms=entries, readerFormat=FIRST, strict="all").to_pydict() == {
@@ -52,6 +53,7 @@ def test_it_does_so_in_spark(meters, spark):
     assert sorted(rows) == [(3000, 233, None), (4000, 234, 4)]
 
 
+@pytest.mark.more
 def test_it_does_so_in_a_channel(tmp_path):
     channel = pbio.ChannelSpace.create(tmp_path).create_channel("meters", FOURTH)
     channel.submit({"day": 1.0, "night": 3000.0, "voltage": 234e3, "site": 4})
@@ -60,6 +62,7 @@ def test_it_does_so_in_a_channel(tmp_path):
     assert table.to_pylist() == [{"energy": 4000, "volt": 234, "site": 4}]
 
 
+@pytest.mark.more
 def test_an_ingest_fills_its_first_column_for_every_later_type(meters, tmp_path):
     sent, entries = meters
     location = {"pbio.schemaLocation": str(tmp_path / "schema")}

@@ -13,6 +13,8 @@ from pbio_spark.formats.arrow.metadata import SPARK_KEY
 from tests.channels.spaces import values
 from tests.selection import LONG
 
+pytestmark = pytest.mark.more
+
 I32, I64, F64 = pa.int32(), pa.int64(), pa.float64()
 
 

@@ -83,6 +83,7 @@ def test_the_earliest_default_reaches_a_computation(tmp_path):
     assert as_oldest(tmp_path) == [{"x": 2}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("shape", ["{}", "*{}", "{}[]"])
 def test_a_dropped_part_empties_no_other(tmp_path, shape):
     def version(name, *parts):
@@ -124,6 +125,7 @@ def test_twins_may_number_their_bits_differently(tmp_path):
     assert [(row["x"], row["y"]) for row in as_oldest(tmp_path)] == [(-1, None), (2, None), (2, 6)]
 
 
+@pytest.mark.more
 def test_a_null_empties_what_it_flows_into_in_arrays(tmp_path, nulls):
     old = typed({"s": {"x": "int", "y": "int"}}, ps="s[]")
     rows = [{"k": k, "ps": [{"y": 6}, {"y": 12}]} for k in (2, None, 3)]
@@ -132,6 +134,7 @@ def test_a_null_empties_what_it_flows_into_in_arrays(tmp_path, nulls):
     assert as_oldest(tmp_path) == [{"ps": [{"x": x, "y": 6}, {"x": next_x, "y": 12}]} for x, next_x in quotients]
 
 
+@pytest.mark.more
 def test_a_null_element_is_never_a_zero(tmp_path, nulls):
     text = """int i; old.w_count = new.v_count;
         for (i = 0; i < new.v_count; i++) { old.sum += 6 / new.v[i]; old.w[i] = new.v[i] * new.v[i]; }"""
@@ -143,6 +146,7 @@ def test_a_null_element_is_never_a_zero(tmp_path, nulls):
         as_oldest(tmp_path)
 
 
+@pytest.mark.more
 def test_a_wide_type_passes_many_conversions(tmp_path):
     others = {f"other{number}": "int" for number in range(300)}
     steps = [(typed(**others, **{f"b{n + 1}": "int"}), f"old.b{n} = new.b{n + 1} % 99 + 1;") for n in range(40)]
@@ -174,6 +178,7 @@ def test_a_null_passes_any_steps_and_a_filter_reads_zero(tmp_path):
     assert as_oldest(tmp_path, filter="{ return input.x == 0 && !present(input.x); }") == [{"x": None}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("services", [[], ["double size(double x)"]], ids=["kernel", "interpreter"])
 def test_a_derived_channel_sees_the_nulls(tmp_path, services):
     space = ChannelSpace.create(
@@ -186,6 +191,7 @@ def test_a_derived_channel_sees_the_nulls(tmp_path, services):
     assert values(derived) == [{"x": 2}, {"x": -1}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("renames", [False, True])
 def test_a_computed_field_behind_two_hundred_steps(tmp_path, renames):
     names = [f"b{number * renames}" for number in range(201)]

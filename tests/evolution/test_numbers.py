@@ -73,6 +73,7 @@ def test_numbers_of_a_history_that_only_grows_raise_no_doubt(place):
     assert lengths(place) == [1, 2, 3, 4]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("type_", "kilometres"), [(FEET, 3.048), (LINKED_ARCHIVE, 10_000)], ids=["fork", "backfill"])
 def test_only_the_write_that_moves_numbers_is_a_doubt(place, type_, kilometres):
     expect_new_doubt("PBIO_HISTORY_CHANGED", lambda strict: append(place, 10_000.0, type_, strict))
@@ -102,6 +103,7 @@ def test_a_scan_that_is_written_as_an_id_brings_its_history_to_a_new_folder(plac
     assert lengths(copy, "oldest") == [1, 2]
 
 
+@pytest.mark.more
 def test_a_fork_is_found_in_any_file_of_a_large_folder(tmp_path):
     place = Folder(tmp_path / "folder")
     for number in range(100):
@@ -109,6 +111,7 @@ def test_a_fork_is_found_in_any_file_of_a_large_folder(tmp_path):
     expect_new_doubt("PBIO_HISTORY_CHANGED", lambda strict: append(place, 1.0, FEET, strict))
 
 
+@pytest.mark.more
 def test_the_evolution_that_forks_a_channel_is_a_doubt_and_so_are_its_numbers_at_each_entry(channel):
     expect_new_doubt("PBIO_HISTORY_CHANGED", lambda s: channel.open(strict=s).space.evolve_channel("readings", FEET))
     code = pbio.Modulator(filter="{ return input.length > 1; }")
@@ -124,6 +127,7 @@ def test_the_evolution_that_forks_a_channel_is_a_doubt_and_so_are_its_numbers_at
         assert re.search(r"(\w+) \(trip@\d, length in m\)", hint)[1] == METRES.id.hex()
 
 
+@pytest.mark.more
 def test_a_number_is_a_doubt_after_a_backfill(place):
     append(place, 3.0, LINKED_ARCHIVE)
     expect_new_doubt("PBIO_UNSTABLE_NUMBER", lambda strict: append(place, 4.0, "trip@2", strict))
@@ -155,6 +159,7 @@ def test_a_table_with_added_columns_takes_no_number_under_the_name_of_the_hint(t
     assert "transforms" not in refusal.value.hint
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("version", ["trip@2", METRES.id.hex()])
 def test_a_table_with_its_own_name_finds_its_parent_in_the_tags_of_its_rows(place, tmp_path, version):
     table, rows = Folder(tmp_path / "table"), place.load(version).append_column("checked", [True, False])
@@ -164,6 +169,7 @@ def test_a_table_with_its_own_name_finds_its_parent_in_the_tags_of_its_rows(plac
     assert lengths(table, "checked@1") == [1000, 1000, 2000, 2000]
 
 
+@pytest.mark.more
 def test_a_step_to_latest_is_a_doubt_for_a_column_that_states_no_unit(place):
     rows, step = pa.record_batch({"length": [3000.0], "checked": [True]}), [{"to": "latest", "changes": {}}]
     expect_new_doubt("PBIO_UNSTABLE_NUMBER", lambda s: place.save(rows, transforms=json.dumps(step), strict=str(s)))
@@ -235,6 +241,7 @@ def list_options(hint):
     return [{name: value} for name, value in re.findall(r"(\w+Format)=([\w@]+)", hint)]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("kind", ["export", "folder", "channel"])
 @pytest.mark.parametrize("is_repeated", [False, True])
 def test_both_remedies_work_for_rows_that_only_their_tags_convert(tmp_path, kind, is_repeated):
@@ -258,6 +265,7 @@ def test_both_remedies_work_for_rows_that_only_their_tags_convert(tmp_path, kind
     assert target.read("oldest") == [{"load": 0.5}] * (before + 2)
 
 
+@pytest.mark.more
 def test_a_session_that_is_strict_about_all_stops_a_job_that_has_converted_its_rows(spark, tmp_path):
     source, target = Channel(tmp_path / "source", PERCENT), Channel(tmp_path / "target", FRACTION)
     source.send({"load": 50.0}, PERCENT)

@@ -81,6 +81,7 @@ def compiled(monkeypatch):
     return texts
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "shape", [pytest.param(name, marks=pytest.mark.more if name != "map" else ()) for name in SHAPES]
 )

@@ -73,6 +73,7 @@ def test_columns_are_cast_to_the_named_version(orders, warnings, label, euros):
     assert len(warnings()) == (label == "latest")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("rows", "code"),
     [
@@ -140,6 +141,7 @@ def test_a_job_may_name_the_result_of_its_step(orders):
 # The writer declares a step
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("to", "name"), [("record@1", "price"), ("latest", "net")])
 def test_a_job_that_gains_columns_applies_its_change_once(tmp_path, caplog, warnings, to, name):
     append(tmp_path, {"id": [1], "price": [110.0]})
@@ -202,6 +204,7 @@ def counted(tmp_path):
     return folder
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mode", ["append", "overwrite"])
 def test_a_step_without_changes_keeps_units_and_integers(counted, warnings, mode):
     for more in ({}, {}, {"site": "a"}):
@@ -222,6 +225,7 @@ def list_units(folder):
     }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("changes", "renames", "units"),
     [
@@ -243,6 +247,7 @@ def test_a_step_keeps_the_units_of_what_it_copies(counted, warnings, changes, re
     assert ['"latest" now means s@1' in warning for warning in warnings()] == [True] * bool(changes and "t" in cleaned)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("to", ["s@1", "latest"])
 def test_an_extension_of_a_step_keeps_its_units(counted, to):
     cleaned = read(counted).to_pandas().rename(columns={"t": "temp"})
@@ -253,6 +258,7 @@ def test_an_extension_of_a_step_keeps_its_units(counted, to):
     assert column(counted, "t") == [20] * 4 + [30] * 4
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("to", ["record@1", "latest"])
 @pytest.mark.parametrize("days", [("n", "", "n"), ("age", "", "age"), ("", "n", "age", ""), ("n", "age", "", "n")])
 def test_gaps_that_come_and_go_make_no_further_version(tmp_path, warnings, to, days):
@@ -276,6 +282,7 @@ def test_gaps_that_come_and_go_make_no_further_version(tmp_path, warnings, to, d
     assert not warnings()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("to", "count", "repeats"), [("s@1", 8, False), ("latest", 8.0, False), ("latest", 8, True)])
 def test_a_step_does_not_repeat_silently_after_a_gap(counted, warnings, to, count, repeats):
     for day, counts in ((3, [7, None]), (4, [count])):
@@ -311,6 +318,7 @@ def test_parts_of_columns_keep_their_units_through_a_rename(tmp_path):
     assert (labels(tmp_path), list_units(tmp_path), units) == (["s@1", "s@2"], {"ts": "degC"}, [b"degC", None])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("changes", [{}, {"n": "n + 1"}])
 def test_a_job_keeps_its_stored_version_without_units(counted, changes):
     bare = pbio.evolve(COUNTED, {"s": {"id": "int64", "n": "float64", "t": "float64", "hot": "bool"}}, changes=changes)
@@ -320,6 +328,7 @@ def test_a_job_keeps_its_stored_version_without_units(counted, changes):
     assert (labels(counted), column(counted, "t", "latest")) == (["s@1", "s@2"], [20, 20, 30, 30, 40])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("at", [pa.array([2_000_000], pa.timestamp("us", "UTC")), ["2"]])
 def test_a_column_of_another_sort_gains_no_unit(tmp_path, at):
     write(tmp_path / "1.ffs", {"s": {"id": "int64", "at": {"type": "int64", "units": "s"}}}, {"id": 1, "at": 1})
@@ -363,6 +372,7 @@ def test_jobs_go_on_after_the_record_is_renamed(tmp_path, warnings):
     assert column(tmp_path / "table", "price") == [1.5, 2.5]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", [None, "order", "copy"])
 def test_a_daily_copy_follows_the_sender(tmp_path, warnings, name):
     landing = make_orders(tmp_path / "landing", gear="int32")
@@ -410,6 +420,7 @@ def test_a_computed_column_gains_no_unit_that_the_target_lacks(sensors, tmp_path
     assert ["degC" in warning for warning in warnings()] == [True]
 
 
+@pytest.mark.more
 def test_a_schema_does_not_grow_with_columns_times_versions(tmp_path, warnings):
     fields = {f"c{number}": "int8" for number in range(60)}
     form = pbio.Format.of({"wide": fields})
@@ -431,6 +442,7 @@ def test_a_damaged_history_is_a_lost_one(orders, tmp_path, warnings, text):
     assert (column(tmp_path / "table", "price"), len(warnings())) == ([150, 250], 1)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("version", [None, "latest"])
 def test_a_version_without_relatives_keeps_its_name_and_types(tmp_path, version):
     write(tmp_path / "1.ffs", SAMPLE, SAMPLE_ROW)
@@ -443,6 +455,7 @@ def test_a_plain_frame_gets_its_own_schema_back(tmp_path):
     assert pbio.read_arrow(tmp_path).equals(rows, check_metadata=True)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("change", [{"flags": -300}, {"tag": "longer"}, {"at": [1.0, None, 3.0]}])
 def test_a_value_beyond_a_hidden_type_widens_it(tmp_path, change):
     write(tmp_path / "1.ffs", SAMPLE, SAMPLE_ROW)
@@ -575,6 +588,7 @@ def test_unlinked_types_are_ordered_by_extension(tmp_path):
     assert (read(tmp_path).shape, read(tmp_path, "oldest").field("n").type) == ((3, 6), pa.int16())
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("fields", [{"temp": "float64"}, {"temp": CELSIUS, "site": "int8"}])
 def test_a_history_goes_on_after_an_unlinked_type(sensors, fields):
     store(sensors, fields)

@@ -66,6 +66,7 @@ def place(request, tmp_path):
     return store
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "options", [{}, {"readerFormat": "latest"}, {"schema": PLAIN}, {"readerFormat": typed(x="float64")}]
 )
@@ -78,6 +79,7 @@ def test_a_column_with_two_meanings_is_in_doubt_until_the_read_names_one(tmp_pat
     assert not codes(caplog)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "options",
     [
@@ -188,6 +190,7 @@ READERS = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("reader", READERS)
 def test_an_entry_that_loses_to_a_stored_step_spells_out_the_one_that_wins(tmp_path, caplog, place, reader):
     options = {**place((OLD, OLD_ROW), (WRONG, NEW_ROW)), "readerFormat": reader}
@@ -203,6 +206,7 @@ def test_an_entry_that_agrees_with_the_stored_step_is_no_doubt(tmp_path):
     assert column(tmp_path, "rh", readerFormat="m@1", transforms=entries, strict=True) == [0.5, 0.75]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("reader", READERS)
 def test_two_programs_are_in_doubt_in_both_directions_until_an_entry_chooses(tmp_path, caplog, place, reader):
     options = {**place((OLD, OLD_ROW), (WRONG, NEW_ROW), (RIGHT, NEW_ROW)), "readerFormat": reader}

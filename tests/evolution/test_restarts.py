@@ -18,6 +18,7 @@ NAMED = [SCHEMA, {"readerFormat": "m@1"}, {"readerFormat": "m@2"}, SCHEMA | {"re
 WITH_UNITS = [{"readerFormat": json.dumps(typed(x=unit(name)))} for name in ("km", "m")]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_repeated", [False, True], ids=["next batch", "repeated batch"])
 @pytest.mark.parametrize("history", HISTORIES)
 @pytest.mark.parametrize("source", ["channel", "folder"])

@@ -92,6 +92,7 @@ def test_more_decimals_are_one_column(tmp_path):
     assert read(tmp_path, "probe@1") == [Decimal("1.23"), Decimal("1.24")]
 
 
+@pytest.mark.more
 def test_more_decimals_pass_by_name_beside_a_field_that_changes_its_meaning(tmp_path):
     old, new = (probe(type_, price=type_) for type_ in ("decimal(10,2)", "decimal(12,4)"))
     changes = {"x": "(long) round((long) x / 100.0)", "price": "(long) round((long) price * 1.19 / 100)"}
@@ -154,6 +155,7 @@ def test_two_branches_that_add_one_name_share_it(tmp_path):
     assert read(tmp_path, left) == read(tmp_path, right) == [1.5, 2.5]
 
 
+@pytest.mark.more
 def test_two_branches_with_the_same_computation_share_its_result(tmp_path):
     changes = {"x": "round((long) x * 1.19 / 100)"}
     root = probe("decimal(10,2)")

@@ -8,7 +8,7 @@ import pytest
 from tests.channels.live.conftest import runtime  # noqa: F401 - it closes the sockets of live channels
 from tests.evolution.places import Topic
 from tests.evolution.routes import ROUTES, Trial, deliver
-from tests.selection import LONG
+from tests.selection import LONG, sample
 
 
 @pytest.fixture(scope="module")
@@ -25,8 +25,7 @@ def assert_no_faults(trial):
         pytest.fail("\n".join([*trial.log, *faults]), pytrace=False)
 
 
-@pytest.mark.parametrize("seed", range(1000 if LONG else 12))
-@pytest.mark.essential
+@pytest.mark.parametrize("seed", sample(range(1000 if LONG else 12), in_ci=4))
 def test_every_route_gives_the_values_of_the_model(tmp_path, outcomes, seed):
     for route in Random(seed).sample(ROUTES, 2):
         trial = Trial(tmp_path / route.__name__, f"{route.__name__} {seed}")
@@ -35,7 +34,8 @@ def test_every_route_gives_the_values_of_the_model(tmp_path, outcomes, seed):
         assert_no_faults(trial)
 
 
-@pytest.mark.parametrize("seed", range(8 if LONG else 2))
+@pytest.mark.more
+@pytest.mark.parametrize("seed", sample(range(8 if LONG else 2), in_ci=1))
 def test_from_pbio_in_spark_gives_the_values_of_the_model(spark, tmp_path, seed):
     trial = Trial(tmp_path, f"deliver {seed}", spark)
     deliver(trial, kinds=[Topic])

@@ -71,6 +71,7 @@ def test_a_direct_step_wins_and_shortens_no_number(tmp_path, caplog):
     assert not caplog.text
 
 
+@pytest.mark.more
 def test_records_take_any_number_of_steps(tmp_path):
     form = pbio.evolve(typed(x="int32"), typed(x="int32", f0="int32"), changes={"x": "x * f0"})
     for n in range(40):
@@ -185,6 +186,7 @@ def test_a_column_that_was_asked_for_fails_where_it_cannot_be_computed(ratios):
     assert column(ratios, "a", schema=schema, mode="DROPMALFORMED") == [None, 6, 0]
 
 
+@pytest.mark.more
 def test_a_filter_sees_columns_of_several_routes(tmp_path):
     second = pbio.evolve(typed(p="int32"), typed(p="int32", q="int32"), changes={"p": "p * q"})
     third = pbio.evolve(second, typed(p="int32", q="int32", r="*int32"), changes={"q": "q * r"})
@@ -195,6 +197,7 @@ def test_a_filter_sees_columns_of_several_routes(tmp_path):
     assert passing(tmp_path, "!present(input.p) && !present(input.q)") == [3]
 
 
+@pytest.mark.more
 def test_the_parts_of_elements_take_their_own_routes(tmp_path):
     old = typed(items="item[]") | {"item": {"price": "int32"}}
     new = typed(items="item[]") | {"item": {"price": "int32", "tax": "int32"}}
@@ -208,6 +211,7 @@ def test_the_parts_of_elements_take_their_own_routes(tmp_path):
     assert passing(tmp_path, "input.items[0].tax == 5") == [2]
 
 
+@pytest.mark.more
 def test_a_program_that_leaves_elements_out_also_redefines_their_count(tmp_path):
     old, new = typed(n="int32", v="int32[n]"), typed(n="int32", v="int32[n]", w="int32[n]")
     program = "{ int i; for (i = 0; i < new.n; i++) if (new.v[i] > 0) { old.n++; old.v[old.n - 1] = new.v[i]; } }"
@@ -276,6 +280,7 @@ def test_an_unlinked_type_keeps_a_field_that_its_nearest_version_lacks(tmp_path)
     assert column(tmp_path, "free") == column(tmp_path, "free", readerFormat=old) == [1, 7, 5]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("loop", "values", "shown"),
     [

@@ -24,6 +24,7 @@ START, END = (datetime(2024, 5, 1, 23, minute, tzinfo=UTC) for minute in (0, 10)
 ROW = {"price": Decimal("2.5"), "weight": Decimal(4), "fee": Decimal("0.25"), "start": START, "end": END, "n": 600}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("type_", "text", "meant"),
     [
@@ -54,6 +55,7 @@ def test_the_corrected_expression_gives_what_was_meant(tmp_path, caplog, type_, 
     assert as_oldest(tmp_path) == [{"x": meant}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("type_", "text"),
     [
@@ -116,6 +118,7 @@ def test_wide_decimals_have_no_arithmetic(type_, text):
         pbio.evolve(typed(x=type_), SALE, changes={"x": text})
 
 
+@pytest.mark.more
 def test_check_warns_of_a_given_step_and_of_a_stored_one(tmp_path, capsys):
     old, step = typed(x=MONEY), {"changes": {"x": "price * weight"}}
     write(tmp_path / "1.ffs", pbio.evolve(old, SALE, **step), ROW | {"big": Decimal(1)})

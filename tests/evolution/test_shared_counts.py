@@ -15,6 +15,7 @@ def make_loop(count="new.n"):
     return f"{{ int i; old.n = {count}; for (i = 0; i < {count}; i++) old.volts[i] = new.millivolts[i] / 1000; }}"
 
 
+@pytest.mark.more
 def test_changes_copy_the_array_that_a_program_only_resizes(tmp_path):
     v2 = pbio.evolve(OLD, NEW, make_loop(), changes={})
     assert "flags" not in v2.transforms[0].ecode  # as on release 1.5.0, so that the ID stays
@@ -24,12 +25,14 @@ def test_changes_copy_the_array_that_a_program_only_resizes(tmp_path):
         assert read(tmp_path, reader, "flags", strict=False) == [[7], [5, 6]]
 
 
+@pytest.mark.more
 def test_an_entry_of_transforms_copies_it_too(tmp_path):
     write(tmp_path, (NEW, NEW_ROW))
     entry = {"from": NEW, "to": OLD, "ecode": make_loop(), "changes": {}}
     assert read(tmp_path, OLD, "flags", transforms=[entry]) == [[5, 6]]
 
 
+@pytest.mark.more
 def test_the_copy_converts_units(tmp_path):
     old, new = (
         {"trace": {**type_["trace"], "flags": {"type": "int32[n]", "units": unit}}}
@@ -39,6 +42,7 @@ def test_the_copy_converts_units(tmp_path):
     assert read(tmp_path, "trace@1", "flags") == [[5000, 6000]]
 
 
+@pytest.mark.more
 def test_a_subscriber_gets_the_copy(tmp_path):
     channel = pbio.ChannelSpace.create(tmp_path).create_channel("traces", OLD)
     channel.submit({"id": 1, **NEW_ROW}, format=pbio.evolve(OLD, NEW, make_loop(), changes={}))
@@ -46,6 +50,7 @@ def test_a_subscriber_gets_the_copy(tmp_path):
         assert [list(event.values["flags"]) for event in subscription.events()] == [[5, 6]]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("count", "changes"), [("new.n / 2", {}), ("new.n", {"flags": None})], ids=["other count", "given up"]
 )
@@ -62,6 +67,7 @@ def test_a_count_of_zero_gives_empty_arrays(tmp_path):
     assert read(tmp_path, "trace@1", "flags") == [[]]
 
 
+@pytest.mark.more
 def test_an_array_that_the_newer_type_lacks_keeps_its_zeros(tmp_path):
     new = {"trace": {"id": "int32", "n": "int32", "millivolts": "float64[n]"}}
     write(tmp_path, (pbio.evolve(OLD, new, make_loop(), changes={}), {"millivolts": [1.0, 2.0]}))
@@ -80,6 +86,7 @@ def test_a_newer_reader_gets_null_for_the_arrays_that_no_inverse_fills(tmp_path)
     assert list(pbio.read(tmp_path, readerFormat=v2)) == [{"id": 0, "n": 1, "volts": None, "flags": [7], "added": None}]
 
 
+@pytest.mark.more
 def test_a_dropped_array_passes_by_name_after_a_rollback(tmp_path):
     without = {"trace": {"id": "int32", "n": "int32", "flags": "int16[n]"}}
     v3 = pbio.evolve(pbio.evolve(OLD, without, changes={"volts": None}), OLD, changes={})

@@ -98,6 +98,7 @@ def test_a_transform_that_may_trap_fills_no_column_of_a_plain_read(tmp_path):
     assert read(tmp_path)[1] == {"host": "b", "average": None, "name": "b", "total": 1, "cpus": 0}
 
 
+@pytest.mark.more
 def test_where_shapes_conflict_the_transforms_run_and_no_field_is_lost(tmp_path):
     v1 = {"load": {"load": "float64"}}
     loop = "{ int i; for (i = 0; i < new.cpus; i++) old.load += new.load[i]; }"
@@ -189,6 +190,7 @@ def growing(request, tmp_path):
     return tmp_path, options, lambda form, row: channel.submit(row, format=form)
 
 
+@pytest.mark.more
 def test_a_stream_fixes_latest_at_its_first_start(growing, v2):
     place, options, add = growing
     add(v2, NEW_ROW)

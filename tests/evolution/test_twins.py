@@ -93,6 +93,7 @@ def lengths(name, units):
     return pa.schema([("id", pa.int64()), pa.field(name, pa.list_(pa.float64()), metadata={"units": units})])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("has_old_twin", [True, False])
 def test_null_elements_stay_null(tmp_path, nulls, has_old_twin):
     old = write_schema(tmp_path / "1.ffs", lengths("v", "m"), {"id": 1, "v": [1.0]})
@@ -107,6 +108,7 @@ def test_null_elements_stay_null(tmp_path, nulls, has_old_twin):
     assert [(row["v"], row["w"]) for row in read(tmp_path)] == list(zip(meters, centimeters, strict=True))
 
 
+@pytest.mark.more
 def test_a_record_type_with_masks_takes_null_elements(tmp_path):
     masked = write_schema(tmp_path / "1.ffs", lengths("v", "m"), {"id": 1, "v": [None, 1.0]}, nulls="mask")
     assert read(tmp_path, readerFormat=masked.record) == [{"id": 1, "v": [None, 1.0]}]

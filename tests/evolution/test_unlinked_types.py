@@ -13,6 +13,7 @@ def write(folder, *versions):
         pb.write(pa.table(columns), folder / f"{number}.ffs", formatName="r")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("changes", [None, {"a": "b"}, {"Volt": "volt"}])
 def test_a_name_that_changes_its_case_is_one_column(tmp_path, changes):
     old = {"Volt": pa.array([1], pa.int32()), "At": [{"X": [1]}], "a": [1]}

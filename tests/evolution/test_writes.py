@@ -80,6 +80,7 @@ def trips(tmp_path, v2):
     return folder
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("to", ["latest", "trip@2", V2, None], ids=["word", "number", "type", "id"])
 def test_a_daily_job_adds_one_version_with_the_whole_history(trips, v2, to):
     for day, mm in ((3, 3000.0), (4, None), (5, 5000.0)):
@@ -126,6 +127,7 @@ def test_latest_is_of_the_name_that_is_written(trips):
     assert column(trips, "m", formatName="trip") == [1, 2, 3]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("options", [{}, {"machine": "sparc"}, {"nulls": "pointer"}, {"writeFormat": json.dumps(V2)}])
 def test_an_append_of_a_known_type_carries_its_history(trips, options):
     save(trips, row(3, cm=300.0), **options)
@@ -220,6 +222,7 @@ def test_a_table_of_renamed_columns_can_be_written_back(trips):
     assert (column(trips, "m", "trip@1"), column(trips, "cm", "trip@2")) == ([1, 1, 2, 2], [100, 100, 200, 200])
 
 
+@pytest.mark.more
 def test_a_compaction_keeps_types_that_columns_do_not_show(tmp_path):
     fields = {"id": "uint32", "tag": "char[4]", "xy": "float32[2]"}
     old = {"trip": fields | {"m": "float64"}}
@@ -235,6 +238,7 @@ def test_a_compaction_keeps_types_that_columns_do_not_show(tmp_path):
     assert (column(tmp_path, "m"), labels(tmp_path)) == ([1, 2], ["trip@1", "trip@2"])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("lon", ["lon", "lon + id - id"], ids=["copied", "computed"])
 def test_a_claim_tells_versions_of_one_type_apart_also_after_a_null(tmp_path, lon):
     write(tmp_path / "3.ffs", swap(lon), {"id": 1, "lat": 47.0, "lon": 8.0})
@@ -265,6 +269,7 @@ def test_a_second_step_fills_a_structure_whose_name_the_first_may_use(tmp_path):
     assert pbio.read_arrow(tmp_path, readerFormat=old)["gps"].to_pylist() == [{"km": 1.5}, None]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("name", "scale", "options"),
     [

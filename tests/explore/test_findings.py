@@ -30,6 +30,7 @@ def list_findings(description):
     return [(row["field"], row["finding"]) for row in description.findings]
 
 
+@pytest.mark.more
 def test_nine_of_ten_planted_changes_are_found_and_no_suggestion_is_false(tmp_path):
     planted, reported, suggested = set(), set(), set()
     for seed in range(100 if LONG else 12):
@@ -48,6 +49,7 @@ def test_nine_of_ten_planted_changes_are_found_and_no_suggestion_is_false(tmp_pa
     assert suggested - planted == set()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("old", "new", "convert"),
     [
@@ -63,6 +65,7 @@ def test_a_rename_with_a_unit_becomes_one_column(tmp_path, old, new, convert):
     assert read(tmp_path)[new] == pytest.approx(convert(np.r_[PRICES, PRICES + 0.25, PRICES]))
 
 
+@pytest.mark.more
 def test_a_name_that_changes_its_scale_is_right_in_all_versions_and_no_other_value_is_lost(tmp_path):
     flags, cents = NOISE > 0, PRICES * 100
     versions = {"p": PRICES, "a": flags}, {"p": PRICES}, {"p": cents, "b": NOISE}, {"p": cents, "a": flags, "b": NOISE}
@@ -71,6 +74,7 @@ def test_a_name_that_changes_its_scale_is_right_in_all_versions_and_no_other_val
     assert read(tmp_path, readerFormat="latest")["p"] == pytest.approx(np.tile(cents, 4))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "factor"), [("rain", 1), ("rainfall", 1), ("rain", 10), ("rainfall", 10)])
 def test_a_marker_becomes_null(tmp_path, name, factor):
     new = pa.array(PRICES * factor, mask=NOISE > 1)
@@ -79,6 +83,7 @@ def test_a_marker_becomes_null(tmp_path, name, factor):
     assert read(tmp_path, readerFormat="latest")[name] == pytest.approx(new.to_pylist() * 2)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", ["rain", "rainfall"])
 @pytest.mark.parametrize("factor", [1, 10])
 @pytest.mark.parametrize("kind", [float, int])
@@ -109,6 +114,7 @@ def test_position_longer_runs_and_values_that_several_fields_share_are_no_eviden
     assert {row["change"] for row in description.changes} == {"added", "removed"}
 
 
+@pytest.mark.more
 def test_a_profile_is_bounded_and_the_same_each_time(tmp_path):
     columns = {"n": np.arange(100_000), "place": [{"city": "Oslo"}, {"city": None}] * 50_000}
     number, city = write(tmp_path, columns).profiles
@@ -127,6 +133,7 @@ def test_check_suggests_the_same_and_the_report_shows_values_as_text(tmp_path, p
     assert "&lt;script&gt;" in description.findings._repr_html_()
 
 
+@pytest.mark.more
 def test_the_warning_about_many_changes_is_short(tmp_path, caplog):
     write_history(tmp_path / "h", 0, versions=10)
     pb.read_arrow(tmp_path / "h", readerFormat="r@10", mismatchThreshold=1)
@@ -135,6 +142,7 @@ def test_the_warning_about_many_changes_is_short(tmp_path, caplog):
     assert "pbio.describe" in caplog.text
 
 
+@pytest.mark.more
 def test_a_version_that_begins_late_in_a_file_is_sampled(tmp_path):
     for name, values in (("t_s", np.tile(PRICES, 300)), ("t_ms", PRICES * 1000)):
         with pb.open_writer(tmp_path / "a.ffs", {"r": {name: "double"}}, append=True) as writer:
@@ -146,6 +154,7 @@ def in_unit(name, values, unit):
     return pa.table([values], pa.schema([pa.field(name, pa.array(values).type, metadata={"units": unit})]))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", ["volt", "volt_mv", "battery"])
 @pytest.mark.parametrize(("kind", "marker"), [(float, -999), (int, -1), (int, None)])
 def test_declared_units_are_converted_around_markers(tmp_path, name, kind, marker):
@@ -176,6 +185,7 @@ def test_a_decimal_becomes_its_cents(tmp_path):
     assert read(tmp_path) == {"fare": dollars.to_pylist() * 2, "fare_cents": [*cents] * 2}
 
 
+@pytest.mark.more
 def test_a_rename_inside_a_nullable_structure(tmp_path):
     old = [None, *({"dist_km": float(x), "n": 1} for x in (PRICES * 4).round())]
     new = [gps and {"dist_m": gps["dist_km"] * 1000, "n": 1} for gps in old]
@@ -205,6 +215,7 @@ def test_saved_suggestions_warn_of_a_version_that_they_do_not_name(tmp_path, cap
     assert f"add one that has the ID {pb.read_formats(tmp_path / '2.ffs')[0].id.hex()}" in caplog.text
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("old", "new"),
     [
@@ -254,6 +265,7 @@ def test_flags_lose_a_prefix(tmp_path):
     assert read(tmp_path)["armed"] == [True, False]
 
 
+@pytest.mark.more
 def test_suggestions_serve_each_name_and_any_files(tmp_path):
     cents, flags = PRICES * 100, NOISE > 0
     versions = {

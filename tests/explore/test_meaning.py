@@ -93,6 +93,7 @@ def test_pictures_of_formats_show_the_formula_and_keep_the_row_of_a_field() -> N
     assert f"float64 in {ODD}\nload = busy / 100" in texts_of(ax)
 
 
+@pytest.mark.more
 def test_values_are_drawn_as_stored_and_as_a_folder_is_read(folder: Path) -> None:
     figure = values_plot(folder, "load")
     old = {"node@1": [(0, 0.25), (2, 0.75)]}
@@ -105,6 +106,7 @@ def test_values_are_drawn_as_stored_and_as_a_folder_is_read(folder: Path) -> Non
     assert "<small>&lt;b&gt;$a_$</small><br><small>node@2</small>" in shown
 
 
+@pytest.mark.more
 def test_a_time_is_drawn_with_its_unit(space: pbio.ChannelSpace) -> None:
     assert [ax.get_ylabel() for ax in values_plot(space, "at").axes[:2]] == ["at in seconds since 1970"] * 2
 
@@ -155,6 +157,7 @@ def test_no_rename_is_suggested_by_its_name_if_another_field_has_the_values(tmp_
     assert ["backlog_change" in row["evidence"] for row in description.findings] == [True]
 
 
+@pytest.mark.more
 def test_values_plot_marks_and_counts_nulls(tmp_path):
     pbio.write(pa.table({"fare": [5.0, None, 6.0, None]}), tmp_path / "trips.ffs")
     figure = values_plot(tmp_path, "fare")

@@ -12,6 +12,7 @@ def nest(**columns):
     return [dict(zip(columns, row, strict=True)) for row in zip(*columns.values(), strict=True)]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("order", [1, -1], ids=["into a structure", "out of one"])
 def test_a_moved_field_has_values_in_all_rows(tmp_path, order):
     versions = [{"lat": LATITUDES}, {"gps": nest(lat=LATITUDES, speed=PRICES)}][::order]
@@ -28,6 +29,7 @@ def test_a_field_that_moves_and_changes_its_scale_is_not_copied(tmp_path):
     assert read(tmp_path)["lat"] == pytest.approx([*LATITUDES, *LATITUDES])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "new",
     [

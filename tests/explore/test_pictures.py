@@ -110,6 +110,7 @@ def test_the_plot_of_a_lineage_has_a_box_for_each_type_and_an_arrow_for_each_tra
     ax.figure.canvas.draw()
 
 
+@pytest.mark.more
 def test_what_users_have_is_a_picture(tmp_path: Path) -> None:
     old, new = (
         record_to_format(parse_record({"load": fields})) for fields in ({"n": "int"}, {"n": "int", "v": "int[]"})
@@ -161,6 +162,7 @@ def test_recursive_types_end() -> None:
     assert [path for path, _ in field_types(node)] == ["v", "next"]
 
 
+@pytest.mark.more
 @given(record_types())
 @settings(max_examples=30)
 def test_every_top_field_has_a_path(type_: Record) -> None:
@@ -209,6 +211,7 @@ def test_the_lineage_says_what_changed(tmp_path: Path) -> None:
     ]
 
 
+@pytest.mark.more
 def test_every_picture_takes_a_path_and_draws_names_as_text(tmp_path: Path) -> None:
     folder = odd(tmp_path / "odd")
     space = ChannelSpace.create(tmp_path / "space")

@@ -40,6 +40,7 @@ def space(tmp_path):
     return space
 
 
+@pytest.mark.more
 def test_raw_records_have_versions_counts_and_changes(logs):
     description = describe(logs, cHeader={"v1/*": OLD, "v2/*": NEW}, machine="sparc", skipBytes=4)
     assert [(row["version"], row["machine"], row["records"], row["bytes"]) for row in description.versions] == [
@@ -50,6 +51,7 @@ def test_raw_records_have_versions_counts_and_changes(logs):
     assert description.problems == []
 
 
+@pytest.mark.more
 def test_a_torn_raw_file_is_counted_as_far_as_it_goes(logs):
     description = describe(logs / "v1", cHeader=OLD, skipBytes=2)
     assert [row["records"] for row in description.versions] == [3]

@@ -63,6 +63,7 @@ def fits(page: Page, width: int) -> bool:
     return bool(page.evaluate(f"{boxes}.every(box => box.scrollWidth <= box.clientWidth)"))
 
 
+@pytest.mark.more
 def test_a_click_on_a_cell_shows_its_explanation(show: Callable[[Path], None], page: Page, tmp_path: Path) -> None:
     show(three(tmp_path / "three"))
     said = click(page, 2, 3)
@@ -77,6 +78,7 @@ def test_a_click_on_a_cell_shows_its_explanation(show: Callable[[Path], None], p
     assert fits(page, 400)
 
 
+@pytest.mark.more
 def test_long_transforms_wrap_and_a_rejection_has_a_remedy(
     show: Callable[[Path], None], page: Page, tmp_path: Path
 ) -> None:
@@ -92,6 +94,7 @@ def test_long_transforms_wrap_and_a_rejection_has_a_remedy(
     assert "REMEDY" not in click(page, 2, 1)
 
 
+@pytest.mark.release
 def test_sixty_versions_fit_a_phone(show: Callable[[Path], None], page: Page, tmp_path: Path) -> None:
     show(many(tmp_path, 60))
     assert fits(page, 1280)
@@ -101,6 +104,7 @@ def test_sixty_versions_fit_a_phone(show: Callable[[Path], None], page: Page, tm
     assert why(page).startswith("Telemetry@41 read as Telemetry@7 rejected")
 
 
+@pytest.mark.more
 def test_many_changes_of_a_step_stay_in_their_column(show, page, tmp_path):
     for count in (1, 30):
         pb.write(pa.table({f"f{number}": [1] for number in range(count)}), tmp_path / f"{count}.ffs")
@@ -110,6 +114,7 @@ def test_many_changes_of_a_step_stay_in_their_column(show, page, tmp_path):
     )
 
 
+@pytest.mark.more
 def test_names_stay_text(show: Callable[[Path], None], page: Page, tmp_path: Path) -> None:
     show(odd(tmp_path / "<s>&amp;"))
     assert click(page, 1, 2).startswith("<i>$a_$@1 read as <i>$a_$@2")
@@ -120,6 +125,7 @@ def test_names_stay_text(show: Callable[[Path], None], page: Page, tmp_path: Pat
     assert page.locator("img, s, u, main script").count() == 0
 
 
+@pytest.mark.more
 def test_the_output_of_a_notebook_takes_its_ink_and_answers_clicks(page: Page, tmp_path: Path) -> None:
     found = describe(three(tmp_path / "three"))
     outputs = found.versions._repr_html_() + found.readers._repr_html_()

@@ -87,7 +87,9 @@ GIVEN: dict[str, Callable[[], list[Format]]] = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("given", GIVEN)
+@pytest.mark.release_cases("one", "sixty")
 def test_pictures_of_formats_have_room(given: str) -> None:
     formats = GIVEN[given]()
     assert flaws(lineage_plot(formats)) == []
@@ -98,6 +100,7 @@ def test_pictures_of_formats_have_room(given: str) -> None:
     assert flaws(score_map(scores(by_id))) == []
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("draw", [lineage_plot, presence_timeline, score_map])
 def test_long_names_are_whole(draw: Callable[[list[Format]], Axes]) -> None:
     ax = draw(rising(2, 2 * FIELD, 2 * NAME))
@@ -107,6 +110,7 @@ def test_long_names_are_whole(draw: Callable[[list[Format]], Axes]) -> None:
     assert flaws(ax) == []
 
 
+@pytest.mark.more
 def test_the_flow_has_room(tmp_path: Path) -> None:
     space = ChannelSpace.create(str(tmp_path / "space"))
     assert flaws(channel_flow(space)) == []

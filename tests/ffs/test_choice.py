@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -62,6 +63,7 @@ def types(draw: st.DrawFn) -> Record:
     return Record(tuple(structs)).subrecord(structs[0].name)
 
 
+@pytest.mark.more
 @given(
     types(),
     st.lists(types(), min_size=1, max_size=4),

@@ -20,6 +20,7 @@ WIDE = [i for i, (machine, _) in enumerate(VARIANTS) if machine.endswith("64")]
 KNOWN = {"nested": [VARIANTS.index(("le64", 2))], "pointers": WIDE, "recursive": WIDE}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", READ)
 def test_reads_the_layouts(name: str, tmp_path: Path) -> None:
     lines = [json.loads(line) for line in (FOLDER / "wire" / f"layout_{name}.jsonl").read_text("utf-8").splitlines()]

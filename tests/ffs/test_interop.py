@@ -68,6 +68,7 @@ def their_values(path: Path) -> list[Any]:
     return [item["value"] for item in read_file(path) if item["kind"] == "data"]
 
 
+@pytest.mark.more
 @given(records())
 @settings(max_examples=100 * LONG)
 def test_bodies_and_records_are_the_librarys_own(drawn: Drawn) -> None:
@@ -82,6 +83,7 @@ def test_bodies_and_records_are_the_librarys_own(drawn: Drawn) -> None:
         assert json.loads(record_to_json(made, record)) == context.decode(record)
 
 
+@pytest.mark.more
 @given(st.lists(records(), min_size=1, max_size=3), st.booleans())
 @settings(max_examples=50 * LONG)
 def test_files_are_the_librarys_own(drawn: list[Drawn], indexed: bool) -> None:
@@ -113,6 +115,7 @@ READABLE: dict[str, tuple[bool, Nested]] = {
 }
 
 
+@pytest.mark.more
 @given(st.data(), st.sampled_from(sorted(READABLE)), st.booleans())
 @settings(max_examples=15 * LONG)
 def test_the_library_reads_files_of_every_machine(data: st.DataObject, machine: str, indexed: bool) -> None:
@@ -179,6 +182,7 @@ def noted_value(number: int) -> dict[str, Any]:
     }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("machine", ["le64", "be64", "be32", "arm"])
 @pytest.mark.parametrize("indexed", [False, True])
 def test_the_library_reads_files_with_our_notes_in_them(tmp_path: Path, machine: str, indexed: bool) -> None:
@@ -222,6 +226,7 @@ def test_cycles_go_both_ways(tmp_path: Path) -> None:
     assert ours.read_bytes() == theirs.read_bytes()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("machine", ["le64", "be64"])
 def test_the_library_reads_on_where_we_appended_to_its_index(tmp_path: Path, machine: str) -> None:
     path, first, then = tmp_path / "file.ffs", record_to_format(LIST, "le64"), noted(machine)

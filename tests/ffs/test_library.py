@@ -24,7 +24,7 @@ def values(items: Iterable[dict[str, Any]]) -> list[str]:
     ]
 
 
-@pytest.mark.long  # it compares the two oracles with each other, in a process for each file
+@pytest.mark.release  # it compares the two oracles with each other, in a process for each file
 @pytest.mark.parametrize(
     "path", ffs_files("generated/*.ffs", "foreign/*.ffs", "golden/file_output.*.bin", "golden/index_output.*.bin")
 )
@@ -32,6 +32,7 @@ def test_reads_every_file_of_the_corpus(path: Path) -> None:
     assert values(read_file(path)) == values(expected_items(path))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("path", ffs_files("golden/context_test_output.*.bin"))
 def test_reads_every_stream_of_the_corpus(path: Path, tmp_path: Path) -> None:
     file = tmp_path / "stream.ffs"
@@ -136,6 +137,7 @@ CYCLE = {
 RECORDS = [(READING, reading(number)) for number in range(40)] + [(LIST, CYCLE)]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("indexed", [False, True])
 def test_reads_what_it_writes(tmp_path: Path, indexed: bool) -> None:
     path = tmp_path / "written.ffs"

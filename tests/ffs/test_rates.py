@@ -7,6 +7,8 @@ import pytest
 from benchmarks.records.ffs_rates import SIZES, STRUCTS, event, sample
 from tests.ffs_library import Context
 
+pytestmark = pytest.mark.more
+
 
 @pytest.mark.parametrize("size", SIZES)
 def test_native_records_are_the_librarys_own(size: int) -> None:

@@ -14,6 +14,8 @@ from tests.ffs_library import Item, read_file, write_file
 from tests.spark.by_hand import save
 from tests.spark.local import batches, load, plan
 
+pytestmark = pytest.mark.more
+
 POINT = pa.struct([("x", pa.float32()), ("ok", pa.bool_())])
 NULLABLE = pa.schema(
     [

@@ -34,6 +34,7 @@ def test_the_papers_transform_on_any_machine(here: str, there: str, body_version
     assert answer.reached == old.id.hex()
 
 
+@pytest.mark.more
 @given(formats())
 def test_any_format_can_be_evolved_into(form: Format) -> None:
     evolved = evolve(form, form, "{ }")

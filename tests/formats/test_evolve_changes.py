@@ -85,6 +85,7 @@ def symbols(**numbers):
     return {"type": "enumeration", "symbols": numbers}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("old", "new", "values"),
     [
@@ -121,6 +122,7 @@ def test_a_renamed_value_keeps_its_meaning_or_ends_the_record(old, new, values) 
     assert results == [wanted if wanted == "trap" else {"a": wanted} for wanted in values.values()]
 
 
+@pytest.mark.more
 def test_arrays_and_nested_structures(tmp_path) -> None:
     hosts = {"host": {"name": "string", "up": unit("s")}, "at": {"lat": "double", "lon": "double"}}
     nodes = {"host": {"label": "string", "up": unit("min"), "more": "int"}}
@@ -138,6 +140,7 @@ def test_arrays_and_nested_structures(tmp_path) -> None:
     ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("old_nulls", "new_nulls", "has_points"),
     [
@@ -293,6 +296,7 @@ def test_old_readers_get_no_namesakes_of_many_removed_fields(tmp_path) -> None:
     assert read_as_old(tmp_path, form, {"id": 1, "x": 2, "y": 3, "z": 4}) == [{"id": 1, "x": None, "y": None}]
 
 
+@pytest.mark.more
 def test_filters_see_the_old_numbers_of_an_enumeration(tmp_path) -> None:
     old = typed(id="int", state=symbols(ok=0, bad=1))
     form = pbio.evolve(old, typed(id="int", state=symbols(bad=0, ok=1)), changes={})
@@ -305,6 +309,7 @@ def test_filters_see_the_old_numbers_of_an_enumeration(tmp_path) -> None:
     assert [event.values for event in derived.subscribe(start="earliest").events()] == rows[:1]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("old", "new", "value", "reason"),
     [
@@ -326,6 +331,7 @@ def test_a_division_by_zero_in_an_expression_stays_a_trap(tmp_path) -> None:
         read_as_old(tmp_path, form, {"y": 0})
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("old", "new"), [((10, 2), (38, 20)), ((38, 24), (18, 2)), ((20, 2), (22, 4)), ((38, 9), (38, 0))], ids=str
 )

@@ -78,6 +78,7 @@ def c_type(of: Record, type_: Type, made: dict[str, Any]) -> Any:
     return ctypes.c_void_p
 
 
+@pytest.mark.more
 @given(record_types())
 def test_native_layouts_are_those_of_the_c_compiler(type_: Record) -> None:
     made: dict[str, Any] = {}
@@ -88,6 +89,7 @@ def test_native_layouts_are_those_of_the_c_compiler(type_: Record) -> None:
         assert [f.offset for f in layout.fields] == [getattr(c, f"f{i}").offset for i in range(len(layout.fields))]
 
 
+@pytest.mark.more
 @given(record_types(), st.sampled_from(sorted(MACHINES)), st.integers(0, 2))
 def test_a_format_has_the_record_type_it_was_made_for(type_: Record, machine: str, version: int) -> None:
     made = record_to_format(type_, machine, body_version=version)
@@ -182,6 +184,7 @@ def test_what_no_format_can_say_is_refused(path: str | None, field: Field) -> No
     assert caught.value.field == path
 
 
+@pytest.mark.more
 def test_version_0_has_its_limits() -> None:
     type_ = record("wide", [Field(f"field {i}", INT32) for i in range(3000)])
     assert len(record_to_format(type_, body_version=1).body) > 0xFFFF

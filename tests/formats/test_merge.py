@@ -238,12 +238,14 @@ def test_notes_that_change_the_meaning_are_refused(one: Record, other: Record) -
         assert caught.value.field == "$.a"
 
 
+@pytest.mark.more
 @given(record_types())
 def test_a_version_adds_nothing_to_itself(type_: Record) -> None:
     assert set(merge([type_]).structs) == set(type_.structs)
     assert set(merge([type_, type_, type_]).structs) == set(type_.structs)
 
 
+@pytest.mark.more
 @given(record_types(Limits(long_double=False)), record_types(Limits(long_double=False)))
 def test_a_union_holds_both_and_can_be_laid_out_and_presented(old: Record, new: Record) -> None:
     try:

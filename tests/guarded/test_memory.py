@@ -48,12 +48,14 @@ def died(script: str) -> bool:
     return status != 0
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("at_end", "offset"), [(True, 99), (False, 0)])
 def test_touching_the_guard_ends_the_process(at_end: bool, offset: int) -> None:
     assert not died(TOUCH % (at_end, offset))
     assert died(TOUCH % (at_end, offset + (1 if at_end else -1)))
 
 
+@pytest.mark.more
 def test_a_kernel_that_strays_by_one_byte_ends_the_process() -> None:
     assert not died(STRAY % 5)
     assert died(STRAY % 6)

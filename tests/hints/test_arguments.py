@@ -122,6 +122,7 @@ HINTS = [
 ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("hint", HINTS, ids=str)
 def test_the_hint_for_an_argument_gives_the_right_value(hint, caplog):
     assert hint.follow(caplog) == hint.expected

@@ -50,6 +50,7 @@ HINTS = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", HINTS)
 def test_the_entry_in_the_hint_gives_no_zeros(name, caplog):
     assert HINTS[name].follow(caplog) == HINTS[name].expected
@@ -75,6 +76,7 @@ def test_a_query_that_gets_no_zeros_has_no_doubt():
     assert read(strict="all")["cells"] == [[1, 2], [3, 4, 5]]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_stored", [True, False])
 @pytest.mark.parametrize(
     ("old", "new", "value", "expected"),

@@ -30,6 +30,7 @@ HINTS = [
 ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("hint", HINTS, ids=str)
 def test_the_hint_for_a_dataset_gives_the_right_values(hint, caplog):
     make(Path("run.bp"), [dict.fromkeys(("x", "y", "id"), np.array([1.0, 5.0])) | {"t": 2.0}])

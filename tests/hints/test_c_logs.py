@@ -147,6 +147,7 @@ HINTS = [
 ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("hint", HINTS, ids=str)
 def test_the_hint_for_a_log_gives_the_right_rows(hint, caplog):
     assert hint.follow(caplog) == hint.expected

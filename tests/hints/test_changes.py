@@ -78,6 +78,7 @@ HINTS = [
 ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("hint", HINTS, ids=str)
 def test_the_hint_of_evolve_gives_the_right_value(hint, caplog):
     assert hint.follow(caplog) == hint.expected

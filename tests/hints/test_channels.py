@@ -234,6 +234,7 @@ HINTS = [
 ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("hint", HINTS, ids=str)
 def test_the_hint_of_a_channel_publishes_the_right_events(hint, caplog):
     assert hint.follow(caplog) == hint.expected

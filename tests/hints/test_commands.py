@@ -23,6 +23,7 @@ from tests.hints.following import measured, put, read
 PLAIN = {"r": {"x": "float64"}}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("command", "pattern", "remedy", "output", "values"),
     [
@@ -47,6 +48,7 @@ def test_the_hint_of_convert_gives_the_right_table(pbio, command, pattern, remed
     assert pq.read_table(output)["x"].to_pylist() == values
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("numbers", [[2**63], [-(2**70)], [2**60 + 1, Decimal("0.5")]])
 def test_the_type_suggested_for_a_line_of_json_keeps_its_number(pbio, numbers):
     Path("in.jsonl").write_text("".join(f'{{"x": {number}}}\n' for number in numbers))
@@ -75,6 +77,7 @@ QUOTED = "`pbio (.*?)`"
 DERIVE = "space derive space d --from loads --filter '{ return input.x > param.least; }'"
 
 
+@pytest.mark.more
 @pytest.mark.usefixtures("files")
 @pytest.mark.parametrize(
     ("command", "pattern", "remedy", "shown"),
@@ -132,6 +135,7 @@ def test_the_command_in_a_hint_shows_what_was_asked_for(pbio, command, pattern, 
     assert shown in ran.out
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("lines", "type_", "remedy", "expected"),
     [

@@ -41,6 +41,7 @@ def list_choices(call, code):
     return re.findall(r"transforms=(\[.*?\}\])", str(caught.value))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("order", list(permutations(range(3))))
 @pytest.mark.parametrize(("third", "code"), [(IN_METRES, "PBIO_REJECTED"), (RENAMED, "PBIO_SPLIT_COLUMN")])
 def test_the_entry_for_a_reader_keeps_a_declared_scale_in_any_order_of_files(third, code, order):
@@ -56,6 +57,7 @@ READERS = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", READERS)
 def test_the_entries_of_a_rejection_reach_any_type_of_reader(name):
     reader, row = READERS[name]
@@ -148,6 +150,7 @@ def test_a_rename_inside_a_structure_or_an_array_is_a_doubt_in_spark(shape):
     assert call(transforms=link) == [{"id": 1, "gps": shape({"lat": 5})}] * 2
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "code"), [("load", "PBIO_TWO_MEANINGS"), ("share", "PBIO_SPLIT_COLUMN")])
 def test_a_step_after_an_undeclared_addition_reaches_a_stored_column(name, code):
     def with_fields(*names):

@@ -51,6 +51,7 @@ def find_hints(node):
     return []
 
 
+@pytest.mark.more
 def test_no_hint_names_an_option_in_plain_text():
     plain = {
         (path, text.value)
@@ -94,6 +95,7 @@ def files():
     Path("lost.h").write_text('#include "absent.h"\nstruct a { other n; };')
 
 
+@pytest.mark.more
 @pytest.mark.usefixtures("files")
 @pytest.mark.parametrize("command", ["count", "schema", "formats", "verify", "index"])
 @pytest.mark.parametrize("path", ["in", "unlinked", "torn", "corrupt.ffs", "raw.bin", "latin.ffs"])
@@ -106,6 +108,7 @@ def test_a_command_with_few_flags_names_only_these(pbio, caplog, command, path):
     assert set(re.findall(r"--[\w-]+", own)) <= set(flags)
 
 
+@pytest.mark.more
 @pytest.mark.usefixtures("files")
 @pytest.mark.parametrize(
     ("command", "remedy"),

@@ -22,6 +22,7 @@ def find_remedy(pattern, call, *arguments):
     return re.search(pattern, str(caught.value))
 
 
+@pytest.mark.more
 def test_the_hinted_statements_reach_a_table_without_the_adapter(spark, tmp_path):
     put({"r": {"x": "int32"}}, {"x": 1})
     found = find_remedy(r"(SELECT \* .*?\)), or (INSERT .* SELECT)", spark.read.format("pbio").load)
@@ -34,6 +35,7 @@ def test_the_hinted_statements_reach_a_table_without_the_adapter(spark, tmp_path
         spark.sql("DROP TABLE t")
 
 
+@pytest.mark.more
 def test_the_hinted_schema_and_call_decode_a_column(spark, tmp_path):
     schema = find_remedy("such as '(.*)'", from_pbio, "value", "int")[1]
     options = {"formatStore": str(tmp_path / "store")}
@@ -43,6 +45,7 @@ def test_the_hinted_schema_and_call_decode_a_column(spark, tmp_path):
     assert spark.range(1, numPartitions=1).select(column).first()[0] == (7, "m")
 
 
+@pytest.mark.more
 def test_the_hinted_functions_keep_a_variant(spark):
     frame = spark.sql("SELECT parse_json('[1]') AS column")
     found = find_remedy(r"write (\S+) and read it with (\w+)", source("in").writer, frame.schema, False)
@@ -50,6 +53,7 @@ def test_the_hinted_functions_keep_a_variant(spark):
     assert spark.sql(f"SELECT {found[2]}(?)", read()["x"]).first()[0].toPython() == [1]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("header", ["000000002a", "c3010100000000000080"])
 def test_the_hinted_expression_cuts_off_the_frame_of_avro(spark, header):
     expression = re.search("'(.*)'", name_frame(bytes.fromhex(f"{header}0c"))[1])[1]
@@ -61,6 +65,7 @@ def test_the_hinted_argument_of_register_is_the_session(spark):
     assert eval(argument, {"SparkSession": type(spark)}) is spark
 
 
+@pytest.mark.more
 def test_the_hinted_partitions_publish_the_events_of_a_producer_in_order(spark):
     pbio.ChannelSpace.create("in").create_channel("c", {"r": {"n": "int64"}})
     options = {"channel": "c", "producerColumn": "p", "sequenceColumn": "n"}

@@ -111,6 +111,7 @@ HINTS = [
 ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("hint", HINTS, ids=str)
 def test_the_hint_for_a_subscriber_delivers_the_right_events(hint, caplog):
     assert hint.follow(caplog) == hint.expected
@@ -119,6 +120,7 @@ def test_the_hint_for_a_subscriber_delivers_the_right_events(hint, caplog):
 HIGH = "{ return input.x > 100; }"
 
 
+@pytest.mark.more
 def test_a_new_name_without_a_version_is_told_of_two_units_and_a_known_one_is_not(caplog):
     psi, bar = measured("psi"), pbio.evolve(measured("psi"), measured("bar"), changes={})
     open_channel(psi).space.evolve_channel("c", bar)

@@ -295,6 +295,7 @@ OPTIONS = [
 ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("hint", [*TYPES, *VALUES, *OPTIONS], ids=str)
 def test_the_hint_of_a_write_stores_the_right_value(hint, caplog):
     assert hint.follow(caplog) == hint.expected

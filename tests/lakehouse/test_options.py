@@ -43,6 +43,7 @@ def test_a_batch_refuses_both_names(job, name):
         pbio.scan(job.folder, **{name: "state"})
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("notes", SHOWN)
 @pytest.mark.parametrize("options", [{}, {"readerFormat": "sensor@2"}, {"columns": ["load"], "predicate": "id = 2"}])
 def test_notes_change_no_value_of_files_or_channels(job, tmp_path, notes, options):
@@ -57,6 +58,7 @@ def test_notes_change_no_value_of_files_or_channels(job, tmp_path, notes, option
         assert not any(table.schema.field("load").metadata for table in (rows, rows.head(), pa.table(rows)))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("stored", [True, False])
 def test_a_stream_may_change_its_notes_at_a_restart(job, tmp_path, stored):
     job.options = {"pbio.schemaLocation": tmp_path / "schema"} if stored else {"readerFormat": "sensor@1"}
@@ -84,6 +86,7 @@ def keep_comments(field):
     return field.with_metadata({key: text for key, text in (field.metadata or {}).items() if key == b"comment"})
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("comment", [None, "", "outside [K] ", "two\r\nlines, größer\n"])
 @pytest.mark.parametrize("unit", ["degF", "[in_i] s-1"])
 def test_comments_alone_give_the_same_format(tmp_path, comment, unit):

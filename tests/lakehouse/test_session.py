@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from tests.platforms.sparks import run_tests
+from tests.platforms.sparks import check_tests, run_tests
 
 SPARK = "4.1.4"
 SHORT, SLOW = "tests/lakehouse/in_spark.py", "tests/lakehouse/slow.py"
@@ -12,11 +12,16 @@ SHORT, SLOW = "tests/lakehouse/in_spark.py", "tests/lakehouse/slow.py"
 
 @pytest.mark.spark
 @pytest.mark.timeout(3600)  # it installs Spark and runs many tests, each with its own limit
-@pytest.mark.more
+@pytest.mark.release
 def test_a_session_with_delta_and_iceberg(tmp_path):
-    arguments = SHORT, f"--basetemp={tmp_path}/t", "--no-showlocals"
-    ran = run_tests(SPARK, *arguments, deployment="lakehouse", capture_output=True, text=True)
-    assert ran.returncode == 0, ran.stdout[-20_000:] + ran.stderr[-2000:]
+    check_tests(SPARK, SHORT, scratch=tmp_path, deployment="lakehouse")
+
+
+@pytest.mark.more
+@pytest.mark.spark
+@pytest.mark.timeout(3600)  # it installs Spark
+def test_the_manual_ingests_into_delta_and_iceberg(tmp_path):
+    check_tests(SPARK, f"{SHORT}::test_the_page", scratch=tmp_path, deployment="lakehouse")
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@ from tests.lakehouse import page
 from tests.spark.ingest.job import Job, typed
 
 
+@pytest.mark.more
 def test_the_page_keeps_values_and_units_through_both_libraries(tmp_path):
     page.run(tmp_path, page.RECORDS, "Without Spark")["catalog"].close()
     for folder in ("from-delta", "from-iceberg"):

@@ -268,12 +268,14 @@ def test_types_whose_structures_pair_in_too_many_ways_are_refused(monkeypatch: p
 # -- properties
 
 
+@pytest.mark.more
 @given(record_types())
 def test_nothing_of_a_type_is_not_in_itself(f: Record) -> None:
     assert compare(f, f).is_perfect
     assert compare(f, f).weight == weight(f)
 
 
+@pytest.mark.more
 @given(version_pairs())
 def test_a_ratio_is_between_0_and_1(pair: tuple[Record, Record]) -> None:
     for one, other in (pair, pair[::-1]):
@@ -284,6 +286,7 @@ def test_a_ratio_is_between_0_and_1(pair: tuple[Record, Record]) -> None:
         assert found.is_perfect == (found.diff == 0 and found.missing == 0)
 
 
+@pytest.mark.more
 @given(version_pairs(), st.sampled_from((INT32, STRING, Array(FLOAT64, (2,)))), st.data())
 def test_a_field_more_on_arrival_never_raises_the_ratio(
     pair: tuple[Record, Record], type_: Type, data: st.DataObject
@@ -300,6 +303,7 @@ def test_a_field_more_on_arrival_never_raises_the_ratio(
     assert mismatch_ratio(more, wanted) <= mismatch_ratio(incoming, wanted)
 
 
+@pytest.mark.more
 @given(version_pairs(Limits(recursive=False)))
 def test_without_cycles_it_is_the_algorithm_of_the_paper(pair: tuple[Record, Record]) -> None:
     one, other = pair
@@ -308,6 +312,7 @@ def test_without_cycles_it_is_the_algorithm_of_the_paper(pair: tuple[Record, Rec
     assert found.missing == by_the_paper(other, other.name, one, one.name, is_source=False)
 
 
+@pytest.mark.more
 @given(version_pairs())
 def test_the_map_of_fields_holds_what_the_numbers_count(pair: tuple[Record, Record]) -> None:
     maps = map_fields(*pair)

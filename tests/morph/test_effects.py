@@ -42,6 +42,7 @@ def effect_of(path: str, *texts: str) -> Copy | Linear | Computed | Unwritten:
     return graph.effects(route)[tuple(path.split("."))]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("text", "path", "effect"),
     [

@@ -103,6 +103,7 @@ def test_a_conversion_without_declared_units_is_not_bypassed(tmp_path) -> None:
     assert read_as_new(tmp_path, new, {"t": 212.0}) == [{"t": 100.0}]
 
 
+@pytest.mark.more
 def test_arrays_structures_and_text(tmp_path) -> None:
     old = typed({"h": {"name": "char[4]", "up": unit("s")}}, n="short", v="int[n]", hosts="h[]", lat="double", p="*h")
     inner = {"h": {"label": "string", "up": unit("min")}, "at": {"y": "double"}}
@@ -115,6 +116,7 @@ def test_arrays_structures_and_text(tmp_path) -> None:
     ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("old_nulls", "new_nulls"), [("mask", "mask"), ("pointer", "pointer"), ("mask", "none")])
 def test_nulls_stay_null(tmp_path, old_nulls, new_nulls) -> None:
     point = pa.struct([("x", pa.float64())])
@@ -139,6 +141,7 @@ def test_nothing_is_computed_from_a_field_that_old_records_lack(tmp_path) -> Non
     assert pbio.read_arrow(tmp_path, schema=columns, onUnfilled="ignore").to_pylist() == [{"a": 1, "sum": None}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("nulls", ["mask", "pointer"])
 def test_arrays_pass_a_chain_and_added_parts_stay_null(tmp_path, nulls) -> None:
     def version(array, *parts):

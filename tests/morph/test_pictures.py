@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 
 from ecode.types import FLOAT32, FLOAT64, INT32, STRING, Array, Field, Notes, Pointer, Record, Ref, Struct, record
@@ -72,6 +73,7 @@ def test_recursive_types_end() -> None:
     ]
 
 
+@pytest.mark.more
 @given(version_pairs())
 def test_nothing_changes_between_a_type_and_itself(pair: tuple[Record, Record]) -> None:
     old, new = pair

@@ -46,6 +46,7 @@ def test_what_is_hidden_has_no_name_to_change() -> None:
     assert suspected_renames(hidden, r(counts=INT32)) == suspected_renames(r(counts=INT32), hidden) == {}
 
 
+@pytest.mark.more
 @given(version_pairs())
 def test_renames_lead_from_what_is_missing_to_what_is_not_wanted(pair: tuple[Record, Record]) -> None:
     old, new = pair

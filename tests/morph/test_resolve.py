@@ -313,6 +313,7 @@ def test_an_explanation_for_people() -> None:
     assert "<b>" not in page
 
 
+@pytest.mark.more
 def test_a_thousand_versions_and_a_hundred_readers() -> None:
     """Ten fields each, shifted by one from version to version; a reader at every tenth is five fields off at most."""
     versions = {f"{i:04}": record("r", [Field(f"f{j}", INT32) for j in range(i, i + 10)]) for i in range(1000)}
@@ -325,6 +326,7 @@ def test_a_thousand_versions_and_a_hundred_readers() -> None:
     assert "and 92 more, none of them better" in answers[0].explain()
 
 
+@pytest.mark.more
 def test_a_long_chain() -> None:
     versions = {f"v{i:03}": record("r", [Field(f"a{i}", INT32)]) for i in range(200)}
     transforms = [
@@ -339,6 +341,7 @@ def test_a_long_chain() -> None:
 LETTERS = st.text(st.sampled_from("abcdef"), max_size=5).map(lambda text: flat("r", "".join(sorted(set(text)))))
 
 
+@pytest.mark.more
 @given(st.dictionaries(st.text("xyz", min_size=1, max_size=2), LETTERS, max_size=5), st.data())
 def test_the_order_of_candidates_never_matters(formats: dict[str, Record], data: st.DataObject) -> None:
     wanted = data.draw(st.dictionaries(st.text("uvw", min_size=1, max_size=2), LETTERS, max_size=4))

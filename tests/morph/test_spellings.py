@@ -65,6 +65,7 @@ def test_the_kept_measures_are_those_of_pint():
     assert MEASURES.read_text(encoding="utf-8") == measures()
 
 
+@pytest.mark.more
 def test_kept_units_convert_and_compare_exactly_as_by_pint(monkeypatch):
     def answer(pair):
         try:

@@ -183,6 +183,7 @@ class Calls:
 NAMES = sorted(name for name in vars(Calls) if not name.startswith("_"))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", NAMES)
 def test_one_odd_argument(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)

@@ -128,6 +128,7 @@ def command(arguments: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
         assert ended.code in (None, 0, 1, 2), arguments  # noqa: PT017 - the code of success is right, too
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("seed", range(CALLS))
 def test_an_odd_call(here: Path, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     choice = random.Random(seed)

@@ -79,6 +79,7 @@ def test_an_option_under_two_spellings_is_an_error(folder, channel):
         assert (error.code, "one option" in error.reason, "hidden" in str(error)) == ("PBIO_BAD_OPTION", True, False)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("given", "meant"), [("false", False), (0, False), (1, True), ("True", True), ("ALL", "all")])
 def test_strict_means_the_same_everywhere(folder, channel, given, meant):
     assert pbio.ChannelSpace.open(channel.space.root, strict=given).strict == meant
@@ -181,6 +182,7 @@ def test_spark_takes_dicts_and_lists_and_says_how_to_give_a_format(spark, folder
     assert read(readerFormat=name, formatBodies=bodies) == [{"percent": 50.0}]
 
 
+@pytest.mark.more
 @pytest.mark.spark
 def test_files_may_be_archived_as_the_hint_for_clean_source_says(spark, folder, tmp_path):
     for name in ("cleanSource", "sourceArchiveDir"):

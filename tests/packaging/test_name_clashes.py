@@ -10,6 +10,8 @@ import pytest
 
 from tests.packaging.environment import Environment
 
+pytestmark = pytest.mark.more
+
 
 def install_other(environment: Environment, package: str) -> None:
     wheel = environment.root.parent / "other-1.0-py3-none-any.whl"
@@ -38,6 +40,7 @@ def follow_hint(environment: Environment, report: str) -> None:
 
 
 @pytest.mark.parametrize("package", ["ecode", "morph"])
+@pytest.mark.release_cases("morph")
 def test_an_overwritten_package_is_named_and_the_hint_mends_it(installed: Environment, package: str) -> None:
     install_other(installed, package)
     report = doctor(installed)
@@ -48,6 +51,7 @@ def test_an_overwritten_package_is_named_and_the_hint_mends_it(installed: Enviro
     assert doctor(installed).startswith("ok      packages")
 
 
+@pytest.mark.release
 def test_uninstalling_the_other_project_is_not_enough(installed: Environment) -> None:
     install_other(installed, "morph")
     installed.pip("uninstall", "--yes", "other")
@@ -57,6 +61,7 @@ def test_uninstalling_the_other_project_is_not_enough(installed: Environment) ->
     assert doctor(installed).startswith("ok      packages")
 
 
+@pytest.mark.release
 def test_ours_has_overwritten_the_other(installed: Environment, wheel: Path) -> None:
     install_other(installed, "morph")
     installed.pip("install", "--force-reinstall", "--no-deps", "--no-index", wheel)

@@ -26,6 +26,7 @@ def commands(tmp_path: Path) -> Path:
     return folder
 
 
+@pytest.mark.more
 def test_help_does_not_run_the_demo(tmp_path: Path) -> None:
     demo = [sys.executable, str(SCRIPTS.parent / "demo" / "monitor.py"), "--help"]
     shown = subprocess.run(demo, cwd=tmp_path, capture_output=True, text=True, check=True).stdout
@@ -136,11 +137,13 @@ def make(commands: Path, *arguments: str) -> str:
     return subprocess.run(command, cwd=checkout, env=env, stdout=PIPE, stderr=STDOUT, text=True, check=False).stdout
 
 
+@pytest.mark.more
 def test_make_test_needs_python_java_and_a_compiler(debian: Path) -> None:
     output = make(debian, "test", "PBIO_NO_INSTALL=1")
     assert set(re.findall(r"apt-get install -y (\S+)", output)) == {*PACKAGES[:2], "g++"}
 
 
+@pytest.mark.more
 def test_make_test_more_names_all_packages_before_it_installs_one(debian: Path) -> None:
     before, _, after = make(debian, "test-more").partition("RAN install")
     assert re.findall(r"apt-get install -y (\S+)", before) == list(PACKAGES)
@@ -148,6 +151,7 @@ def test_make_test_more_names_all_packages_before_it_installs_one(debian: Path) 
     assert re.findall(r"^(?:RAN install)? -y (\S+)", after, re.MULTILINE)[: len(PACKAGES)] == list(PACKAGES)
 
 
+@pytest.mark.more
 def test_a_variable_turns_installing_off(debian: Path) -> None:
     output = make(debian, "test-more", "PBIO_NO_INSTALL=1")
     assert set(re.findall(r"apt-get install -y (\S+)", output)) == set(PACKAGES)

@@ -25,6 +25,7 @@ spark.stop()
 """
 
 
+@pytest.mark.more
 @pytest.mark.spark
 def test_the_wheel_and_spark_are_enough(installed: Environment) -> None:
     installed.output(installed.python, "-c", PROGRAM)

@@ -13,6 +13,7 @@ import pbio_spark as pbio
 from tests.pages.manual import DOCS, blocks
 
 
+@pytest.mark.more
 @pytest.mark.spark
 def test_the_examples(tmp_path: Path) -> None:
     examples = [text for _, text in blocks(DOCS / "reference" / "api.md")]

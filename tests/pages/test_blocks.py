@@ -81,6 +81,7 @@ def test_the_command_for_the_jar_is_the_example_of_its_help() -> None:
     assert code("spark.md", "sh") in code("reference/cli.md", "sh")
 
 
+@pytest.mark.more
 def test_reading_and_writing(on, tmp_path) -> None:
     try:
         run_examples(blocks_in_folder(tmp_path, "spark.md", *BASICS))
@@ -88,6 +89,7 @@ def test_reading_and_writing(on, tmp_path) -> None:
         on.catalog.dropTempView("loads")
 
 
+@pytest.mark.release
 @pytest.mark.spark
 def test_registering_the_class_and_then_testing_a_job(tmp_path) -> None:
     (job := tmp_path / "test_job.py").write_text(code("spark.md", "python", "Testing a job"))
@@ -95,6 +97,7 @@ def test_registering_the_class_and_then_testing_a_job(tmp_path) -> None:
     assert "1 passed" in run(f"{registering}\nimport pytest\nraise SystemExit(pytest.main())", job)
 
 
+@pytest.mark.more
 def test_streams(on, tmp_path) -> None:
     examples = blocks_in_folder(tmp_path, "streams.md")
     if VERSION < (4, 2):  # Sources have no metrics there.
@@ -105,6 +108,7 @@ def test_streams(on, tmp_path) -> None:
     assert progress.sources[0].description == f"pbio[{tmp_path}/logs]" or VERSION < (4, 2)
 
 
+@pytest.mark.more
 def test_troubleshooting(spark, tmp_path) -> None:
     python = code("reference/errors.md", "python").replace("/data/", f"{tmp_path}/")
     sql = code("reference/spark.md", "sql", "The JVM adapter").replace("/data/", f"{tmp_path}/")

@@ -9,11 +9,14 @@ import sys
 from itertools import pairwise
 from pathlib import Path
 
+import pytest
+
 from tests.c.compilers import needed
 from tests.pages.manual import run_examples
 from tests.test_layers import ROOT
 
 
+@pytest.mark.more
 def test_the_blocks_run(spark, tmp_path, monkeypatch) -> None:
     needed("cc")
     monkeypatch.chdir(tmp_path)

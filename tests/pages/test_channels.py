@@ -15,6 +15,7 @@ from tests.command import Ran
 from tests.pages.manual import DOCS, EXAMPLES, blocks, run_examples
 
 
+@pytest.mark.more
 @pytest.mark.spark
 @pytest.mark.parametrize("folder", [DOCS, EXAMPLES], ids=["page", "examples"])
 def test_every_example_and_every_command_of_the_page_runs(

@@ -26,6 +26,7 @@ def readings(tmp_path: Path) -> str:
     return str(tmp_path)
 
 
+@pytest.mark.more
 def test_unknown_options_and_words(spark: SparkSession, readings: str, tmp_path: Path) -> None:
     (tmp_path / "json").mkdir()
     (tmp_path / "json" / "a.json").write_text('{"n": 1}\n')
@@ -37,6 +38,7 @@ def test_unknown_options_and_words(spark: SparkSession, readings: str, tmp_path:
         spark.read.format("pbio").option("mode", "BOGUS").load(readings)
 
 
+@pytest.mark.more
 def test_a_schema_projects(spark: SparkSession, readings: str) -> None:
     frame = spark.read.format("pbio").schema("unit STRING, absent INT, n BIGINT")
     with pytest.raises(AnalysisException, match=r"PBIO_UNFILLED.*'absent'"):
@@ -45,6 +47,7 @@ def test_a_schema_projects(spark: SparkSession, readings: str) -> None:
     assert [tuple(row) for row in frame.collect()] == [("kPa", None, n) for n in range(3)]
 
 
+@pytest.mark.more
 def test_where_rows_come_from(spark: SparkSession, readings: str) -> None:
     frame = spark.read.format("pbio").option("metadataColumn", "at").load(readings)
     with pytest.raises(AnalysisException, match="_metadata"):
@@ -53,6 +56,7 @@ def test_where_rows_come_from(spark: SparkSession, readings: str) -> None:
     assert [row[0].rpartition("/")[2] for row in frame.select("at.file_path").collect()] == ["a.ffs"] * 3
 
 
+@pytest.mark.more
 def test_save_modes_and_partitions(spark: SparkSession, readings: str, tmp_path: Path) -> None:
     writer = spark.read.format("pbio").load(readings).write.format("pbio")
     target = str(tmp_path / "out")
@@ -66,6 +70,7 @@ def test_save_modes_and_partitions(spark: SparkSession, readings: str, tmp_path:
     assert spark.read.format("pbio").load(target).where("unit = 'kPa'").count() == 3
 
 
+@pytest.mark.more
 def test_sql(spark: SparkSession, readings: str) -> None:
     with pytest.raises(AnalysisException, match="UNSUPPORTED_DATASOURCE_FOR_DIRECT_QUERY"):
         spark.sql(f"SELECT * FROM pbio.`{readings}`")
@@ -93,6 +98,7 @@ def test_sql(spark: SparkSession, readings: str) -> None:
         spark.sql("DROP TABLE readings_table")
 
 
+@pytest.mark.more
 def test_nulls_in_numbers_are_kept_refused_or_replaced(spark: SparkSession, tmp_path: Path) -> None:
     frame = spark.createDataFrame([(1,), (None,)], "n INT").coalesce(1)
     frame.write.format("pbio").mode("append").save(str(tmp_path / "masked"))
@@ -103,6 +109,7 @@ def test_nulls_in_numbers_are_kept_refused_or_replaced(spark: SparkSession, tmp_
     assert [row["n"] for row in spark.read.format("pbio").load(str(tmp_path / "kept")).collect()] == [1, -1]
 
 
+@pytest.mark.more
 def test_the_list_of_files_is_that_of_load(spark: SparkSession, readings: str, tmp_path: Path) -> None:
     frame = spark.read.format("pbio").load(readings)
     assert frame.count() == 3
@@ -111,6 +118,7 @@ def test_the_list_of_files_is_that_of_load(spark: SparkSession, readings: str, t
     assert spark.read.format("pbio").load(readings).count() == 6
 
 
+@pytest.mark.more
 def test_a_thread_writes_once_the_session_is_active_there(spark: SparkSession, readings: str, tmp_path: Path) -> None:
     frame = spark.read.format("pbio").load(readings)
 
@@ -123,6 +131,7 @@ def test_a_thread_writes_once_the_session_is_active_there(spark: SparkSession, r
     assert spark.read.format("pbio").load(str(tmp_path / "out")).count() == 3
 
 
+@pytest.mark.more
 def test_what_is_read_cannot_be_overwritten(spark: SparkSession, readings: str) -> None:
     frame = spark.read.format("pbio").load(readings)
     with pytest.raises(PySparkException, match="PBIO_OVERWRITES_ITSELF"):

@@ -34,12 +34,14 @@ RECIPES = read_recipes(DOCS / "code.md") | read_recipes(EXAMPLES / "eager-handle
 SPARK = "From Spark"
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", [name for name in RECIPES if name != SPARK])
 def test_a_recipe_of_the_page_runs(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     run_recipe(RECIPES[name])
 
 
+@pytest.mark.more
 @pytest.mark.spark
 def test_the_recipe_for_spark_runs(spark: SparkSession, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)

@@ -14,6 +14,7 @@ from tests.pages.manual import DOCS, EXAMPLES, blocks, run_examples
 REFERENCE = DOCS / "reference" / "versions.md"
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("page", [DOCS / "versions.md", REFERENCE], ids=["guide", "reference"])
 def test_the_page_prints_what_it_shows(page, tmp_path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
@@ -67,6 +68,7 @@ VALUES = {
 """For each expression whose row states values: a new record, and what an old reader gets."""
 
 
+@pytest.mark.more
 def test_the_table_of_changes(tmp_path) -> None:
     table = REFERENCE.read_text(encoding="utf-8").partition("| change | `changes` |")[2].partition("\n\n")[0]
     rows = [

@@ -18,6 +18,7 @@ TUTORIAL = blocks(DOCS / "tutorial.md")
 PATH_START = re.compile(r'"(?=(?:fleet|state|table|space)["/])')
 
 
+@pytest.mark.more
 def test_the_tutorial_prints_what_it_shows(on: SparkSession, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     # The shared session has another working directory.

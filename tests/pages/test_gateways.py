@@ -20,6 +20,7 @@ from tests.pages.manual import DOCS, EXAMPLES, blocks, run_examples
 PAGE = (DOCS / "reference" / "gateways.md").read_text(encoding="utf-8")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("folder", [DOCS, EXAMPLES], ids=["page", "examples"])
 def test_every_example_and_every_command_of_the_page_runs(
     folder: Path, pbio: Callable[..., Ran], tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -25,6 +25,7 @@ def list_texts() -> list[Path]:
     return [*PROSE, *sources, *scripts, *others]
 
 
+@pytest.mark.more
 def test_nothing_installs_the_package_by_name() -> None:
     lines = ((path, line) for path in list_texts() for line in path.read_text(encoding="utf-8").splitlines())
     assert [(str(path.relative_to(ROOT)), line.strip()) for path, line in lines if BY_NAME.search(line)] == []

@@ -7,6 +7,8 @@ import socket
 import subprocess
 import sys
 
+import pytest
+
 from tests.channels.live.conftest import runtime  # noqa: F401
 from tests.pages.manual import DOCS, EXAMPLES, assert_shown, blocks, code
 from tests.pages.test_eager_handlers import examples
@@ -19,6 +21,7 @@ def test_the_examples_run(tmp_path, monkeypatch):
     assert names["archive"].info.events == 1001
 
 
+@pytest.mark.more
 def test_the_two_machines_of_the_guide_exchange_an_event(tmp_path, monkeypatch):
     """Each machine is a folder of sockets and a port on loopback."""
     monkeypatch.chdir(tmp_path)

@@ -34,6 +34,7 @@ def test_the_examples_run_and_are_what_conf_says(spark: SparkSession, other_limi
     assert spark.conf.get("spark.sql.execution.arrow.maxRecordsPerBatch") == "500"
 
 
+@pytest.mark.more
 def test_commands_name_what_is_there() -> None:
     page = (ROOT / "docs" / "reference" / "benchmarks.md").read_text(encoding="utf-8")
     assert {"queries"} <= set(re.findall(r'ONLY="?(\w+)', page)) <= set(homes())

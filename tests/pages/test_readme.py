@@ -48,7 +48,9 @@ def run(command: list[str], folder: Path, **variables: str) -> str:
     return ran.stdout
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("install", INSTALLS)
+@pytest.mark.release_cases("*WHEEL*", "*pbio-spark*")
 def test_each_way_to_install_works_without_an_index(install: str, tmp_path: Path) -> None:
     # The dependencies are those of the tests. pip takes "0" for "without build isolation".
     offline = {"PIP_NO_INDEX": "1", "PIP_NO_DEPS": "1", "PIP_NO_BUILD_ISOLATION": "0"}
@@ -72,6 +74,7 @@ def test_the_extras_exist() -> None:
     assert (len(INSTALLS), extras - set(project["optional-dependencies"])) == (3, set())
 
 
+@pytest.mark.release
 @pytest.mark.spark
 def test_the_other_commands_of_the_set_up_run_in_a_fresh_clone(tmp_path: Path) -> None:
     for path in ROOT.iterdir():
@@ -85,7 +88,6 @@ def test_the_other_commands_of_the_set_up_run_in_a_fresh_clone(tmp_path: Path) -
 
 
 @pytest.mark.spark
-@pytest.mark.essential
 def test_the_examples_run_in_an_empty_folder_and_print_what_is_shown(tmp_path: Path) -> None:
     compare = """
 second = spark.read.format("pbio").option("readerFormat", "sensor@2").load("sensor-*.ffs")

@@ -72,11 +72,26 @@ def compare(start, operation, refused):
         assert refused or outcome == wanted
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", OPERATIONS)
+@pytest.mark.release_cases(
+    "SHOW *",
+    "listColumns",
+    "ANALYZE TABLE",
+    "*input_file_name()*",
+    "_metadata*",
+    "a direct query of a path",
+    "ALTER COLUMN COMMENT",
+    "SET TBLPROPERTIES",
+    "CREATE TABLE with*",
+    "CREATE TABLE LIKE",
+    "bucketBy",
+)
 def test_with_the_adapter(on, start, name):
     compare(start, OPERATIONS[name], OPERATIONS[name].refused)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", ON_FOLDERS)
 def test_without_the_adapter(spark, start, name):
     with adapter(spark, False):

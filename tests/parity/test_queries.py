@@ -1,6 +1,7 @@
 """Each query gives on files, on a channel and on BP5 what it gives on Parquet, with and without the adapter."""
 
 from functools import cache
+from itertools import cycle, product
 
 import numpy as np
 import pyarrow as pa
@@ -14,6 +15,8 @@ from tests.adapter import adapter
 from tests.connectors.bp5.made import make
 from tests.parity import queries
 from tests.parity.queries import QUERIES
+
+pytestmark = pytest.mark.more
 
 ROWS = [
     {
@@ -59,9 +62,16 @@ def ordered(rows):
     return sorted(map(tuple, rows), key=repr)
 
 
-@pytest.mark.parametrize("is_on", [True, False], ids=["adapter", "plain"])
-@pytest.mark.parametrize("source", ["files", "channel", "bp5"])
-@pytest.mark.parametrize("query", QUERIES)
+def list_cases():
+    """CI runs each query on files with the adapter, and on one of the other pairs of source and mode in turn."""
+    usual, *others = pairs = list(product(["files", "channel", "bp5"], ["adapter", "plain"]))
+    for query, other in zip(QUERIES, cycle(others)):
+        for source, mode in pairs:
+            marks = () if (source, mode) in (usual, other) else pytest.mark.release
+            yield pytest.param(query, source, mode == "adapter", id=f"{query}-{source}-{mode}", marks=marks)
+
+
+@pytest.mark.parametrize(("query", "source", "is_on"), list(list_cases()))
 def test_the_answer_is_that_of_parquet(spark, load, on_parquet, query, source, is_on):
     with adapter(spark, is_on):
         assert ordered(QUERIES[query](load(source))) == on_parquet(query) != []

@@ -156,8 +156,12 @@ def on_parquet(spark, tmp_path_factory):
     return cache(lambda name: run(spark, JOBS[name], "parquet", tmp_path_factory.mktemp("parquet")))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("name", "source"), [*((name, "files") for name in JOBS), *((name, "channel") for name in ON_A_CHANNEL)]
+)
+@pytest.mark.release_cases(
+    "UDFs-channel", "count-channel", "everything-files", "duplicates-files", "static join-files", "shared view-files"
 )
 def test_the_batches_of_a_stream_are_those_of_parquet(spark, on_parquet, tmp_path, name, source):
     with adapter(spark, True):

@@ -9,12 +9,14 @@ from pathlib import Path
 import pyspark
 
 from tests.conftest import ROOT
-from tests.tiers import need
+from tests.selection import need
 
 OLDER = ("4.0.5", "4.1.4", "4.2.1")
 """One release of each minor version before the pinned one. In 4.2.0, an Arrow UDF can hang even on Parquet."""
 SUPPORTED = OLDER[1:] if sys.version_info >= (3, 14) else OLDER
 """Those that support this Python."""
+VERSIONS = tuple(dict.fromkeys((*SUPPORTED, pyspark.__version__)))
+"""Those, and the installed one."""
 
 SHORT = ("tests/platforms/test_every_spark.py", "tests/platforms/test_looks.py")
 INGEST = "tests/spark/ingest/test_thirty_days.py"
@@ -61,9 +63,16 @@ def run_tests(version, *arguments, deployment="", **how):
     return subprocess.run(command, env=environment, cwd=ROOT, check=False, **how)
 
 
+def check_tests(version, *tests, scratch, deployment=""):
+    """Run tests from within a test, which fails with their output if one of them does."""
+    arguments = *tests, f"--basetemp={scratch}/t", "--no-showlocals"
+    ran = run_tests(version, *arguments, deployment=deployment, capture_output=True, text=True)
+    assert ran.returncode == 0, ran.stdout[-20_000:] + ran.stderr[-2000:]
+
+
 if __name__ == "__main__":
     failed = []
-    for one in sys.argv[1:] or dict.fromkeys((*SUPPORTED, pyspark.__version__)):
+    for one in sys.argv[1:] or VERSIONS:
         print(f"Spark {one}", flush=True)
         failed += [one] if run_tests(one, *MAIN).returncode else []
         for deployment in DEPLOYMENTS.get(one, ()):

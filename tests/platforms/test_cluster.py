@@ -26,6 +26,7 @@ def python_without_the_package(folder):
     return str(folder / "bin" / "python")
 
 
+@pytest.mark.release
 @pytest.mark.spark
 def test_read_write_stream_and_lose_an_executor(tmp_path, pbio):
     (table := tmp_path / "table").mkdir()

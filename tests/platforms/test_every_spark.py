@@ -1,4 +1,4 @@
-"""What differs between the versions of Spark, in few queries: `make test-more` runs this on the oldest too."""
+"""What differs between the versions of Spark, in few queries: `make test-release` runs this on the oldest too."""
 
 import json
 import os
@@ -82,7 +82,7 @@ def test_functions(rows, tmp_path):
     assert found.select("r.*").schema["long"].metadata == rows.schema["long"].metadata
 
 
-@pytest.mark.parametrize("source", ["files", "channel", pytest.param("bp5", marks=pytest.mark.long)])
+@pytest.mark.parametrize("source", ["files", "channel", pytest.param("bp5", marks=pytest.mark.release)])
 def test_a_stream_is_exactly_once_when_a_batch_is_repeated(spark, tmp_path, source):
     space = pb.ChannelSpace.create(str(tmp_path / "space"))
     given, _ = (space.create_channel(name, pb.parse_record({"r": {"n": "long"}})) for name in ("given", "made"))

@@ -27,6 +27,7 @@ def write(folder, *batches, **options):
     writer.commit([by_hand.task(writer, number, batches, {}) for number in range(2)])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("options", [{}, {"index": "ffs"}, {"checksums": True, "maxRecordsPerFile": 2}])
 def test_files_get_masks_from_the_first_null_on(tmp_path, caplog, options):
     first, *later = (numbers(*values, k=["a", "b"]) for values in ([1, 2], [None, 4], [5, 6]))
@@ -54,6 +55,7 @@ def test_options_that_decide_the_format_still_refuse_nulls(tmp_path, options):
         by_hand.save(tmp_path, numbers(1, None), **options)
 
 
+@pytest.mark.more
 def test_untyped_nulls_take_the_type_of_another_version(tmp_path):
     by_hand.save(tmp_path, numbers(1, x=pa.nulls(1), v=pa.array([[None]], pa.list_(pa.null()))))
     by_hand.save(tmp_path, numbers(2, x=[0.5], v=[[7]]), nulls="mask")
@@ -61,6 +63,7 @@ def test_untyped_nulls_take_the_type_of_another_version(tmp_path):
     assert sorted(local.load(tmp_path), key=lambda row: row["n"]) == wanted
 
 
+@pytest.mark.more
 def test_intervals_and_untyped_nulls_in_python_and_json(tmp_path, pbio):
     rows = [{"n": 1, "span": -timedelta(1, 2, 3), "nothing": None}]
     space = pb.ChannelSpace.create(tmp_path / "space")

@@ -27,6 +27,7 @@ def table(tmp_path_factory):
     return folder
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "is_columnar"), [*((name, True) for name in LOOKS), ("not pushed", False)])
 def test_a_look_keeps_its_worker(on, table, name, is_columnar):
     look, expected = LOOKS[name]
@@ -40,6 +41,7 @@ def test_a_look_keeps_its_worker(on, table, name, is_columnar):
     assert find_workers(OF_TASKS) == before
 
 
+@pytest.mark.more
 def test_a_look_does_not_wait_for_a_scan_that_finds_no_more_rows(on, table):
     slow = """#include <math.h>
     {

@@ -12,6 +12,7 @@ from tests.conftest import ROOT
 from tests.pages.manual import README, code, printed_lines
 
 
+@pytest.mark.release
 @pytest.mark.spark
 @pytest.mark.skipif(
     "PBIO_SPARK" not in os.environ, reason="they repeat others on a cluster; `make test-sparks` runs them"

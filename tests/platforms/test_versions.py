@@ -6,16 +6,23 @@ import sys
 import pytest
 
 from tests.conftest import ROOT
-from tests.platforms.sparks import OLDER, SHORT, SUPPORTED, run_tests
+from tests.platforms.sparks import OLDER, SHORT, SUPPORTED, check_tests
 
 
 @pytest.mark.spark
 @pytest.mark.timeout(3600)  # it installs Spark and runs many tests, each with its own limit
-@pytest.mark.more
+@pytest.mark.release
 def test_the_oldest_spark(tmp_path):
+    check_tests(SUPPORTED[0], *SHORT, scratch=tmp_path)
+
+
+@pytest.mark.more
+@pytest.mark.spark
+@pytest.mark.timeout(3600)  # it installs Spark
+def test_a_query_and_a_stream_on_the_oldest_spark(tmp_path):
     assert f'"pyspark>={OLDER[0]}"' in (ROOT / "pyproject.toml").read_text()
-    ran = run_tests(SUPPORTED[0], *SHORT, f"--basetemp={tmp_path}/t", "--no-showlocals", capture_output=True, text=True)
-    assert ran.returncode == 0, ran.stdout[-20_000:] + ran.stderr[-2000:]
+    names = ("test_files_with_pushdown", "test_a_stream_is_exactly_once_when_a_batch_is_repeated[channel]")
+    check_tests(SUPPORTED[0], *(f"tests/platforms/test_every_spark.py::{name}" for name in names), scratch=tmp_path)
 
 
 AS_3_5 = """
@@ -30,6 +37,7 @@ for name in ("spark_session", "register", "from_pbio", "to_pbio"):
 """
 
 
+@pytest.mark.more
 def test_spark_3_is_refused_by_its_version():
     lines = subprocess.check_output([sys.executable, "-c", AS_3_5], cwd=ROOT, text=True).splitlines()
     assert [line.startswith("PBIO_SPARK_VERSION Spark 4.0") and "3.5.10" in line for line in lines] == [True] * 4

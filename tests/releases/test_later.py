@@ -34,6 +34,7 @@ def refused(code):
     return pytest.raises(pbio.PbioError, match=f"(?s){code}.*{UPGRADE}")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "files",
     ["wide/_space.json", "wide/_log/*3.json", "wide/_log/*.groups", "wide/_log/*.states", "space/_log/*.fold"],
@@ -56,6 +57,7 @@ def test_a_subscriber_and_the_note_of_its_absence(root, monkeypatch):
         numbers(root / "space", "meters", name=one.name)
 
 
+@pytest.mark.more
 def test_a_checkpoint_is_not_needed(root, caplog):
     make_later(max(root.glob("space/_log/*.checkpoint")), "format")
     assert numbers(root / "space", "meters") == [*range(201)]

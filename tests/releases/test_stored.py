@@ -40,6 +40,7 @@ from tests.releases.store import (
 from tests.spark.local import load, plan
 
 
+@pytest.mark.more
 def test_files_keep_their_values_and_format_ids(root, release):
     assert list(pbio.read(root / "typed")) == ([TYPED] if release == "0.1.0" else [TYPED, dict.fromkeys(TYPED)])
     assert list(pbio.read_formats(root / "large.ffs")) == [METER, LATER]
@@ -47,17 +48,20 @@ def test_files_keep_their_values_and_format_ids(root, release):
     assert list(pbio.read(root / "indexed.ffs")) == meters(0, 1, 2)
 
 
+@pytest.mark.more
 @since("1.2", store_swap)
 def test_a_type_that_returned_with_another_meaning_keeps_it(root):
     assert list(pbio.read(root / "swapped.ffs", readerFormat="oldest")) == [{"lat": 8.0, "lon": 47.0}]
 
 
+@pytest.mark.more
 @since("1.3", store_finite)
 def test_a_step_with_later_words_of_ecode_runs(root):
     assert b'{"version":3' in (root / "finite.ffs").read_bytes()
     assert list(pbio.read(root / "finite.ffs", readerFormat="oldest")) == [{"level": -1.0}]
 
 
+@pytest.mark.more
 @since("1.7", store_fee)
 def test_a_stored_default_of_a_decimal_keeps_its_fraction(root):
     (sale,) = pbio.read_formats(root / "fee.ffs")
@@ -66,6 +70,7 @@ def test_a_stored_default_of_a_decimal_keeps_its_fraction(root):
     assert b'{"version":4' in sale.body
 
 
+@pytest.mark.more
 @since("1.4", store_origin)
 def test_a_later_version_joins_an_export_by_its_origin(root):
     sale = {"sale": {"price": "float64"}}
@@ -75,23 +80,27 @@ def test_a_later_version_joins_an_export_by_its_origin(root):
     assert pbio.read_arrow(root / "export", readerFormat="record@1")["price"].to_pylist() == [2.5, 2.5]
 
 
+@pytest.mark.more
 @since("1.4", store_returned)
 def test_a_subscriber_goes_on_catching_up_with_its_new_code(root):
     assert numbers(root / "returned", "meters", name="pager", modulator=pbio.Modulator(filter=EVEN)) == [2, 4]
 
 
+@pytest.mark.more
 @since("1.3", store_skipped)
 def test_code_goes_on_seeing_a_version_that_its_channel_had_skipped(root):
     pbio.ChannelSpace.open(root / "skipped").channel("sales").submit([{"cents": 100.0}, {"cents": 400.0}])
     assert pbio.read_arrow(root / "skipped", channel="large")["euros"].to_pylist() == [3, 4]
 
 
+@pytest.mark.more
 def test_a_sidecar_gives_the_columns_and_splits_of_a_file_beyond_the_scan_limit(root):
     options = {"scanLimit": "1k", "maxPartitionBytes": "3m"}
     assert len(plan(root / "large.ffs", **options).partitions()) == 2
     assert [row["tenths"] for row in load(root / "large.ffs", **options)] == [None] * 50 + [500]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("has_checkpoints", [True, False])
 def test_a_space_continues(root, has_checkpoints, caplog):
     path = root / "space"
@@ -114,6 +123,7 @@ def test_a_space_continues(root, has_checkpoints, caplog):
     assert "checkpoint" not in caplog.text
 
 
+@pytest.mark.more
 def test_the_lines_that_made_channels_open_them(root):
     space = pbio.ChannelSpace.open(str(root / "space"))
     space.derive_channel("slow", "schema", filter=SLOW, exist_ok=True)
@@ -123,6 +133,7 @@ def test_the_lines_that_made_channels_open_them(root):
         space.create_channel("schema", SCHEMA.set(0, pa.field("n", pa.int32())), exist_ok=True)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("release", ["0.1.0"])
 @pytest.mark.parametrize("limit", [b"", b'"max_cost":1000000,'], ids=["own checkpoints", "checkpoints of 0.9.0"])
 def test_a_derivation_keeps_its_limits(root, limit):
@@ -135,6 +146,7 @@ def test_a_derivation_keeps_its_limits(root, limit):
     assert list(problems(space)) == []
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("release", ["0.1.0"])
 def test_a_derivation_that_was_replaced_keeps_its_new_limits(root):
     space = pbio.ChannelSpace.open(str(root / "space"))
@@ -154,12 +166,14 @@ def test_a_new_channel_without_nulls_is_not_one_with_them(tmp_path):
         space.create_channel("c", pa.schema([field]), exist_ok=True)
 
 
+@pytest.mark.more
 def test_a_wide_commit_keeps_its_producers_and_numbers(root):
     events = pbio.ChannelSpace.open(str(root / "wide")).channel("meters").subscribe(start="earliest").events()
     found = sorted((event.values["n"], event.producer, event.sequence) for event in events)
     assert found == [(n, f"producer {n % PRODUCERS}", n // PRODUCERS * 2) for n in range(WIDE)]
 
 
+@pytest.mark.more
 @after_the_first
 def test_states_continue_and_footers_are_used(root):
     assert {path.suffix for path in root.glob("*/_log/*")} >= {".fold", ".groups", ".numbers", ".states"}
@@ -172,6 +186,7 @@ def test_states_continue_and_footers_are_used(root):
     assert numbers(root / "wide", "meters", filter="{ return input.n < 0; }") == [-1, -2]
 
 
+@pytest.mark.more
 @since("1.0", store_evolution)
 def test_compressed_versions_keep_their_upgrade_and_their_summary(root):
     rows = pbio.read_arrow(root / "sensors", readerFormat="latest").sort_by("n").to_pylist()
@@ -182,6 +197,7 @@ def test_compressed_versions_keep_their_upgrade_and_their_summary(root):
     assert counts == {"old.ffs.zst": 1, "new.ffs.gz": 1}
 
 
+@pytest.mark.more
 @since("1.0", store_evolution)
 @pytest.mark.parametrize("has_checkpoints", [True, False])
 def test_an_evolved_channel_and_a_writable_block_continue(root, has_checkpoints):
@@ -197,6 +213,7 @@ def test_an_evolved_channel_and_a_writable_block_continue(root, has_checkpoints)
     assert list(problems(space)) == []
 
 
+@pytest.mark.more
 @after_the_first
 def test_a_relay_continues_from_its_progress_in_kafka(root, broker, topic):
     stored = json.loads((root / "kafka.json").read_text())

@@ -36,6 +36,8 @@ def batch(root, start, end=None, **options):
     return sorted(row["n"] for row in rows), end
 
 
+@pytest.mark.more
+@pytest.mark.release_cases("0.10.0", "1.0.0", "1.1.0", "1.2.0", "1.5.0", "1.6.0")
 def test_queries_that_died_in_a_batch_continue(root, spark):
     streams = [path.name for path in (root / "checkpoints").iterdir()]
     assert {"folder", "channel"} <= set(streams)
@@ -47,7 +49,9 @@ def test_queries_that_died_in_a_batch_continue(root, spark):
         assert sorted(numbers(root / "sink", stream)) == [0, 1, 2, 3, 4, 5]
 
 
+@pytest.mark.more
 @since("1.0", store_receipt)
+@pytest.mark.release_cases("1.[1-6].0")
 def test_the_receipt_keeps_a_repeated_batch_out_of_its_folder(spark, root):
     (root / "sinking/checkpoint/commits/1").unlink()
     (root / "sinking/checkpoint/commits/.1.crc").unlink(missing_ok=True)
@@ -57,6 +61,7 @@ def test_the_receipt_keeps_a_repeated_batch_out_of_its_folder(spark, root):
     assert sorted(row["n"] for row in pbio.read(root / "sunk")) == [0, 1, 2, 3, 4, 5]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", ["a.ffs", "rotated.ffs"])
 def test_a_file_continues_under_any_name(root, name):
     path = (root / "folder/day=1/a.ffs").rename(root / "folder/day=1" / name)
@@ -70,6 +75,7 @@ def test_a_file_continues_under_any_name(root, name):
     assert batch(root, end)[0] == [10]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_indexed", [False, True])
 def test_digests_of_earlier_releases_go_on_beside_stored_ones(root, is_indexed):
     folder = root / "folder/day=1"
@@ -88,6 +94,7 @@ def test_digests_of_earlier_releases_go_on_beside_stored_ones(root, is_indexed):
     assert batch(root, end)[0] == [6]
 
 
+@pytest.mark.more
 def test_another_file_of_the_same_name_is_read_from_its_start(root):
     (root / "folder/day=1/a.ffs").unlink()
     feed(root, "folder", 5, 6, 7, 8, 9)
@@ -95,6 +102,7 @@ def test_another_file_of_the_same_name_is_read_from_its_start(root):
     assert (rows, batch(root, end)[0]) == ([5, 6, 7, 8, 9], [])
 
 
+@pytest.mark.more
 def test_rows_of_an_unfinished_batch_are_not_lost_in_silence(root):
     (root / "folder/day=1/a.ffs").unlink()
     with pytest.raises(pbio.PbioError, match="PBIO_ROWS_GONE"):
@@ -118,6 +126,7 @@ def test_a_checkpoint_is_not_migrated_without_its_folder(root):
         batch(root, offset(root, 1), ignoreMissingFiles=True)
 
 
+@pytest.mark.more
 @since("1.3", store_schema)
 def test_a_stored_schema_keeps_its_columns(root):
     job = Job(root / "landing", schemaLocation=root / "schema")
@@ -135,6 +144,7 @@ def test_a_sender_keeps_its_column_of_a_stored_schema(spark, root):
 
 @pytest.mark.more  # its example takes a run of a query to store
 @since("1.4", store_union)
+@pytest.mark.release_cases("1.[5-6].0")
 def test_a_column_of_several_channels_keeps_its_unit_when_they_are_replaced(spark, root):
     space = pbio.ChannelSpace.open(root / "racks")
     for name in ("rack-1", "rack-2"):
@@ -144,6 +154,7 @@ def test_a_column_of_several_channels_keeps_its_unit_when_they_are_replaced(spar
     assert sorted(row["depth"] for row in pbio.read(root / "merged")) == [0.5, 1.0, 1.0]
 
 
+@pytest.mark.more
 def test_a_checkpoint_continues_with_a_stored_schema(root):
     job = Job(root / "folder", schemaLocation=root / "new schema")
     job.done = offset(root, 1)

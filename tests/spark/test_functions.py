@@ -35,12 +35,14 @@ def decoded(frame: DataFrame, *args: Any, **kwargs: Any) -> list[Any]:
     return [row[0] and tuple(row[0]) for row in frame.select(from_pbio("r", *args, **kwargs)).collect()]
 
 
+@pytest.mark.more
 def test_records_of_all_versions_and_machines_and_nulls(spark: SparkSession) -> None:
     formats = [formatted(OLD, "be32"), formatted(MIDDLE), formatted(NEW, "be64")]
     frame = binaries(spark, value(NEW, 1, "be64"), None, value(OLD, 2, "be32"), value(MIDDLE, 3), value(NEW, 4, "be64"))
     assert decoded(frame, SCHEMA, formats) == [(1, "u1"), None, (2, None), (3, "u3"), (4, "u4")]
 
 
+@pytest.mark.more
 def test_formats_from_a_store_also_those_that_come_later(spark: SparkSession, tmp_path: Path) -> None:
     store = FolderStore(str(tmp_path))
     store.put(formatted(OLD))
@@ -50,6 +52,7 @@ def test_formats_from_a_store_also_those_that_come_later(spark: SparkSession, tm
     assert [tuple(row[0]) for row in frame.select(column).collect()] == [(1, None), (2, "u2")]
 
 
+@pytest.mark.more
 def test_bad_and_unknown_records_follow_the_mode(spark: SparkSession) -> None:
     good = value(MIDDLE, 7)
     frame = binaries(spark, good, value(OLD, 1), b"", b"\x02", good[:-3], good[:32] + b"\xff" + good[33:], good)
@@ -64,6 +67,7 @@ def test_bad_and_unknown_records_follow_the_mode(spark: SparkSession) -> None:
             decoded(binaries(spark, None, good, bad), SCHEMA, [formatted(MIDDLE)])
 
 
+@pytest.mark.more
 def test_bad_records_have_a_column_of_ones_choice(spark: SparkSession) -> None:
     good, options = value(MIDDLE, 7), {"mode": "permissive", "columnNameOfCorruptRecord": "bad"}
     frame = binaries(spark, good, None, good[:-3], b"", value(OLD, 1))
@@ -86,6 +90,7 @@ def test_bad_records_have_a_column_of_ones_choice(spark: SparkSession) -> None:
         from_pbio("r", "n bigint, bad int", [formatted(MIDDLE)], options)
 
 
+@pytest.mark.more
 def test_errors_say_where_a_record_comes_from(spark: SparkSession) -> None:
     good = value(MIDDLE, 7)
     rows = [("events", 0, 5, good), ("events", 1, 6, None), ("events", 3, 77, good[:-3])]
@@ -99,6 +104,7 @@ def test_errors_say_where_a_record_comes_from(spark: SparkSession) -> None:
         frame.select(from_pbio("value", SCHEMA, [formatted(MIDDLE)], origin="offset")).collect()
 
 
+@pytest.mark.more
 def test_a_filter_makes_nulls_of_what_it_refuses(spark: SparkSession) -> None:
     frame = binaries(spark, *(value(MIDDLE, n) for n in (1, 2, 3)), None, b"bad")
     options = {"filter": "{ return input.n != 2; }", "mode": "permissive"}
@@ -107,6 +113,7 @@ def test_a_filter_makes_nulls_of_what_it_refuses(spark: SparkSession) -> None:
     assert bad == [(1, "u1", None), None, (3, "u3", None), None, (None, None, b"bad")]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("data", "said"),
     [
@@ -123,17 +130,20 @@ def test_frames_of_others_are_named(spark: SparkSession, data: bytes, said: str)
         decoded(binaries(spark, data), SCHEMA, [formatted(MIDDLE)])
 
 
+@pytest.mark.more
 def test_records_of_other_formats_can_be_left_out(spark: SparkSession) -> None:
     frame = binaries(spark, value(OTHER, 1), value(OLD, 2), value(OTHER, 3))
     formats = [formatted(OTHER), formatted(OLD)]
     assert decoded(frame, "n bigint", formats, {"formatName": "reading"}) == [None, (2,), None]
 
 
+@pytest.mark.more
 def test_nothing_but_nulls_and_no_rows(spark: SparkSession) -> None:
     assert decoded(binaries(spark, None, None), SCHEMA, [formatted(NEW)]) == [None, None]
     assert decoded(binaries(spark, None).limit(0), SCHEMA, [formatted(NEW)]) == []
 
 
+@pytest.mark.more
 def test_a_column_that_no_format_has_is_null_unless_it_is_refused(spark: SparkSession) -> None:
     frame, formats = binaries(spark, value(OLD, 2)), [formatted(OLD)]
     with pytest.raises(PbioError, match=r"\[PBIO_UNFILLED\].*'unit'"):
@@ -151,6 +161,7 @@ def test_options_and_types_are_checked_at_once(spark: SparkSession) -> None:
             from_pbio("r", schema, [formatted(OLD)], options)
 
 
+@pytest.mark.more
 def test_there_and_back(spark: SparkSession, tmp_path: Path) -> None:
     frame = spark.sql("""
         select * from values
@@ -168,6 +179,7 @@ def test_there_and_back(spark: SparkSession, tmp_path: Path) -> None:
     assert (form.name, form.machine) == ("event", "be64")
 
 
+@pytest.mark.more
 def test_to_pbio_refuses_what_it_cannot_say(spark: SparkSession) -> None:
     frame = spark.sql("select named_struct('a', cast(null as array<int>)) r")
     with pytest.raises(PySparkException, match=r"\[PBIO_CANNOT_BE_NULL\](.|\n)*\$\.a(.|\n)*nullValue"):
@@ -177,6 +189,7 @@ def test_to_pbio_refuses_what_it_cannot_say(spark: SparkSession) -> None:
         to_pbio("r", "i interval month")
 
 
+@pytest.mark.more
 def test_schema_of(tmp_path: Path) -> None:
     formats = [formatted(OLD), formatted(NEW, "be32")]
     union = schema_of_pbio(formats)
@@ -190,6 +203,7 @@ def test_schema_of(tmp_path: Path) -> None:
         schema_of_pbio()
 
 
+@pytest.mark.more
 def test_format_id_of(spark: SparkSession) -> None:
     ids = [formatted(OLD).id, b"\x01" + b"abcdefghi", b"abcd\0\0\0\0"]
     frame = binaries(spark, *(i + b"rest" for i in ids), ids[0][:11], b"\x07" * 20, b"", None)
@@ -198,6 +212,7 @@ def test_format_id_of(spark: SparkSession) -> None:
     assert frame.filter(format_id_of(F.col("r")) == ids[0].hex()).count() == 1
 
 
+@pytest.mark.more
 def test_options_may_be_python_values(spark: SparkSession) -> None:
     frame = binaries(spark, value(MIDDLE, 7))
     assert decoded(frame, SCHEMA, [formatted(MIDDLE)], {"mergeSchema": True, "recursiveFieldMaxDepth": 2}) == [

@@ -57,6 +57,7 @@ def list_keys(s3):
     return {request.access_key for request in s3.requests}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("file", ["credentials", "fsspec.ini"])
 def test_a_stream_to_a_channel_takes_a_rotated_key(s3, rotate, file):
     root, options = f"{s3.root}/space", {"channel": "sensors", "storage.endpoint_url": s3.url}
@@ -70,6 +71,7 @@ def test_a_stream_to_a_channel_takes_a_rotated_key(s3, rotate, file):
     assert list_keys(s3) == {"fourth"}
 
 
+@pytest.mark.more
 def test_tasks_take_a_rotated_key(s3, rotate):
     root, options = f"{s3.root}/space", {"storage.endpoint_url": s3.url}
     pbio.ChannelSpace.create(root, **s3.options).create_channel("sensors", V1).submit(row(1, 1))

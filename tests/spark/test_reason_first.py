@@ -169,6 +169,7 @@ CASES: dict[str, tuple[str, Callable[[Any, Path, Path], object]]] = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("case", CASES)
 def test_spark_tells_the_reason_first(spark: SparkSession, files: Path, tmp_path: Path, case: str) -> None:
     code, cause = CASES[case]

@@ -81,6 +81,7 @@ def run(script: str, folder: Path, **environment: str) -> str:
     return ran.stdout
 
 
+@pytest.mark.release
 @pytest.mark.spark
 def test_an_environment_need_not_be_active(tmp_path: Path) -> None:
     other = tmp_path / "bin" / "python3"
@@ -105,12 +106,14 @@ assert spark.read.format("pbio").load(f"{sys.argv[1]}/a.ffs").first().temp == 1.
 @pytest.mark.more
 @pytest.mark.spark
 @pytest.mark.parametrize("has_own", [False, True])
+@pytest.mark.release_cases("True")
 def test_planning_takes_the_kernel_cache_of_the_executors_unless_the_driver_has_its_own(tmp_path, monkeypatch, has_own):
     monkeypatch.delenv("ECODE_CACHE_DIR", raising=False)
     run(WITH_CACHE, tmp_path, **{"ECODE_CACHE_DIR": str(tmp_path / "own")} if has_own else {})
     assert {kernel.parent.name for kernel in tmp_path.glob("*/*")} == {"own" if has_own else "lasting"}
 
 
+@pytest.mark.release
 @pytest.mark.spark
 def test_spark_connect(tmp_path: Path) -> None:
     [(_, block), (_, shown)] = blocks(DOCS / "operating.md", "Spark Connect")

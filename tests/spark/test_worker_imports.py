@@ -9,6 +9,8 @@ import pytest
 
 import pbio_spark as pbio
 
+pytestmark = pytest.mark.more
+
 NEVER = {"pandas", "networkx", "fsspec", "pint"}
 COMPILER = {"numba", "llvmlite"}
 PRELUDE = """

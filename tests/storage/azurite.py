@@ -13,8 +13,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from tests.conftest import ROOT
-from tests.selection import missing
-from tests.tiers import need
+from tests.selection import missing, need
 
 VERSION = "3.35.0"
 ACCOUNTS = {name: base64.b64encode(f"the dummy key of {name}".encode()).decode() for name in ("ann", "bob")}

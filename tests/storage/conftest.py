@@ -15,6 +15,14 @@ __all__ = ["bucket", "endpoint"]
 
 S3_SECRET = "the-dummy-secret-of-s3"
 
+_TIERS = {"minio": "more", "hdfs": "more", "azure": "release", "gcs": "release", "webhdfs": "release"}
+"""The kinds of stores that need a server. Of the tests that run on every kind, CI has one real bucket and HDFS."""
+
+
+def stores(*kinds):
+    """Return kinds of stores as parameters, with the markers of their tiers."""
+    return [pytest.param(kind, marks=getattr(pytest.mark, _TIERS[kind]) if kind in _TIERS else ()) for kind in kinds]
+
 
 @dataclass(frozen=True)
 class Store:
@@ -61,7 +69,7 @@ def azure(tmp_path_factory):
         yield server
 
 
-@pytest.fixture(params=["disk", "s3", "azure", "hdfs"])
+@pytest.fixture(params=stores("disk", "s3", "azure", "hdfs"))
 def store(request, tmp_path):
     if request.param == "hdfs":
         return Store(unused_url(request.getfixturevalue("hdfs")))

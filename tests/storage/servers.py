@@ -11,8 +11,7 @@ import requests
 
 from tests.conftest import ROOT
 from tests.connectors.kafka.broker import free_ports
-from tests.selection import missing
-from tests.tiers import need
+from tests.selection import missing, need
 
 MINIO, FAKE_GCS = "2025.01.20.14.49.07", "v1.56.1"
 MINIO_LOGIN = {"key": "dummy", "secret": "the-dummy-secret-of-minio"}

@@ -114,6 +114,7 @@ def pass_a_day(patch):
     patch.setattr(commit, "ABANDONED", -60)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mode", AFTER)
 @pytest.mark.parametrize("fault", [kill, fill_disk])
 def test_each_step_on_a_disk(tmp_path, monkeypatch, mode, fault):
@@ -139,6 +140,7 @@ def test_each_step_on_a_disk(tmp_path, monkeypatch, mode, fault):
     assert outcomes.count(OLD) > 4 < outcomes.count(AFTER[mode])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mode", AFTER if LONG else ["dynamic"])
 @pytest.mark.parametrize("is_lasting", [True, False] if LONG else [True])
 def test_each_step_in_a_bucket(s3, monkeypatch, mode, is_lasting):
@@ -165,6 +167,7 @@ def test_each_step_in_a_bucket(s3, monkeypatch, mode, is_lasting):
     assert step > 7
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("first", "second", "numbers", "outcomes"),
     [
@@ -193,6 +196,7 @@ def test_another_write_at_each_step(tmp_path, first, second, numbers, outcomes):
     assert seen == outcomes
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mode", AFTER)
 @pytest.mark.parametrize("partition", ["k=0", "k=1", "k=2"])
 def test_a_whole_commit_while_a_reader_lists(tmp_path, monkeypatch, mode, partition):
@@ -309,6 +313,7 @@ def test_a_disk_without_links_takes_writes(tmp_path, monkeypatch):
     folder.check_plain(NEW)
 
 
+@pytest.mark.more
 def test_a_bucket_without_conditional_writes_takes_writes(s3):
     s3.answer = lambda request: (501, "NotImplemented") if request.is_exclusive else None
     (folder := Folder(f"{s3.root}/data", s3.options)).write(NEW, "static")
@@ -327,6 +332,7 @@ def test_a_store_may_report_a_missing_file_as_any_failure(monkeypatch):
         remove_files(fs, [root])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("below", ["", "/*"])
 def test_a_compaction_in_a_bucket_keeps_what_arrives(s3, below):
     folder = Folder(f"{s3.root}/table", s3.options)

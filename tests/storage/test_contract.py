@@ -15,7 +15,7 @@ from pbio_spark.storage.settings import with_options
 from tests.hadoop.fixtures import unused_url
 from tests.spark.by_hand import save, stage
 from tests.storage import servers
-from tests.storage.conftest import Store, on_azure
+from tests.storage.conftest import Store, on_azure, stores
 from tests.storage.test_commit import AFTER, NEW, OLD, Folder
 from tests.storage.watched import file_of
 
@@ -35,7 +35,7 @@ def serving(server):
 minio, gcs = map(serving, (servers.minio, servers.fake_gcs))
 
 
-@pytest.fixture(params=["disk", *BUCKETS, "hdfs", "webhdfs"])
+@pytest.fixture(params=stores("disk", *BUCKETS, "hdfs", "webhdfs"))
 def store(request, tmp_path):
     if (kind := request.param) == "disk":
         return Store(str(tmp_path))
@@ -83,7 +83,7 @@ def test_names_and_missing_paths(store):
         read(store, "/k")
 
 
-@pytest.mark.parametrize("store", BUCKETS, indirect=True)
+@pytest.mark.parametrize("store", stores(*BUCKETS), indirect=True)
 def test_a_writer_that_fails_leaves_the_earlier_object(store):
     for n in (2, 1, 0):
         with suppress(ZeroDivisionError), pbio.open_writer(f"{store.root}/a.ffs", ROW, **store.options) as writer:
@@ -118,7 +118,7 @@ def test_publishers_at_once_lose_no_event(store):
     assert sorted(numbers) == list(range(12))
 
 
-@pytest.mark.parametrize("store", ["gcs"], indirect=True)
+@pytest.mark.parametrize("store", stores("gcs"), indirect=True)
 def test_gcs_takes_few_requests_and_refuses_an_encoding(store, monkeypatch):
     fs, root = locate(with_options(store.root, store.options))
     for n in range(40):

@@ -37,6 +37,7 @@ def intercept(monkeypatch):
     return install
 
 
+@pytest.mark.more
 def test_a_store_that_ignores_conditions_is_read_but_not_written(bucket, intercept):
     pbio.ChannelSpace.create(bucket).create_channel("c", ROWS.schema).submit(ROWS)
     intercept(lambda request: request.pop("IfNoneMatch", None))
@@ -47,6 +48,7 @@ def test_a_store_that_ignores_conditions_is_read_but_not_written(bucket, interce
     assert stored(bucket) == [1]
 
 
+@pytest.mark.more
 def test_a_conflict_is_tried_again_but_not_for_ever(bucket, intercept, monkeypatch):
     def conflict(request):
         if "IfNoneMatch" in request and "/_log/" in request["Key"] and next(conflicts, False):
@@ -63,6 +65,7 @@ def test_a_conflict_is_tried_again_but_not_for_ever(bucket, intercept, monkeypat
     assert stored(bucket) == [1]
 
 
+@pytest.mark.more
 def test_checksums_count_where_listings_have_milliseconds(bucket, intercept):
     def stamp(reply):
         if "LastModified" in reply:

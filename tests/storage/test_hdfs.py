@@ -65,6 +65,7 @@ def site(tmp_path, monkeypatch):
     return lambda settings: configure(tmp_path / "conf", settings)
 
 
+@pytest.mark.release
 @both_clients
 def test_question_marks_and_hashes_are_ordinary_characters(hdfs, protocol):
     root = unused_url(hdfs, protocol)
@@ -77,6 +78,7 @@ def test_question_marks_and_hashes_are_ordinary_characters(hdfs, protocol):
     assert not [status.path for status in statuses(hdfs, root) if "_staging" in status.path or ".tmp" in status.path]
 
 
+@pytest.mark.more
 @both_clients
 def test_one_of_racing_writers_creates_a_file(hdfs, protocol):
     root, start = unused_url(hdfs, protocol), Barrier(4)
@@ -94,6 +96,7 @@ def test_one_of_racing_writers_creates_a_file(hdfs, protocol):
     assert len(fs.ls(folder)) == 5
 
 
+@pytest.mark.more
 @both_clients
 def test_an_index_replaces_the_earlier_one(hdfs, protocol, pbio):
     import pbio_spark
@@ -109,6 +112,7 @@ def test_an_index_replaces_the_earlier_one(hdfs, protocol, pbio):
     assert not [status.path for status in statuses(hdfs, root) if status.path.endswith(".tmp")]
 
 
+@pytest.mark.release
 @both_clients
 @pytest.mark.parametrize(
     ("settings", "expected"),
@@ -130,6 +134,7 @@ def test_files_follow_the_settings_or_else_the_cluster(hdfs, protocol, site, set
     assert read(f"{root}/a/b") == list(range(30_000))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("setting", [{"fs.permissions.umask-mode": "999"}, {"dfs.blocksize": "large"}])
 def test_a_setting_that_hadoop_would_refuse_is_named(hdfs, site, setting):
     site(setting)
@@ -137,6 +142,7 @@ def test_a_setting_that_hadoop_would_refuse_is_named(hdfs, site, setting):
         write(unused_url(hdfs), 1)
 
 
+@pytest.mark.more
 def test_a_file_is_read_in_any_order_across_its_blocks(hdfs, site):
     site({"dfs.blocksize": "1m"})
     chance = random.Random(1)
@@ -150,6 +156,7 @@ def test_a_file_is_read_in_any_order_across_its_blocks(hdfs, site):
             assert file.read(length) == data[start : start + length]
 
 
+@pytest.mark.more
 def test_a_name_service_leads_past_a_dead_name_node(hdfs, site):
     nodes = {"dfs.namenode.rpc-address.lake.a": "127.0.0.1:1", "dfs.namenode.rpc-address.lake.b": hdfs.rpc}
     site({"fs.defaultFS": "hdfs://lake", "dfs.nameservices": "lake", "dfs.ha.namenodes.lake": "a,b", **nodes})
@@ -163,6 +170,7 @@ def test_a_name_service_leads_past_a_dead_name_node(hdfs, site):
     )
 
 
+@pytest.mark.more
 def test_viewfs_follows_an_included_mount_table(hdfs, site, tmp_path):
     first, second = unused_url(hdfs), unused_url(hdfs)
     links = {"./lake/a": first, "./lake/b": "${second}", "./far": "s3a://bucket/far"}
@@ -179,6 +187,7 @@ def test_viewfs_follows_an_included_mount_table(hdfs, site, tmp_path):
         write("viewfs://co/none/t", 1)
 
 
+@pytest.mark.release
 @both_clients
 @pytest.mark.parametrize(
     ("options", "environment", "owner"),
@@ -193,6 +202,7 @@ def test_the_user_is_the_given_one_or_else_that_of_the_job(hdfs, protocol, optio
     assert {status.owner for status in statuses(hdfs, url)} == {owner}
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("environment", [{}, {"HADOOP_USER_NAME": "bob"}])
 def test_the_user_of_a_url_reaches_neither_children_nor_other_clients(hdfs, environment):
     program = """
@@ -218,6 +228,7 @@ assert os.wait()[1] == 0
     assert read(url) == [1, 1, 2]
 
 
+@pytest.mark.more
 def test_a_process_refuses_a_second_user(hdfs):
     write(url := unused_url(hdfs), 1)
     with pytest.raises(pbio.PbioError, match=rf"PBIO_BAD_OPTION.*as '{process_user()}'.*also act as 'ann'"):
@@ -225,6 +236,7 @@ def test_a_process_refuses_a_second_user(hdfs):
     assert read(url) == [1]
 
 
+@pytest.mark.release
 def test_webhdfs_continues_the_folders_of_its_anonymous_user(hdfs, site):
     write(url := unused_url(hdfs, "webhdfs"), 1, storage={"user": "dr.who"})
     administer(hdfs, url, "SETPERMISSION", permission=700)
@@ -234,6 +246,7 @@ def test_webhdfs_continues_the_folders_of_its_anonymous_user(hdfs, site):
         read(url, storage={"user": "ann"})
 
 
+@pytest.mark.more
 @both_clients
 def test_a_missing_right_names_the_user_and_changes_nothing(hdfs, protocol):
     write(url := unused_url(hdfs, protocol), 1)
@@ -249,6 +262,7 @@ def test_a_missing_right_names_the_user_and_changes_nothing(hdfs, protocol):
         read(url)
 
 
+@pytest.mark.more
 @both_clients
 def test_an_overwrite_does_not_pass_over_a_partition_that_it_cannot_list(hdfs, protocol):
     pbio.write(pa.table({"n": [1], "k": [1]}), url := unused_url(hdfs, protocol), partitionColumns="k")
@@ -258,6 +272,7 @@ def test_an_overwrite_does_not_pass_over_a_partition_that_it_cannot_list(hdfs, p
         pbio.write(pa.table({"n": [2], "k": [2]}), url, mode="overwrite", partitionColumns="k")
 
 
+@pytest.mark.more
 @both_clients
 @pytest.mark.parametrize("quota", [{"storagespacequota": 1000}, {"namespacequota": 1}])
 def test_a_full_quota_is_no_room_and_changes_nothing(hdfs, protocol, quota):
@@ -269,6 +284,7 @@ def test_a_full_quota_is_no_room_and_changes_nothing(hdfs, protocol, quota):
     assert read(url) == [1]
 
 
+@pytest.mark.more
 def test_a_block_that_is_reported_late_fails_a_write_that_can_be_repeated(hdfs, monkeypatch):
     def refuse(*_):
         raise RuntimeError('RPCError("org.apache.hadoop.hdfs.server.namenode.NotReplicatedYetException", "Not yet")')
@@ -287,6 +303,7 @@ def test_a_block_that_is_reported_late_fails_a_write_that_can_be_repeated(hdfs, 
     assert sorted(read(url)) == [1, 2]
 
 
+@pytest.mark.more
 @both_clients
 def test_impossible_paths_are_clear_errors(hdfs, protocol):
     pbio.open_writer(file := f"{unused_url(hdfs, protocol)}/a.ffs", {"r": {"n": "int64"}}).close()
@@ -317,6 +334,7 @@ def test_a_dead_name_node_is_named(client, is_listening, monkeypatch):
     assert "name node" in raised.value.hint
 
 
+@pytest.mark.release
 def test_a_forked_child_reads_beside_its_parent(hdfs):
     write(url := unused_url(hdfs), *range(1000))
     program = """
@@ -328,6 +346,7 @@ print("done")"""
     assert run_python(program, url).split() == ["done", "done"]
 
 
+@pytest.mark.release
 @both_clients
 def test_the_commands_work_there(hdfs, protocol, pbio, monkeypatch):
     for check in ("check_java", "check_spark", "check_workers", "check_adapter"):
@@ -339,6 +358,7 @@ def test_the_commands_work_there(hdfs, protocol, pbio, monkeypatch):
     assert pbio("diff", f"{url}#1", f"{url}#record").code == 0
 
 
+@pytest.mark.more
 def test_a_flushed_log_outlives_its_writer(hdfs):
     url = f"{unused_url(hdfs)}/{uuid.uuid4().hex}.ffs"
     program = "log = pbio.open_writer(sys.argv[1], rows.schema); log.write(rows); log.flush(); os._exit(0)"

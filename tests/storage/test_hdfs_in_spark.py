@@ -12,6 +12,8 @@ from tests.pages.manual import DOCS, blocks, run_examples
 from tests.storage.test_hdfs import path_of, read, run_python, statuses, write
 from tests.storage.test_stores import configured, drain, numbers
 
+pytestmark = pytest.mark.more
+
 
 def layouts(hdfs, url):
     """The modes of all folders, and the modes, copies and block sizes of the files with rows."""
@@ -21,6 +23,7 @@ def layouts(hdfs, url):
     return modes, {(file.permission, file.replication, file.blocksize) for file in files}
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("adapter", [True, False])
 def test_the_settings_of_the_session_count_as_for_parquet(spark, hdfs, adapter):
     if not adapter and VERSION < (4, 1):
@@ -90,6 +93,7 @@ def test_the_example_of_the_page(spark, hdfs, monkeypatch):
     assert list(names["space"].channels()) == []
 
 
+@pytest.mark.release
 def test_python_acts_as_the_user_of_the_jvm(hdfs):
     program = """
 from pyspark.sql import SparkSession

@@ -52,6 +52,7 @@ CALLS: dict[str, Callable[[str], object]] = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("call", CALLS)
 def test_a_key_that_no_path_names_is_refused(bucket: str, call: str) -> None:
     put(f"{bucket}/data/x.ffs", 1)
@@ -74,6 +75,7 @@ def test_what_the_path_may_mean_is_in_the_hint() -> None:
     assert (caught.value.hint or "").startswith("if you mean s3://bucket/a/c, write that")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("glob", ["{data/,other//}x.ffs", "data/{./,sub/}*.ffs"])
 def test_braces_make_no_such_key(bucket: str, glob: str) -> None:
     put(f"{bucket}/data/x.ffs", 1)
@@ -82,6 +84,7 @@ def test_braces_make_no_such_key(bucket: str, glob: str) -> None:
         numbers(f"{bucket}/{glob}")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("recursive", ["false", "true"])
 @pytest.mark.parametrize("root", ["bucket", "memory"])
 def test_objects_that_no_path_leads_to_are_no_silent_miss(

@@ -37,6 +37,7 @@ def make_channel(s3, **options):
     return pbio.ChannelSpace.create(f"{s3.root}/space", **s3.options, **options).create_channel("counts", COUNT)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("part", "is_stored", "options", "code", "known"),
     [
@@ -58,6 +59,7 @@ def test_only_a_commit_that_may_be_stored_has_an_unknown_outcome(s3, part, is_st
     assert values(counts) == [{"n": 1}]
 
 
+@pytest.mark.more
 def test_a_commit_that_can_be_read_back_succeeds(s3):
     counts = make_channel(s3)
     refuse_from(s3, "_log/0", may_read=True)
@@ -65,6 +67,7 @@ def test_a_commit_that_can_be_read_back_succeeds(s3):
     assert values(counts) == [{"n": 1}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("replies", "code"), [([], "PBIO_NO_PERMISSION"), ([LOST], "PBIO_OUTCOME_UNKNOWN")])
 def test_a_missing_commit_is_refused_unless_an_earlier_request_may_yet_store_it(s3, replies, code):
     counts = make_channel(s3)
@@ -75,6 +78,7 @@ def test_a_missing_commit_is_refused_unless_an_earlier_request_may_yet_store_it(
     assert values(counts) == []
 
 
+@pytest.mark.more
 def test_a_refusal_while_sync_waits_says_that_the_events_are_published(s3):
     counts = make_channel(s3)
     s3.answer = lambda request: EXPIRED if "subscribers" in request.key else None
@@ -84,6 +88,7 @@ def test_a_refusal_while_sync_waits_says_that_the_events_are_published(s3):
     assert values(counts) == [{"n": 1}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mode", ["append", "static"])
 def test_a_write_to_a_folder_has_an_unknown_outcome(s3, mode):
     folder = Folder(f"{s3.root}/rows", s3.options)

@@ -26,7 +26,7 @@ from tests.storage.watched import DENIED, command, file_of
 N = pa.schema({"n": pa.int64()})
 
 
-@pytest.fixture(params=["s3", "azure", "another"])
+@pytest.fixture(params=["s3", pytest.param("azure", marks=pytest.mark.more), "another"])
 def remote(request, monkeypatch):
     """The path of a folder, with its arguments; `another` is asked as a store of an unknown kind."""
     if request.param == "another":
@@ -36,6 +36,7 @@ def remote(request, monkeypatch):
     return store, *locate(with_options(store.root, store.options))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("compression", ["none", "zstd"])
 def test_a_selective_read_downloads_its_block(s3, compression):
     rows = pa.record_batch(
@@ -49,6 +50,7 @@ def test_a_selective_read_downloads_its_block(s3, compression):
     assert s3.sent < 1.02 * sum(entry["Size"] for entry in s3.client.list_objects(Bucket=s3.name)["Contents"])
 
 
+@pytest.mark.more
 def test_folders_are_listed_flat_and_files_fetched_together(s3):
     for day in range(12):
         s3.put(f"data/day={day:02}/hour=0/a.ffs", file_of(day))
@@ -63,6 +65,7 @@ def test_folders_are_listed_flat_and_files_fetched_together(s3):
     assert {request.key for request in s3.requests if request.key.endswith(".ffs")} == {"data/day=03/hour=0/a.ffs"}
 
 
+@pytest.mark.more
 def test_a_version_in_a_skipped_folder_still_gives_a_column_its_meaning(s3):
     old = pbio.Format.of(pbio.parse_record({"Row": {"n": "int64"}}))
     new = pbio.evolve(old, {"Row": {"n": "int64", "more": "int8"}}, "{ old.n = new.n * 10; }")
@@ -84,6 +87,7 @@ def test_a_few_bytes_cost_little_and_reading_in_order_few_requests(s3):
     assert len(s3.requests) < 12
 
 
+@pytest.mark.more
 def test_an_object_reads_as_a_file_whatever_was_expected(remote, monkeypatch):
     for name, value in {"LEAST": 100, "PART": 700, "WINDOW": 2000, "KEPT": 1500, "GAP": 50}.items():
         monkeypatch.setattr(download, name, value)
@@ -100,6 +104,7 @@ def test_an_object_reads_as_a_file_whatever_was_expected(remote, monkeypatch):
             assert file.seek(0, os.SEEK_END) == size
 
 
+@pytest.mark.more
 def test_each_kind_of_store_is_written_and_read(remote):
     store, *_ = remote
     for overwrite in (False, True):
@@ -118,6 +123,7 @@ def test_no_bytes_of_two_versions(remote):
             file.read()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("marker", ["", "/", "_$folder$"])
 def test_markers_are_no_files_and_hide_nothing(s3, marker):
     for run in (1, 2):
@@ -131,6 +137,7 @@ def test_markers_are_no_files_and_hide_nothing(s3, marker):
     assert command(s3, "count", f"{s3.root}/data").output.count(".ffs") == 4
 
 
+@pytest.mark.more
 def test_markers_in_azure(azure):
     store = on_azure(azure)
     fs, root = locate(with_options(store.root, store.options))
@@ -173,6 +180,7 @@ def test_a_refusal_is_no_absence(s3):
             s3.read(path)
 
 
+@pytest.mark.more
 def test_the_commits_of_a_log_are_fetched_together(s3):
     channel = pbio.ChannelSpace.create(f"{s3.root}/space", **s3.options).create_channel("c", N)
     conflicts = [(409, "OperationAborted")]
@@ -205,6 +213,7 @@ def test_the_keys_of_a_bucket_are_one_set(own, wanted):
     assert tuple(map(hadoop_to_arguments(settings, "s3a://b/data").get, ("key", "secret", "token"))) == wanted
 
 
+@pytest.mark.more
 def test_each_query_takes_one_set_of_credentials_anew(s3, monkeypatch):
     s3.put("data/a.ffs", file_of(1))
     for key in ("first", "second"):
@@ -224,6 +233,7 @@ def test_given_credentials_of_azure_come_before_those_of_the_environment(monkeyp
     assert fs.service_client.url == "https://127.0.0.1:1/?sig=dummy"
 
 
+@pytest.mark.more
 def test_commands_take_storage_options(s3):
     pbio.ChannelSpace.create(f"{s3.root}/space", **s3.options).create_channel("loads", N)
     assert "loads" in command(s3, "space", "ls", f"{s3.root}/space").output
@@ -239,6 +249,7 @@ def test_a_download_that_breaks_off_is_repeated(s3):
     assert any(request.is_cut for request in s3.requests)
 
 
+@pytest.mark.more
 def test_a_directory_bucket_lists_only_whole_folders(s3):
     s3.answer = lambda request: (400, "InvalidRequest") if request.kind == "LIST" and request.key[-1] != "/" else None
     rows = pa.record_batch({"n": range(20), "day": range(10, 30)})
@@ -247,6 +258,7 @@ def test_a_directory_bucket_lists_only_whole_folders(s3):
     assert s3.read("data", predicate="n = 3") == [3]
 
 
+@pytest.mark.more
 def test_a_view_takes_the_credentials_of_each_query_and_keeps_its_files(s3, spark):
     s3.put("data/a.ffs", file_of(7))
     with adapter(spark, True), ExitStack() as settings:
@@ -266,6 +278,7 @@ def test_a_view_takes_the_credentials_of_each_query_and_keeps_its_files(s3, spar
     assert {request.token for request in s3.requests} == {"new"}
 
 
+@pytest.mark.more
 def test_a_stream_keeps_its_schema_in_the_bucket(s3, tmp_path):
     job = Job(tmp_path, schemaLocation=f"{s3.root}/schema", **s3.options)
     job.folder = f"{s3.root}/data"

@@ -109,6 +109,7 @@ def check(codes: set[str], *hints: str) -> None:
 NOWHERE = "http://127.0.0.1:1"
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("environment", "hint"),
     [
@@ -125,6 +126,7 @@ def test_without_credentials_nothing_is_asked(
     check({"PBIO_NO_PERMISSION"}, hint)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("endpoint", "environment", "hint"),
     [
@@ -147,6 +149,7 @@ def test_an_endpoint_that_speaks_no_https(store: Callable[..., None]) -> None:
         check({"PBIO_FILE_SYSTEM", "PBIO_OUTCOME_UNKNOWN"}, "speaks https")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("code", "status", "hint"),
     [
@@ -162,6 +165,7 @@ def test_a_refusal_of_the_store(store: Callable[..., None], code: str, status: i
         check({"PBIO_NO_PERMISSION"}, hint, "s3:GetObject")  # the reply to HEAD says only 403
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("code", "status", "hint"),
     [
@@ -176,6 +180,7 @@ def test_a_reply_that_does_not_say_why(store: Callable[..., None], code: str, st
         check({"PBIO_NO_PERMISSION", "PBIO_FILE_SYSTEM", "PBIO_OUTCOME_UNKNOWN"}, hint)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("to_itself", "hint"), [(False, "AWS_DEFAULT_REGION"), (True, "check the network and the endpoint")]
 )

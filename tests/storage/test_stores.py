@@ -20,7 +20,6 @@ from pbio_spark.storage.locations import locate
 from pbio_spark.storage.settings import with_options
 from tests.connectors.bp5.made import make
 from tests.pages.manual import DOCS, blocks, run_examples
-from tests.selection import sample
 from tests.spark import by_hand
 from tests.spark.local import RUNS_AFTER_A_CRASH
 from tests.storage.conftest import connection, on_azure, on_s3
@@ -69,6 +68,7 @@ def configured(spark, settings, *, adapter):
         pb.register(spark)
 
 
+@pytest.mark.more
 def test_files_without_spark(store):
     save(store, "k=1/a.ffs", 1), save(store, "k=2/a.ffs", 2)
     found = pb.read_arrow(store.root, metadataColumn="at", **store.options)
@@ -86,6 +86,7 @@ def test_files_without_spark(store):
     )
 
 
+@pytest.mark.more
 def test_compressed_files(store):
     by_hand.save(store.root, pa.record_batch({"n": np.arange(400_000)}), compression="zstd", **store.options)
     save(store, "a.ffs.gz", -1, -2, -3)
@@ -105,6 +106,7 @@ def test_format_store(store, tmp_path):
     assert list(pb.read(bare, formatStore=f"{store.root}/formats", **store.options)) == [{"n": 7}]
 
 
+@pytest.mark.more
 def test_writers_of_a_channel_lose_no_commit(store):
     pb.ChannelSpace.create(store.root, **store.options).create_channel("c", N)
 
@@ -120,6 +122,7 @@ def test_writers_of_a_channel_lose_no_commit(store):
     assert sorted(events_of(space)) == list(range(9))
 
 
+@pytest.mark.more
 def test_spark_writes_overwrites_and_reads(spark, store):
     rows = spark.range(0, 4, 1, 1).selectExpr("id AS n", "id % 2 AS k")
     rows.write.format("pbio").mode("append").save(store.root, partitionColumns="k", checksums=True, **store.options)
@@ -128,7 +131,9 @@ def test_spark_writes_overwrites_and_reads(spark, store):
     assert list(pb.read(store.root, **store.options)) == [{"n": 3, "k": 1}]
 
 
-@pytest.mark.parametrize("store", sample(["azure", "s3", "disk", "hdfs"], 3), indirect=True)
+@pytest.mark.more
+@pytest.mark.parametrize("store", ["azure", "s3", "disk", "hdfs"], indirect=True)
+@pytest.mark.release_cases("azure", "disk", "hdfs")
 def test_streams_from_files_into_a_channel_and_out_of_it(spark, store, tmp_path):
     space, options = f"{store.root}/space", store.options
     pb.ChannelSpace.create(space, **options).create_channel("c", N)
@@ -152,6 +157,7 @@ def test_streams_from_files_into_a_channel_and_out_of_it(spark, store, tmp_path)
     assert store.secret not in "".join(shown)
 
 
+@pytest.mark.release
 def test_bp5_and_functions(spark, azure, tmp_path):
     store = on_azure(azure)
     fs, root = locate(with_options(store.root, store.options))
@@ -168,6 +174,7 @@ def test_bp5_and_functions(spark, azure, tmp_path):
     assert store.secret not in back._jdf.queryExecution().toString() + all_text(tmp_path / "checkpoint")
 
 
+@pytest.mark.release
 @pytest.mark.parametrize("adapter", [True, False])
 def test_hadoop_settings_and_the_default_file_system(spark, endpoint, azure, adapter, caplog):
     s3, blobs = on_s3(endpoint), on_azure(azure)
@@ -182,6 +189,7 @@ def test_hadoop_settings_and_the_default_file_system(spark, endpoint, azure, ada
     assert pb.read_arrow(s3.root, **s3.options)["n"].to_pylist() == [1, 2]
 
 
+@pytest.mark.more
 def test_tasks_refuse_a_default_file_system_that_planning_did_not_know(spark, tmp_path):
     with configured(spark, {}, adapter=False):
         spark.conf.set("spark.hadoop.fs.defaultFS", "viewfs:///")
@@ -196,6 +204,7 @@ def test_tasks_refuse_a_default_file_system_that_planning_did_not_know(spark, tm
             spark.conf.unset("spark.hadoop.fs.defaultFS")
 
 
+@pytest.mark.more
 def test_frames_keep_their_own_credentials(spark, azure):
     """Both URLs are the same, and one task reads both."""
     stores = [on_azure(azure, account) for account in ("ann", "bob")]
@@ -211,6 +220,7 @@ def test_frames_keep_their_own_credentials(spark, azure):
         assert events_of(pb.ChannelSpace.open(f"{url}/space", **store.options)) == [n]
 
 
+@pytest.mark.more
 def test_plans_hide_all_storage_options(spark, azure):
     store = on_azure(azure)
     options = {"storage.connection_string": connection(azure, "ann")}
@@ -221,6 +231,7 @@ def test_plans_hide_all_storage_options(spark, azure):
     assert store.secret not in stream._jdf.queryExecution().toString() + written
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("make_options", "code"),
     [
@@ -240,6 +251,7 @@ def test_wrong_settings_are_errors_without_the_secret(azure, caplog, make_option
     assert key not in "".join(traceback.format_exception(raised.value)) + caplog.text
 
 
+@pytest.mark.more
 def test_the_example_of_the_page(spark, endpoint, monkeypatch):
     monkeypatch.setattr("pbio_spark.spark_session", lambda: spark)
     found = blocks(DOCS / "operating.md", "Storage")

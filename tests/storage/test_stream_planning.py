@@ -20,6 +20,7 @@ def downloads_to_plan(s3, query):
     return {request.key for request in s3.requests if request.sent and request.key.endswith((".ffs", ".zst"))}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("compression", ["none", "zstd"])
 def test_written_objects_are_not_downloaded(s3, compression):
     table = pa.table({"n": np.arange(2 * ROWS + 5)})

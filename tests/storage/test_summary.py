@@ -45,6 +45,7 @@ def fetched(s3):
     return [request.key for request in s3.requests if request.kind == "GET" and request.key.endswith(".ffs")]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("path", ["a/data", "a/data/k=1", "a/data/k=*", "a/data/*/*.ffs"])
 def test_planning_opens_no_file_and_a_predicate_only_its_own(s3, path):
     write(f"{s3.root}/a/data", *range(12), **s3.options)
@@ -67,6 +68,7 @@ def test_skipped_files_are_checked_by_one_listing(s3):
     assert sorted(request.kind for request in s3.requests) == ["GET", "GET", "LIST"]
 
 
+@pytest.mark.more
 def test_pbio_index_writes_one_for_foreign_files(s3):
     for n in range(3):
         s3.put(f"data/k={n}/a.ffs", file_of(n))
@@ -77,6 +79,7 @@ def test_pbio_index_writes_one_for_foreign_files(s3):
     assert sum(key.endswith(summary.SUFFIX) for key in s3.names()) == 1
 
 
+@pytest.mark.more
 def test_files_that_change_behind_it_are_read(store):
     write(store.root, 0, 1, 2, **store.options)
     assert summarized(store.root, **store.options) == 3
@@ -99,6 +102,7 @@ def test_a_restored_time_does_not_deceive_it(tmp_path):
     assert numbers(tmp_path, predicate="n = 1") == [1, 1]
 
 
+@pytest.mark.more
 def test_a_sidecar_that_is_added_later_counts(s3):
     write(f"{s3.root}/data", 0, 1, **s3.options)
     name = next(key for key in s3.names() if key.endswith(".ffs"))
@@ -106,6 +110,7 @@ def test_a_sidecar_that_is_added_later_counts(s3):
     assert summarized(f"{s3.root}/data", **s3.options) == 1
 
 
+@pytest.mark.more
 def test_one_that_is_refused_costs_only_time(s3, caplog):
     s3.answer = lambda request: DENIED if summary.FOLDER in request.key and request.kind == "PUT" else None
     write(f"{s3.root}/data", 0, **s3.options)
@@ -157,6 +162,7 @@ def test_writers_that_meet_lose_no_entry(tmp_path):
     assert summarized(tmp_path) == 48
 
 
+@pytest.mark.more
 def test_a_stream_keeps_it_at_a_steady_cost(tmp_path, monkeypatch):
     for batch in range(3):
         stage(tmp_path, batch, rows(batch))()

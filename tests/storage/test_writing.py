@@ -27,6 +27,7 @@ def to_write(s3, name):
     return open_to_write(*locate(with_options(f"{s3.root}/{name}", s3.options)))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("kind", ["PUT", "COPY"])
 @pytest.mark.parametrize("is_stream", [False, True])
 def test_files_are_sent_and_copied_together_and_removed_at_once(s3, kind, is_stream):
@@ -39,6 +40,7 @@ def test_files_are_sent_and_copied_together_and_removed_at_once(s3, kind, is_str
     assert s3.read("data") == list(range(12))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("marker", ["", "/", "_$folder$"])
 def test_an_overwrite_passes_over_markers_and_downloads_little(s3, marker):
     for folder in ("data", "data/k=1"):
@@ -51,6 +53,7 @@ def test_an_overwrite_passes_over_markers_and_downloads_little(s3, marker):
     assert s3.read("data") == [0, 1]
 
 
+@pytest.mark.more
 def test_the_rights_to_one_prefix_are_enough_to_write(s3):
     s3.answer = lambda request: None if request.key.startswith("team/data/") else DENIED
     for overwrite in (False, True):
@@ -59,6 +62,7 @@ def test_the_rights_to_one_prefix_are_enough_to_write(s3):
     assert sum(key.endswith(".ffs") for key in s3.names()) == 3
 
 
+@pytest.mark.more
 def test_an_old_file_that_cannot_be_removed_fails_the_overwrite(s3):
     save(f"{s3.root}/data", rows(2), maxRecordsPerFile=1, **s3.options)
     s3.answer = lambda request: DENIED if "DELETE" in request.kind and "_SUCCESS" not in request.key else None
@@ -67,6 +71,7 @@ def test_an_old_file_that_cannot_be_removed_fails_the_overwrite(s3):
     assert "data/_SUCCESS" not in s3.names()
 
 
+@pytest.mark.more
 def test_each_step_of_a_commit_is_repeated_after_a_conflict(s3):
     met = set()
 
@@ -91,6 +96,7 @@ def test_the_writer_takes_the_samples_that_a_reader_would(tmp_path, compression)
         assert index == index.with_samples(source)
 
 
+@pytest.mark.more
 @pytest.mark.filterwarnings("ignore:Sending a large body")  # as Azure's library does
 def test_a_large_file_arrives_whole(store):
     fs, path = locate(with_options(store.root, store.options))
@@ -108,6 +114,7 @@ def test_parts_are_sent_together(s3):
     assert s3.names() == ["a"]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("refused", [None, "PART", "POST"])
 def test_an_upload_that_fails_or_is_given_up_leaves_nothing(s3, refused):
     s3.answer = lambda request: DENIED if request.kind == refused else None

@@ -43,6 +43,7 @@ def test_what_is_written_is_read(tmp_path: Path, machine: str | pbio.Machine) ->
     assert [form.record for form in pbio.read_formats(tmp_path)] == [record]
 
 
+@pytest.mark.more
 def test_tables_and_their_nulls_come_back(tmp_path: Path) -> None:
     table = pa.table({"n": [1, None], "at": [datetime(2026, 1, 1, tzinfo=UTC), None], "v": [[1.5], None]})
     write(tmp_path / "t.ffs", table, table.schema, nulls="mask", formatName="reading")
@@ -181,15 +182,18 @@ except PbioError as error:
 """
 
 
+@pytest.mark.more
 def test_everything_is_imported_from_what_is_installed() -> None:
     done = subprocess.run([sys.executable, "-c", WITHOUT], capture_output=True, text=True, check=False)
     assert done.stdout == "PBIO_MISSING_EXTRA pip install 'pyspark>=4.0.5' 'pandas>=2.2,<3'\n", done.stderr
 
 
+@pytest.mark.more
 def test_files_need_no_spark() -> None:
     assert "pyspark" not in loaded_by("pbio_spark.tables.api")
 
 
+@pytest.mark.more
 def test_random_records_make_the_way(tmp_path: Path) -> None:
     """What `pbio_spark.testing` is for, as a user has it: records of any format, through a file."""
     program = """
@@ -235,6 +239,7 @@ def test_a_date_that_python_lacks_is_a_bad_record(tmp_path: Path, caplog: pytest
     assert pbio.read_arrow(tmp_path).num_rows == 5
 
 
+@pytest.mark.more
 def test_a_writer_that_is_never_closed_says_what_is_lost(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     writer = pbio.open_writer(tmp_path / "x.ffs", {"a": {"id": "int"}})
     writer.write([{"id": 1}] * 5)

@@ -28,6 +28,7 @@ def log(tmp_path_factory):
     return folder / "ticks.bin"
 
 
+@pytest.mark.more
 def test_each_library_gets_the_numbers_and_filters_by_them(log):
     ticks = pb.scan(log, **UNSIGNED)
     assert ticks.schema.types[:2] == [pa.uint64(), pa.list_(pa.field("element", pa.uint64(), nullable=False))]
@@ -62,6 +63,7 @@ def test_a_schema_takes_unsigned_types_and_no_value_wraps(log):
             read(column, pa.uint32())
 
 
+@pytest.mark.more
 def test_versions_nulls_and_folders_meet_in_unsigned_columns(tmp_path):
     old = pb.Format.from_c("struct r { unsigned time; };")
     changes = {"time": "time == UINT64_MAX ? UINT32_MAX : time"}
@@ -88,6 +90,7 @@ def test_convert_writes_unsigned_columns(pbio, log, tmp_path):
     assert (tmp_path / "t.csv").read_text().splitlines()[2].startswith(f"{LAST},")
 
 
+@pytest.mark.more
 def test_spark_refuses_unsigned_and_takes_the_hinted_values(spark, log):
     from pbio_spark.functions import from_pbio
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import pytest
 from mypy import api
 
 from docs.reference.generate_keywords import KEYWORDS, keywords
@@ -13,6 +14,7 @@ from tests.pages.manual import DOCS, blocks
 SURFACE = Path(__file__).parent / "surface.py"
 
 
+@pytest.mark.more
 def test_types_are_what_the_comments_say() -> None:
     out, problems, _ = api.run(["--strict", str(SURFACE)])
     assert not problems
@@ -32,6 +34,7 @@ def test_the_types_of_options_follow_their_table() -> None:
     assert KEYWORDS.read_text(encoding="utf-8") == keywords(), "run `make docs`"
 
 
+@pytest.mark.more
 def test_editors_see_the_options_of_each_call(tmp_path: Path) -> None:
     program = "import pbio_spark as p\nreveal_type(p.scan)\nreveal_type(p.read_arrow)\nreveal_type(p.write)"
     (path := tmp_path / "calls.py").write_text(program)
@@ -40,6 +43,7 @@ def test_editors_see_the_options_of_each_call(tmp_path: Path) -> None:
     assert offered == [{"readerFormat"}, {"readerFormat"}, {"partitionColumns"}]
 
 
+@pytest.mark.more
 def test_the_options_that_the_manual_shows_pass(tmp_path: Path) -> None:
     for number, page in enumerate([DOCS.parent / "README.md", *DOCS.glob("*.md"), *DOCS.glob("reference/*.md")]):
         code = "\n".join(text for language, text in blocks(page) if language == "python")

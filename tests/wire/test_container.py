@@ -45,6 +45,7 @@ def test_finds_every_item() -> None:
     assert [item.offset for item in items[1:]] == [item.end for item in items[:-1]]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("indexed", [False, True])
 def test_every_cut_is_a_truncation_and_can_be_continued(indexed: bool) -> None:
     data = sample(indexed)

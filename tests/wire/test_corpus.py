@@ -57,6 +57,7 @@ def texts(lines: Iterable[Any]) -> list[str]:
     return [json.dumps(line) for line in lines]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("path", ffs_files("generated/*.ffs", "foreign/*.ffs"))
 def test_reads_generated_files(path: Path) -> None:
     read, expected = all_of(path), expected_items(path)
@@ -71,6 +72,7 @@ def all_of(path: Path) -> list[dict[str, Any]]:
     return lines(path, ["comment", "format", "data", "index"])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("path", ffs_files("golden/*.bin"))
 def test_reads_golden_files(path: Path) -> None:
     read = lines(path, ["comment", "data"])
@@ -82,6 +84,7 @@ def test_reads_golden_files(path: Path) -> None:
     assert texts(read) == texts(expected)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("path", ffs_files("golden/*.bin"))
 def test_reads_formats_of_golden_files(path: Path) -> None:
     expected = json.loads(path.with_suffix(".formats.json").read_text())
@@ -108,7 +111,9 @@ def test_reads_index_of_golden_files(path: Path) -> None:
     assert texts(lines(path, ["index"])) == texts(expected)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("path", ffs_files(*FILES, STREAMS))
+@pytest.mark.release_cases("*.be64.ffs", "*.le32.ffs")
 def test_encodes_every_record_again(path: Path) -> None:
     scanner = Scanner(content(path), path.name)
     different = []
@@ -122,6 +127,7 @@ def test_encodes_every_record_again(path: Path) -> None:
     assert different == GARBAGE.get(path.name, [])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("path", ffs_files(*FILES))
 def test_writes_every_file_again(path: Path) -> None:
     data = path.read_bytes()

@@ -82,6 +82,7 @@ def test_a_full_disk_leaves_an_index_as_it_was(tmp_path):
     assert path.read_bytes() == before
 
 
+@pytest.mark.more
 def test_a_disk_that_is_full_at_times_gets_each_accepted_row_once(path, monkeypatch):
     chance, accepted, pwrite, room = random.Random(1), [1, 2], os.pwrite, 1 << 30
 
@@ -121,6 +122,7 @@ def test_the_largest_compressed_record_follows_the_memory(tmp_path, monkeypatch)
             action()
 
 
+@pytest.mark.more
 def test_a_writer_that_is_never_closed_stores_its_records_at_the_exit(tmp_path):
     write(path := tmp_path / "a.ffs", [1])
     program = f"import pbio_spark as p; w = p.FileWriter({str(path)!r}); w.data(p.Format.of({ROW}), dict(n=5))"

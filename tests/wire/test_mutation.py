@@ -81,6 +81,7 @@ def read_all(data: bytes) -> None:
             FileWriter(io.BytesIO(data), indexed=indexed, append=True).close()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("seed", SEEDS)
 def test_damaged_files(seed: int) -> None:
     chance = random.Random(seed)
@@ -89,6 +90,7 @@ def test_damaged_files(seed: int) -> None:
         read_all(damage(chance.choice(sound), chance))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("path", ffs_files("generated/*.ffs", "foreign/*.ffs", "golden/*_output.sun8.bin"))
 def test_damaged_files_of_the_corpus(path: Any) -> None:
     data = path.read_bytes()[:20_000]
@@ -122,6 +124,7 @@ def holds(value: Any) -> Iterator[Any]:
     yield from seen.values()
 
 
+@pytest.mark.more
 @settings(
     max_examples=5_000 if LONG else 60,
     deadline=None,

@@ -143,6 +143,7 @@ def test_text_is_what_the_reader_asks_for() -> None:
     assert encode(form, {"s": "été"}, text="iso-8859-1") == encoded
 
 
+@pytest.mark.more
 def test_a_list_of_many_nodes() -> None:
     node_type = Struct("node", (Field("v", INT32), Field("next", Pointer(Ref("node")))))
     form = form_of("le32", node_type, head=Pointer(Ref("node")))
@@ -224,6 +225,7 @@ def laughs(levels: int) -> tuple[Format, bytes]:
     return form, form.id + len(data).to_bytes(8, "little") + bytes(4) + data
 
 
+@pytest.mark.more
 def test_few_bytes_do_not_become_many_values() -> None:
     form, encoded = laughs(4)
     leaf: dict[str, Any] = {"v": 0}
@@ -254,6 +256,7 @@ def test_empty_dimensions_are_bounded() -> None:
     assert refusal(form, change(form, encoded, (5, 1), (8, 0))).code == "PBIO_RECORD_EXPANDS"
 
 
+@pytest.mark.more
 def test_an_array_that_holds_itself_has_no_json() -> None:
     form = form_of("le64", Struct("t", (Field("n", INT64), Field("kids", Array(Ref("t"), ("n",))))), t=Ref("t"))
     kids: list[Any] = []

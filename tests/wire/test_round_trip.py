@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 
+import pytest
 from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
@@ -20,6 +21,7 @@ relaxed = settings(
 )
 
 
+@pytest.mark.more
 @relaxed
 @given(st.data())
 def test_values_survive(data: st.DataObject) -> None:

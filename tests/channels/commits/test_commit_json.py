@@ -146,6 +146,7 @@ changes = (
 entries = st.builds(Commit, TEXT, TEXT, st.integers(0, LATEST), changes, st.none() | st.just("0f" * 32))
 
 
+@pytest.mark.more
 @given(entries)
 def test_commits_survive_json(entry: Commit) -> None:
     assert json_to_commit(commit_to_json(entry, 1000), 1000) == entry

@@ -133,6 +133,7 @@ def test_numbers_go_with_their_events(space: ChannelSpace) -> None:
     assert list(problems(again(space))) == []
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("after", [False, True])
 def test_a_commit_with_numbers_that_fails_anywhere_can_be_repeated(
     tmp_path_factory: pytest.TempPathFactory, after: bool

@@ -167,6 +167,7 @@ def run(root: Path, case: Callable[[ChannelSpace, Channel], object]) -> tuple[ob
     return result, (events, reports)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.__name__)
 def test_a_publication_has_the_same_result_either_way(
     tmp_path: Path, case: Callable[[ChannelSpace, Channel], object]
@@ -196,6 +197,7 @@ def test_a_source_with_services_derives_itself(tmp_path: Path) -> None:
     assert [(one.channel, one.source, one.status) for one in space.derivations()] == [("mine", "probe", "accepted")]
 
 
+@pytest.mark.more
 def test_many_formats_and_types_at_once(tmp_path: Path) -> None:
     """Publications of other threads meanwhile do not change what one gets."""
     space = space_of(tmp_path / "space")

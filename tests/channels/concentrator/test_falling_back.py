@@ -47,6 +47,7 @@ def counts(space: ChannelSpace) -> Channel:
     return space.channel("counts")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("moment", "store"),
     [("taken", "disk"), ("trying", "disk"), ("committed", "disk"), ("trying", "bucket"), ("committed", "bucket")],
@@ -105,6 +106,7 @@ def be_impatient(channel: Channel, *, is_welcome: bool = True) -> None:
         client_module._limit(connection._socket, PATIENCE)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("moment", ["taken", "trying", "linking", "committed"])
 @pytest.mark.parametrize("use", ["auto", "required"])
 def test_one_that_is_stopped_neither_holds_writers_up_nor_doubles_events(
@@ -128,6 +130,7 @@ def test_one_that_is_stopped_neither_holds_writers_up_nor_doubles_events(
     assert [one["n"] for one in values(counts)] == wanted
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("moment", ["linking", "committed"])
 def test_nor_does_one_that_is_stopped_in_a_bucket(bucket: str, tmp_path: Path, moment: str) -> None:
     counts = ChannelSpace.create(bucket).create_channel("counts", COUNT)
@@ -140,6 +143,7 @@ def test_nor_does_one_that_is_stopped_in_a_bucket(bucket: str, tmp_path: Path, m
     assert [one["n"] for one in values(counts)] == [1, 2, 3]
 
 
+@pytest.mark.more
 def test_one_that_is_stopped_is_left_alone_for_a_while(
     counts: Channel, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -327,6 +331,7 @@ def test_a_recreated_space_is_another_one(counts: Channel, tmp_path: Path) -> No
     assert values(new) == [{"n": 2}]
 
 
+@pytest.mark.more
 def test_a_writer_that_did_not_read_the_log_for_long_starts_from_a_checkpoint(
     counts: Channel, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -344,6 +349,7 @@ def test_a_writer_that_did_not_read_the_log_for_long_starts_from_a_checkpoint(
     assert writer.submit([{"n": 320}]).version == 322
 
 
+@pytest.mark.more
 def test_a_process_that_forks_does_not_share_its_connection(counts: Channel) -> None:
     with Concentrator(again(counts.space)) as concentrator:
         counts.submit([{"n": 0}])

@@ -232,6 +232,7 @@ def test_an_event_that_lacks_fields_is_refused(counts: Channel) -> None:
         opened(said, buffers, lambda _: form)
 
 
+@pytest.mark.more
 def test_what_waits_has_a_limit_and_all_is_published(
     counts: Channel, concentrator: Concentrator, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -305,6 +306,7 @@ def test_a_process_of_another_user_is_not_served(
     assert concentrator.totals.publications == 0
 
 
+@pytest.mark.more
 def test_one_that_does_not_answer_is_not_waited_for(
     counts: Channel, concentrator: Concentrator, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:

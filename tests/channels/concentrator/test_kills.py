@@ -19,7 +19,7 @@ from tests.channels.spaces import COUNT, again, everything
 from tests.children import end, run_pbio, start
 from tests.selection import LONG
 
-pytestmark = [pytest.mark.kills, pytest.mark.usefixtures("sockets")]
+pytestmark = [pytest.mark.more, pytest.mark.kills, pytest.mark.usefixtures("sockets")]
 
 STOPS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 5))
 KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 2))

@@ -72,6 +72,7 @@ def plain(found: list[Prepared] | PbioError) -> object:
     ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("seed", range(60))
 def test_one_pass_over_all_judges_each_as_if_it_were_alone(counts: Channel, seed: int) -> None:
     chance = random.Random(seed)

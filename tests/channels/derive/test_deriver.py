@@ -36,6 +36,7 @@ def names(channel: Channel) -> list[str]:
     return [row["name"] for row in values(channel)]
 
 
+@pytest.mark.more
 def test_a_filter_and_a_transform_and_one_of_the_other(stocks: Channel) -> None:
     space = stocks.space
     dear = space.derive_channel("dear", "stocks", filter="{ return input.price > 75.0; }")
@@ -97,6 +98,7 @@ def test_a_commit_whose_parameters_changed_meanwhile_is_made_again(
     assert len(space.folder.names("data")) == 1
 
 
+@pytest.mark.more
 def test_events_with_more_fields_and_of_other_machines_are_derived_from_too(stocks: Channel) -> None:
     dear = stocks.space.derive_channel("dear", "stocks", filter="{ return input.price > 75.0; }")
     wide = record("stock", [Field("place", STRING), *STOCK.fields])
@@ -250,6 +252,7 @@ def test_odd_parameters_are_refused(space: ChannelSpace, odd: Any, reason: str) 
     assert space.history.catch_up().version == 2
 
 
+@pytest.mark.more
 def test_each_of_several_filters_keeps_its_own_events(stocks: Channel) -> None:
     space = stocks.space
     for number in range(3):

@@ -51,6 +51,7 @@ def states(channel: Channel) -> dict[str, Any]:
     return {name: json.loads(held.text)["state"] for name, held in derived.states.get(channel.info.id, {}).items()}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mend", ["replace", "parameters"])
 @pytest.mark.parametrize("state", [None, {"n": 0}])
 def test_code_that_always_traps_is_suspended_until_it_changes(
@@ -75,6 +76,7 @@ def test_code_that_always_traps_is_suspended_until_it_changes(
     check(space)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("state", [None, {"n": 0}])
 def test_code_that_one_source_cannot_afford_is_derived_at_another(base: Channel, state: dict[str, Any] | None) -> None:
     source = "{ int i, k = 1; for (i = 0; i < 1000; i++) k = k * 3 + i; return k != 0; }"
@@ -88,6 +90,7 @@ def test_code_that_one_source_cannot_afford_is_derived_at_another(base: Channel,
     assert sorted(report.status for report in reports.values()) == ["accepted", "refused"]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("state", [None, {"n": 0}])
 def test_code_that_loops_ends_at_its_budget(base: Channel, state: dict[str, Any] | None) -> None:
     source = "{ int i = 0; while (input.n == 2) i++; return 1; }"
@@ -97,6 +100,7 @@ def test_code_that_loops_ends_at_its_budget(base: Channel, state: dict[str, Any]
     check(base.space)
 
 
+@pytest.mark.more
 def test_a_period_that_never_ends_makes_nothing_and_leaves_its_state(base: Channel, clock: list[int]) -> None:
     endless = base.space.derive_channel(
         "endless", "base", filter=COUNTING, state={"n": 0}, period="{ state.n += 100; return 2; }", every=1
@@ -111,6 +115,7 @@ def test_a_period_that_never_ends_makes_nothing_and_leaves_its_state(base: Chann
     check(base.space)
 
 
+@pytest.mark.more
 def test_states_that_grow_too_large_are_refused_and_stay_as_they_were(base: Channel) -> None:
     root = base.space.root
     grows = base.space.derive_channel("grows", "base", filter="{ state.s = input.s; return 1; }", state={"s": ""})
@@ -166,6 +171,7 @@ def test_clocks_that_jump_run_a_period_once_or_restart_it(base: Channel, clock: 
     check(base.space)
 
 
+@pytest.mark.more
 def test_a_derivation_that_is_dropped_or_replaced_mid_publish(base: Channel, monkeypatch: pytest.MonkeyPatch) -> None:
     space, rival = base.space, again(base.space)
     for name in ("dropped", "replaced"):
@@ -215,6 +221,7 @@ def test_long_states_lie_beside_the_log_in_checkpoints_and_through_vacuum(
     check(other)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("longest", [1, 1 << 16])
 def test_derived_events_and_states_are_read_from_folds(
     base: Channel, monkeypatch: pytest.MonkeyPatch, longest: int
@@ -249,6 +256,7 @@ def test_a_log_from_before_there_was_state_continues(base: Channel, monkeypatch:
     check(again(space))
 
 
+@pytest.mark.more
 def test_a_refusal_is_thought_over_when_another_writer_changed_the_state(
     base: Channel, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -18,7 +18,7 @@ from tests.channels.spaces import again, everything
 from tests.children import end, start, wait_for_lines
 from tests.selection import LONG
 
-pytestmark = pytest.mark.kills
+pytestmark = [pytest.mark.more, pytest.mark.kills]
 
 KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 3))
 

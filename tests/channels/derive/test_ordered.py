@@ -52,6 +52,7 @@ def test_each_producer_has_a_state_of_its_own_for_all_publishers(stocks: Channel
     assert prices(again(stocks.space).channel("records")) == [3, 5, 1, 4, 6, 5, 7]
 
 
+@pytest.mark.more
 def test_the_events_of_many_producers_go_through_a_filter_in_one_call(space: ChannelSpace) -> None:
     chance = random.Random(11)
     calls = space.create_channel("calls", record("call", [Field("n", INT32), Field("x", FLOAT64)]))
@@ -94,6 +95,7 @@ TRANSFORM = """{
 }"""
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("filter_", [None, "{ static int n = 0; n++; return input.n % 5 != 0 && n % 9 != 4; }"])
 def test_the_events_of_many_producers_go_through_a_transform_in_one_call(
     space: ChannelSpace, filter_: str | None, monkeypatch: pytest.MonkeyPatch
@@ -158,6 +160,7 @@ def test_period_makes_events_of_its_own_once_its_time_has_passed(stocks: Channel
     assert values(means)[3:] == [{"n": 2, "mean": 8.0}]
 
 
+@pytest.mark.more
 def test_dequeue_sees_the_state_after_all_events_of_the_commit(stocks: Channel) -> None:
     tops = stocks.space.derive_channel(
         "tops",

@@ -6,6 +6,8 @@ import pickle
 import random
 from typing import Any
 
+import pytest
+
 import ecode
 from pbio_spark.channels import Channel, ChannelSpace, Source
 from tests.channels.derive.test_replay import EVENT, FILTERS, PARAMETERS, STATE, SUM, TRANSFORMS
@@ -19,6 +21,7 @@ def states(channel: Channel) -> dict[str, str]:
     return {producer: one.text for producer, one in held.items()}
 
 
+@pytest.mark.more
 def test_the_interpreter_and_kernels_make_the_same(space: ChannelSpace) -> None:
     chance = random.Random(11)
     base = ChannelSpace.open(space.root, source=Source(services=[UNUSED])).create_channel("base", EVENT)

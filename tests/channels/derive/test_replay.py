@@ -166,6 +166,7 @@ class Actor:
             self.derived.remove(name)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("seed", range(300 if LONG else 2))
 def test_anything_that_is_done_to_derivations(space: ChannelSpace, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     actor = Actor(space, random.Random(seed), monkeypatch)
@@ -174,6 +175,7 @@ def test_anything_that_is_done_to_derivations(space: ChannelSpace, seed: int, mo
     check(space, [TWICE])
 
 
+@pytest.mark.more
 def test_static_variables_stay_with_their_program_when_another_joins_it(space: ChannelSpace) -> None:
     first = "{ static int calls = 0; calls++; return calls % 2; }"
     base = space.create_channel("base", EVENT)

@@ -23,6 +23,7 @@ def by_source(space: ChannelSpace) -> dict[tuple[str, str | None], DerivationRep
     return {(row.channel, row.source): row for row in space.derivations()}
 
 
+@pytest.mark.more
 def test_each_source_has_a_row_that_counts_what_it_did(stocks: Channel) -> None:
     space = stocks.space
     assert space.derivations() == []
@@ -68,6 +69,7 @@ def test_each_source_has_a_row_that_counts_what_it_did(stocks: Channel) -> None:
     assert {row.channel for row in space.derivations()} == {"loaded"}
 
 
+@pytest.mark.more
 def test_how_a_channel_was_made_over_time(stocks: Channel) -> None:
     space = stocks.space
     rows = [{"name": "x", "price": float(price), "volume": 1} for price in range(10)]
@@ -102,6 +104,7 @@ def test_how_a_channel_was_made_over_time(stocks: Channel) -> None:
     assert table.column("events").to_pylist() == [4, 4, 3, 2, 0]
 
 
+@pytest.mark.more
 def test_what_code_costs_is_said(stocks: Channel) -> None:
     space = stocks.space
     space.derive_channel("high", "stocks", filter="{ return input.price > 1.0; }")

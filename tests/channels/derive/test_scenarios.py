@@ -28,6 +28,7 @@ def trades(*prices: float) -> list[dict[str, Any]]:
     return [{"symbol": "IBM", "trade_price": float(price)} for price in prices]
 
 
+@pytest.mark.more
 def test_stock_trades_outside_a_range_whose_bounds_move_while_two_feeds_publish(space: ChannelSpace) -> None:
     stocks = space.create_channel("stocks", TRADE)
     fixed = space.derive_channel(
@@ -73,6 +74,7 @@ def test_every_second_event_of_each_source(space: ChannelSpace) -> None:
     assert [row["trade_price"] for row in values(second)] == [1, 3, 5, 103, 7]
 
 
+@pytest.mark.more
 def test_the_average_of_a_grid_takes_a_ten_thousandth_of_its_bytes(space: ChannelSpace) -> None:
     winds = space.create_channel("winds", WIND)
     averages = space.derive_channel(
@@ -187,6 +189,7 @@ def inside(step: int, view: dict[str, int]) -> list[tuple[int, int, int, int]]:
     return [(step, view["layer"], y, x) for y in rows for x in columns]
 
 
+@pytest.mark.more
 def test_a_viewer_moves_its_window_over_a_grid_and_then_sees_differences_only(space: ChannelSpace) -> None:
     grid, world, viewer = space.create_channel("grid", TILE), World(), Viewer()
     view = box(0, 1, 1)

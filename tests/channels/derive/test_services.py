@@ -27,6 +27,7 @@ def counts(space):
     return space.create_channel("counts", COUNT)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("state", [None, {"seen": 0}])
 @pytest.mark.parametrize("between", ["parameters", "subscriber", "code"])
 def test_a_service_is_called_once_for_an_event_when_the_commit_is_retried(space, counts, state, between):
@@ -63,6 +64,7 @@ def test_a_failing_service_costs_its_event_and_leaves_the_state(space, counts, w
     assert (numbers(counts), numbers(made), space.derivations()[0].trapped) == ([0, 1, 2], [1, 2], 1)
 
 
+@pytest.mark.more
 def test_a_failing_sampled_service_costs_only_the_channels_that_call_it(space, counts):
     hot = space.derive_channel("hot", counts, filter="{ return heat() > 0; }", services=["double heat()"])
     odd = space.derive_channel("odd", counts, filter="{ return input.n % 2; }")
@@ -89,6 +91,7 @@ def test_a_named_source_continues_with_the_state_that_it_shared_in_release_0_9(s
     assert numbers(half) == [0, 2]
 
 
+@pytest.mark.more
 def test_period_runs_while_the_producer_is_quiet_and_its_space_is_open(space, counts):
     summary = "{ output.n = state.sum; state.sum = 0; return output.n > 0; }"
     sums = space.derive_channel(

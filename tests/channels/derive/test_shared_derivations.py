@@ -18,7 +18,7 @@ from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from tests.channels.spaces import again, everything, values
-from tests.selection import LONG
+from tests.selection import LONG, sample
 
 POINT = record("point", [Field("x", INT64), Field("y", FLOAT64)])
 DOUBLED = "{ output.x = 2 * input.x; output.y = param.gain * input.y; return 1; }"
@@ -28,6 +28,7 @@ def data_bytes(space: ChannelSpace) -> int:
     return sum(space.folder.size(f"data/{name}") or 0 for name in space.folder.names("data"))
 
 
+@pytest.mark.more
 def test_channels_derived_alike_share_bytes(space: ChannelSpace) -> None:
     points = space.create_channel("points", POINT)
     alone = space.derive_channel("alone", "points", filter="{ return input.x % 2; }")
@@ -49,6 +50,7 @@ def test_channels_derived_alike_share_bytes(space: ChannelSpace) -> None:
     assert list(problems(again(space))) == []
 
 
+@pytest.mark.more
 def test_a_filter_that_keeps_whole_groups_writes_no_bytes(space: ChannelSpace) -> None:
     points = space.create_channel("points", POINT)
     rows = [{"x": x, "y": 0.0} for x in range(1000)]
@@ -67,7 +69,8 @@ def test_a_filter_that_keeps_whole_groups_writes_no_bytes(space: ChannelSpace) -
     assert list(problems(again(space))) == []
 
 
-@pytest.mark.parametrize("seed", range(30 if LONG else 2))
+@pytest.mark.more
+@pytest.mark.parametrize("seed", sample(range(30 if LONG else 2), in_ci=1))
 def test_events_that_stay_where_they_are_keep_the_order_of_their_producers(space: ChannelSpace, seed: int) -> None:
     chance = random.Random(seed)
     space.create_channel("points", POINT)
@@ -101,6 +104,7 @@ def of(space: ChannelSpace, name: str, producer: str) -> list[dict[str, Any]]:
     return [event.values for event in everything(again(space).channel(name)) if event.producer == producer]
 
 
+@pytest.mark.more
 def test_what_differs_is_not_shared(space: ChannelSpace) -> None:
     points = space.create_channel("points", POINT)
     source = "{ return input.x / param.n > 0; }"  # 1 / 2 is 0, and 1 / 2.0 is not
@@ -125,6 +129,7 @@ def test_shared_events_survive_compaction_and_a_channel_that_goes(space: Channel
         values(first)
 
 
+@pytest.mark.more
 def test_an_event_that_is_only_filtered_stays_as_it_is(space: ChannelSpace) -> None:
     points = space.create_channel("points", POINT)
     positive = space.derive_channel("positive", "points", filter="{ return input.x > 0; }")
@@ -137,6 +142,7 @@ def test_an_event_that_is_only_filtered_stays_as_it_is(space: ChannelSpace) -> N
         assert values(channel) == [{"x": x, "y": 0.5} for x in (1, 2)]
 
 
+@pytest.mark.more
 def test_a_filter_of_events_that_need_a_transform_sees_the_parents_type(space: ChannelSpace) -> None:
     old = record_to_format(POINT)
     new = evolve(
@@ -167,6 +173,7 @@ def test_a_null_stays_null_through_transforms(space: ChannelSpace, test: str) ->
     assert values(seen) == [{"x": 1, "y": 3.0}, {"x": 0, "y": 0.0}]
 
 
+@pytest.mark.more
 def test_parameters_compile_nothing(space: ChannelSpace, monkeypatch: pytest.MonkeyPatch) -> None:
     points = space.create_channel("points", POINT)
     kept = space.derive_channel("kept", "points", filter="{ return input.x >= param.m; }", parameters={"m": 0})
@@ -195,6 +202,7 @@ def test_the_ends_of_parameters(space: ChannelSpace) -> None:
     assert [row["x"] for row in values(channel)] == list(ends)
 
 
+@pytest.mark.more
 def test_a_long_chain_and_many_side_by_side(space: ChannelSpace) -> None:
     points = space.create_channel("points", POINT)
     parent = "points"
@@ -242,8 +250,7 @@ def test_words_that_a_subscription_does_not_know(space: ChannelSpace, options: d
         points.subscribe(**options)
 
 
-@pytest.mark.parametrize("seed", range(30 if LONG else 2))
-@pytest.mark.essential
+@pytest.mark.parametrize("seed", sample(range(30 if LONG else 2), in_ci=1))
 def test_random_derivations_against_a_model(space: ChannelSpace, seed: int) -> None:
     """Chains, equal and unequal programs, parameters that change, several submissions a publication."""
     rng = random.Random(seed)

@@ -29,6 +29,7 @@ def counts(space):
     return space.create_channel("counts", COUNT)
 
 
+@pytest.mark.more
 def test_a_write_is_in_the_commit_of_its_events_and_reaches_all_copies(space, counts):
     records = space.derive_channel("records", counts, filter=RECORD, parameters="best")
     near = space.derive_channel("near", counts, filter="{ return input.n >= param.most - 1; }", parameters="best")
@@ -72,6 +73,7 @@ def test_a_trap_undoes_the_write_and_state_stays_apart(space, counts):
         space.set_parameters("sums", {"by": [1]})
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("lazy", "passed"), [(None, []), ("1h", [1])])
 def test_only_a_prompt_write_makes_a_reader_derive_again(space, monkeypatch, lazy, passed):
     space.create_parameters("best", {"most": 0}, writable=True, lazy=lazy)
@@ -90,6 +92,7 @@ def test_only_a_prompt_write_makes_a_reader_derive_again(space, monkeypatch, laz
     assert numbers(everything(above)) == passed
 
 
+@pytest.mark.more
 def test_live_and_durable_sources_share_the_master_copy(space, counts):
     now = space.create_channel("now", COUNT, live=True)
     numbered = space.derive_channel("numbered", now, **NUMBER, parameters="best")
@@ -120,6 +123,7 @@ def test_only_a_writable_block_takes_writes_and_needs_this_release(space, counts
     assert pbio("space", "verify", space.root).code == 0
 
 
+@pytest.mark.more
 @pytest.mark.spark
 def test_the_driver_of_a_spark_write_assigns_once_for_a_repeated_batch(spark, space, counts):
     numbered = space.derive_channel("numbered", counts, **NUMBER, parameters="best")

@@ -107,6 +107,8 @@ def use(root: str) -> None:
     attempt(with_space)
 
 
+@pytest.mark.more
+@pytest.mark.machine_code
 def test_damage_anywhere_is_survived(sound: Path, tmp_path: Path) -> None:
     for trial in range(TRIALS):
         chance = random.Random(trial)

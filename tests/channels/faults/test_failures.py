@@ -84,6 +84,7 @@ def seen(space: ChannelSpace) -> tuple[list[int], list[int]]:
 ALL = [1, 2], [3]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("after", [False, True])
 @pytest.mark.parametrize("with_checkpoint", [False, True])
 def test_a_commit_that_fails_anywhere_can_be_repeated(
@@ -117,6 +118,7 @@ def test_a_commit_that_fails_anywhere_can_be_repeated(
     assert committed[-1]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("number", [errno.ENOSPC, errno.EDQUOT, errno.EACCES, errno.EROFS])
 def test_a_full_or_closed_disk_is_told_and_nothing_is_published(
     tmp_path_factory: pytest.TempPathFactory, number: int

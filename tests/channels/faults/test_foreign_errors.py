@@ -70,6 +70,7 @@ def check_appended(space: ChannelSpace, made: list[tuple[int, bytes, object]]) -
         assert outcome == "PBIO_OUTCOME_UNKNOWN" or is_there == (outcome is True), outcome
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("after", [False, True])
 def test_whatever_a_disk_says_errors_are_ours_and_say_what_they_know(
     space: ChannelSpace, monkeypatch: pytest.MonkeyPatch, after: bool
@@ -98,6 +99,7 @@ def test_whatever_a_disk_says_errors_are_ours_and_say_what_they_know(
     assert {"PBIO_OUTCOME_UNKNOWN", "PBIO_NO_PERMISSION", "PBIO_NO_ROOM", "PBIO_FILE_SYSTEM"} <= told
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("kind", ["memory", "bucket"])
 def test_whatever_a_store_raises_errors_are_ours_and_say_what_they_know(
     kind: str, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch

@@ -191,6 +191,7 @@ def remains_of_kills(space: ChannelSpace, work: Callable[[], object]) -> list[Pa
     return list(remains.values())
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_contested", [False, True])
 def test_a_vacuum_on_a_full_disk_may_be_killed_at_any_file_operation(
     aged: ChannelSpace, disk: Disk, is_contested: bool
@@ -227,6 +228,7 @@ def test_room_that_another_program_takes_at_once_is_an_error_and_a_later_vacuum_
     assert_freed(aged)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("work", ["vacuum", "publish", "keep"])
 def test_another_program_may_work_at_any_step_of_a_vacuum_on_a_full_disk(
     aged: ChannelSpace, disk: Disk, work: str

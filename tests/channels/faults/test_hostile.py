@@ -105,6 +105,7 @@ DEEP = record(
 )
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "changed",
     [
@@ -193,6 +194,7 @@ def test_a_text_among_numbers_needs_no_memory(counts: Channel) -> None:
         again(counts.space).channel("counts")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("column", "value"),
     [

@@ -120,6 +120,7 @@ def compact_large(space: ChannelSpace) -> None:
     assert space.compact() == 10
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("publish", [submit, submit_of_many, derive, by_a_task, compact, compact_large])
 def test_every_publisher_says_what_events_hold(
     readings: ChannelSpace, publish: Callable[[ChannelSpace], None], caplog: pytest.LogCaptureFixture
@@ -218,6 +219,7 @@ def test_numbers_and_times_of_what_is_left(readings: ChannelSpace) -> None:
     assert (first.sequence, first.position.ordinal) == (5991, 991)
 
 
+@pytest.mark.more
 def test_a_damaged_footer_loses_nothing(readings: ChannelSpace, caplog: pytest.LogCaptureFixture) -> None:
     """Whatever byte of it is another one: it is not believed, and a check says so."""
     submit(readings)
@@ -315,6 +317,7 @@ def test_a_check_fetches_each_file_once(readings: ChannelSpace, root: str, monke
     assert all("missing" in problem.reason for problem in missing)
 
 
+@pytest.mark.more
 def test_footers_are_read_from_the_end(monkeypatch: pytest.MonkeyPatch) -> None:
     """In one request, or in two if they are long; one that is too long counts as missing."""
     chance = np.random.default_rng(1)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 import pyarrow as pa
+import pytest
 
 from pbio_spark import Columns, Modulator
 from pbio_spark.channels.live import source
@@ -23,6 +24,7 @@ def until(subscription, last):
     return [*iter(lambda: next(events).values["n"], last), last]
 
 
+@pytest.mark.more
 def test_an_urgent_event_passes_the_backlog(live):
     with live.subscribe(modulator=Modulator(**URGENT), capacity=1, max_wait=60) as mine:
         for n in (*range(20), -1, *range(20, 40)):
@@ -30,6 +32,7 @@ def test_an_urgent_event_passes_the_backlog(live):
         assert (until(mine, 39), mine.lost) == ([0, -1, 38, 39], 0)
 
 
+@pytest.mark.more
 def test_another_process_sends_its_backlog_as_bytes_are_granted_and_when_it_ends(live, peer):
     other = peer()
     with live.subscribe(modulator=Modulator(**URGENT), capacity=1, max_wait=60) as mine:
@@ -39,6 +42,7 @@ def test_another_process_sends_its_backlog_as_bytes_are_granted_and_when_it_ends
         assert (until(mine, 39), other.process.wait(), mine.lost) == ([38, 39], 0, 0)
 
 
+@pytest.mark.more
 def test_a_batch_leaves_in_parts_with_its_times_and_feeds_further_channels(space, live):
     odd = space.derive_channel("odd", space.derive_channel("all", live, **ALL), filter="{ return input.n % 2; }")
     times = [datetime(2026, 1, 1, 0, 0, n, tzinfo=UTC) for n in range(40)]
@@ -48,6 +52,7 @@ def test_a_batch_leaves_in_parts_with_its_times_and_feeds_further_channels(space
         assert [next(events).event_time for _ in range(20)] == times[1::2]
 
 
+@pytest.mark.more
 def test_events_that_wait_leave_through_the_code_that_made_them(live):
     with live.subscribe(modulator=Modulator(**ALL), capacity=700, max_wait=60) as mine:
         for n in range(3):

@@ -21,6 +21,7 @@ def command(*arguments):
     return subprocess.Popen(line, cwd=ROOT, stdout=subprocess.PIPE, text=True)
 
 
+@pytest.mark.more
 def test_create_publish_record_and_tail(space, pbio, tmp_path):
     assert pbio("space", "create", space.root, "now", "--live", "--type", json.dumps(SAMPLE)).code == 0
     (tmp_path / "some.jsonl").write_text("".join(json.dumps(sample(n)) + "\n" for n in range(3)))

@@ -79,6 +79,7 @@ def test_a_port_that_is_text_is_shown_as_text(machine):
         machine(port="7000").subscribe()
 
 
+@pytest.mark.more
 def test_a_subscriber_behind_a_closed_port_is_named_and_missed_and_harms_no_other(space, machine, closed, caplog):
     with machine(**closed).subscribe(max_wait=0) as cut_off, machine().subscribe(max_wait=0) as healthy:
         source = machine()
@@ -94,6 +95,7 @@ def test_a_subscriber_behind_a_closed_port_is_named_and_missed_and_harms_no_othe
         assert ".source" in entries(space)
 
 
+@pytest.mark.more
 def test_a_source_that_ends_before_its_subscriber_could_find_it_is_a_gap(machine, closed, monkeypatch):
     monkeypatch.setattr(node, "SURVEY", 2.0)
     with machine(**closed).subscribe(max_wait=0) as mine:
@@ -126,6 +128,7 @@ def review(subscription):
     return [gap.size for gap in subscription.gaps]
 
 
+@pytest.mark.more
 def test_an_unreached_source_is_a_gap_only_once_it_publishes_on_the_channel(space, machine, closed, monkeypatch):
     space.create_channel("other", SAMPLE, live=True)
     channel = machine()
@@ -139,6 +142,7 @@ def test_an_unreached_source_is_a_gap_only_once_it_publishes_on_the_channel(spac
         assert [gap.size for gap in (*mine.gaps, *derived.gaps)] == [None, None]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("retention", "gaps"), [(60, []), (0, [None])], ids=["read lately", "read long ago"])
 def test_a_killed_source_of_another_channel_is_no_gap(space, peer, key, runtime, monkeypatch, retention, gaps):
     monkeypatch.setattr(absences, "RETENTION", retention)
@@ -203,6 +207,7 @@ def test_the_error_of_sync_says_what_has_happened(machine, closed):
             source.submit(sample(3), delivery="sync", sync_timeout=0.1)
 
 
+@pytest.mark.more
 def test_sync_succeeds_after_a_subscriber_has_restarted_on_its_port(space, peer, key, runtime):
     opening = f"tcp=pbio.LiveTcp('127.0.0.1', {key!r}, port={free_port()})"
     killed, successor = (peer(opening, PBIO_RUNTIME_DIR=f"{runtime}{n}") for n in range(2))

@@ -73,6 +73,7 @@ def test_events_of_a_later_version_reach_the_subscribers_type(space):
         loads.submit({"n": 1, "text": ""}, format=space.create_channel("other", SAMPLE).format)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_single", [True, False])
 def test_modulators_run_at_the_source_and_follow_changes_at_once(space, live, is_single):
     def submit(*some):
@@ -109,6 +110,7 @@ def test_only_code_with_a_subscriber_runs_and_each_source_has_its_state(space, l
         assert ([event.values["m"] for event in subscription.events()], len(calls)) == ([4, 6], 4)
 
 
+@pytest.mark.more
 def test_state_stays_with_code_that_declares_the_same(space, live):
     counting = {"transform": "{ output.m = ++state.k; return 1; }", "type": TWICE["type"], "state": {"k": 0}}
     with live.subscribe(modulator=Modulator(**counting)) as subscription:
@@ -219,6 +221,7 @@ def test_a_value_that_python_lacks_costs_one_event(space):
         assert [event.values for event in subscription.events()] == [{"day": date(1970, 1, 3)}]
 
 
+@pytest.mark.more
 def test_a_dropped_channel_ends_both_sides(space, live):
     subscription = live.subscribe()
     live.submit(sample(1))
@@ -415,6 +418,7 @@ def test_ctrl_c_while_events_are_made_of_a_batch_doubles_none(live, monkeypatch)
         assert numbers(mine.events()) == [*range(500)]
 
 
+@pytest.mark.more
 def test_ctrl_c_in_submit_does_not_part_the_state_of_a_modulator_from_its_events(live, monkeypatch):
     def interrupted(*arguments):
         monkeypatch.undo()
@@ -434,6 +438,7 @@ def test_ctrl_c_in_submit_does_not_part_the_state_of_a_modulator_from_its_events
         signal.signal(signal.SIGINT, before)
 
 
+@pytest.mark.more
 def test_values_have_the_same_types_alone_and_in_a_batch(space):
     ids = space.create_channel("ids", {"ids": {"one": "uint64", "many": "uint64[]"}}, live=True)
     with ids.subscribe() as mine:

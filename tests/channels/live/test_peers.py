@@ -39,6 +39,7 @@ def entries(space):
     return sorted(path.suffix for path in Path(space.root, "_live").glob("[0-9]*"))
 
 
+@pytest.mark.more
 def test_early_and_late_peers_get_all_that_is_sent_after_they_subscribe(space, live, peer):
     early, source, late = peer(), peer(), peer()
     early("mine = live.subscribe()")
@@ -54,6 +55,7 @@ def test_early_and_late_peers_get_all_that_is_sent_after_they_subscribe(space, l
     until(lambda: not entries(space))
 
 
+@pytest.mark.more
 def test_one_link_carries_all_channels_in_the_order_of_each_producer(space, live, peer):
     def connections():
         return sum(os.path.realpath(f"/proc/self/fd/{n}").count("socket:") for n in os.listdir("/proc/self/fd"))
@@ -71,6 +73,7 @@ def test_one_link_carries_all_channels_in_the_order_of_each_producer(space, live
     assert before == ([0], connections())
 
 
+@pytest.mark.more
 def test_sync_returns_when_the_handlers_have_run(live, peer, tmp_path):
     sink, note = peer(), tmp_path / "note"
     sink(f"def handle(event): threading.Event().wait(0.05); open({str(note)!r}, 'a').write(str(event.values['n']))")
@@ -82,6 +85,7 @@ def test_sync_returns_when_the_handlers_have_run(live, peer, tmp_path):
     assert note.read_text() == "123"
 
 
+@pytest.mark.more
 def test_a_rejected_event_is_not_sent_and_parameters_apply_at_once(space, live, peer):
     source = peer()
     source("live.submit(sample(0))")
@@ -99,6 +103,7 @@ def test_a_rejected_event_is_not_sent_and_parameters_apply_at_once(space, live, 
         assert until(lambda: refused.refusals, refused) == []
 
 
+@pytest.mark.more
 def test_a_stopped_subscriber_holds_the_source_for_a_bounded_time_and_learns_what_it_lost(live, peer):
     sink = peer()
     sink("mine = live.subscribe(max_wait=0.1, fail_on_loss=False)")
@@ -112,6 +117,7 @@ def test_a_stopped_subscriber_holds_the_source_for_a_bounded_time_and_learns_wha
     assert (got == sorted(got), len(got) + lost, lost > 0) == (True, 1000, True)
 
 
+@pytest.mark.more
 def test_a_killed_source_leaves_a_gap_of_what_it_had_not_sent(space, live, peer):
     source, sink = peer(), peer()
     sink("mine = live.subscribe(max_wait=0)")
@@ -127,6 +133,7 @@ def test_a_killed_source_leaves_a_gap_of_what_it_had_not_sent(space, live, peer)
     assert entries(space) == [".sink"]
 
 
+@pytest.mark.more
 def test_a_killed_subscriber_costs_the_others_nothing(space, live, peer, runtime):
     dead, alive = peer(), peer()
     for one in (dead, alive):
@@ -140,6 +147,7 @@ def test_a_killed_subscriber_costs_the_others_nothing(space, live, peer, runtime
     until(lambda: not list(Path(runtime).glob(f"{dead.process.pid}-*")))  # its files go after its entry
 
 
+@pytest.mark.more
 def test_a_process_that_only_sets_parameters_is_answered(space, live, peer):
     high = space.derive_channel("high", live, filter="{ return input.n > param.least; }", parameters={"least": 0})
     operator = peer()
@@ -152,6 +160,7 @@ def test_a_process_that_only_sets_parameters_is_answered(space, live, peer):
         assert numbers(mine.events()) == [1, 3]
 
 
+@pytest.mark.more
 def test_an_open_recording_stores_what_it_has_when_its_process_ends(space, live, peer):
     sink = peer()
     sink("from pbio_spark.channels.live import recording; recording.LINGER = 3600; mine = space.record(live, 'all')")
@@ -160,6 +169,7 @@ def test_an_open_recording_stores_what_it_has_when_its_process_ends(space, live,
     assert (sink.end(), numbers(everything(space.channel("all")))) == (0, [1])
 
 
+@pytest.mark.more
 def test_a_full_queue_does_not_keep_its_process_from_ending(live, peer):
     sink = peer()
     live.submit(sample(0))
@@ -169,6 +179,7 @@ def test_a_full_queue_does_not_keep_its_process_from_ending(live, peer):
     assert sink.end() == 0
 
 
+@pytest.mark.more
 def test_a_process_that_has_dropped_its_space_still_waits_for_its_events_to_arrive(live, peer):
     source, sink = peer(), peer()
     sink("mine = live.subscribe()")
@@ -182,6 +193,7 @@ def test_a_process_that_has_dropped_its_space_still_waits_for_its_events_to_arri
     assert sink("take(mine, 201)") == list(range(201))
 
 
+@pytest.mark.more
 def test_a_subscriber_that_is_behind_gets_bursts_of_two_channels_in_order(space, live, peer):
     other = space.create_channel("other", SAMPLE, live=True)
     sink = peer()
@@ -281,6 +293,7 @@ def opening(host, key, trusted=None):
     return f"tcp=pbio.LiveTcp({host!r}, {key!r}, {trusted!r})"
 
 
+@pytest.mark.more
 def test_tcp_needs_keys_that_trust_each_other(space, live, peer, runtime, tmp_path, caplog):
     for folder in ("ours", "theirs"):
         (tmp_path / folder).mkdir()
@@ -333,6 +346,7 @@ def hosts():
             ip(f"netns delete {name}", check=False)
 
 
+@pytest.mark.more
 def test_events_cross_a_network_and_its_failure_is_a_gap(hosts, peer, runtime, tmp_path):
     (names, cable), key = hosts, LiveTcp.create_key(tmp_path / "key")
     source, sink = (
@@ -356,6 +370,7 @@ def test_events_cross_a_network_and_its_failure_is_a_gap(hosts, peer, runtime, t
     assert sink("[got, [gap.size for gap in mine.gaps]]") == [[*range(10), 15], [None, 5]]
 
 
+@pytest.mark.more
 def test_sync_misses_a_subscriber_that_is_cut_off_but_not_one_that_has_died(space, hosts, peer, runtime, tmp_path):
     (names, cable), key = hosts, LiveTcp.create_key(tmp_path / "key")
     source, sink = (
@@ -387,6 +402,7 @@ EVEN = "pbio.Modulator(filter='{ return input.n % 2 == 0; }')"
 ACCOUNT = "got = []\nwhile len(got) + mine.lost < {}: got += list(mine.events(0.01))"
 
 
+@pytest.mark.more
 def test_a_source_that_starts_and_ends_while_its_subscriber_is_stopped_is_counted(live, peer):
     sink, source = peer(), peer()
     sink(f"mine = live.subscribe(modulator={EVEN}, fail_on_loss=False)")
@@ -412,6 +428,7 @@ Outlet.receive, node.Peers.listed = delay(Outlet.receive, 0.5), delay(node.Peers
 """The sink's first message, which wants nothing yet, arrives while the source lists the sinks."""
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("schedule", ["pass", STALE_WISH], ids=["any", "stale wish"])
 def test_a_source_that_was_stopped_during_subscribe_sends_its_next_events(live, peer, monkeypatch, schedule):
     source = peer()
@@ -427,6 +444,7 @@ def test_a_source_that_was_stopped_during_subscribe_sends_its_next_events(live, 
         assert numbers(mine.events(0)) == [1, 3, 5, 7, 9]
 
 
+@pytest.mark.more
 def test_sync_fails_for_a_subscriber_that_cannot_be_reached(live, peer, runtime):
     live.submit(sample(0))
     sink = peer(PBIO_RUNTIME_DIR=f"{runtime}1")
@@ -446,6 +464,7 @@ def test_a_source_sends_only_the_bytes_that_are_granted(live, peer):
     assert (max(sizes) < 2 << 20, mine.lost, source.result()) == (True, 0, 100)
 
 
+@pytest.mark.more
 def test_a_slow_reader_of_a_large_window_only_slows_its_source(live, peer):
     source = peer()
     source("live.submit(sample(-1))")
@@ -456,6 +475,7 @@ def test_a_slow_reader_of_a_large_window_only_slows_its_source(live, peer):
     assert (mine.lost, source.result()) == (0, 3000)
 
 
+@pytest.mark.more
 def test_a_recording_stores_the_events_that_are_on_their_way_when_it_is_closed(space, live, peer):
     source = peer()
     with space.record(live, "all") as recording:
@@ -463,6 +483,7 @@ def test_a_recording_stores_the_events_that_are_on_their_way_when_it_is_closed(s
     assert (recording.events, recording.subscription.lost) == (3000, 0)
 
 
+@pytest.mark.more
 def test_a_subscriber_without_descriptors_refuses_a_source_and_counts_its_events(live, peer):
     sink = peer()
     sink("mine = live.subscribe(fail_on_loss=False)")
@@ -474,6 +495,7 @@ def test_a_subscriber_without_descriptors_refuses_a_source_and_counts_its_events
     assert sink("[mine.lost, mine.gaps[0].reason]") == [5, "there was no link to it"]
 
 
+@pytest.mark.more
 def test_a_forked_child_does_not_keep_its_dead_parent_alive(space, live, peer):
     source = peer()
     with live.subscribe():
@@ -486,6 +508,7 @@ def test_a_forked_child_does_not_keep_its_dead_parent_alive(space, live, peer):
             os.kill(child, signal.SIGKILL)
 
 
+@pytest.mark.more
 def test_peers_that_know_no_grants_get_none_and_are_held_back(live, peer):
     source, sink = peer(), peer()
     for one in (source, sink):  # as in release 0.10.0, for which a grant is a malformed message
@@ -504,6 +527,7 @@ def test_peers_that_know_no_grants_get_none_and_are_held_back(live, peer):
     assert sink.result() == list(range(1000))
 
 
+@pytest.mark.more
 def test_a_source_that_ends_while_a_subscriber_meets_it_is_no_gap(live, peer, monkeypatch):
     source, meet = peer(), Inlet.meet
     source("live.submit(sample(0))")

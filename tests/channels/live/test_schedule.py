@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from tests import children
+from tests import children, selection
 from tests.channels.live import schedule
 from tests.selection import LONG
 
@@ -18,7 +18,8 @@ STEPS = 120 if LONG else 40
 ACTIONS = {"source": 4, "subscriber": 2, "pause": 4, "resume": 3, "fork": 2, "end": 3, "kill": 2}
 
 
-@pytest.mark.parametrize("seed", range(20 if LONG else 2))
+@pytest.mark.more
+@pytest.mark.parametrize("seed", selection.sample(range(20 if LONG else 2), in_ci=1))
 def test_every_event_arrives_or_is_counted(space, live, tmp_path, seed):
     choose, table = random.Random(seed), tmp_path / "table"
     table.write_bytes(bytes(48 * STEPS))

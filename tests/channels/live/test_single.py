@@ -12,6 +12,7 @@ from pbio_spark.channels.derive.single import SingleStep
 from pbio_spark.channels.live import cursor
 from pbio_spark.channels.live.node import note_change
 from pbio_spark.channels.live.source import LiveSource
+from tests import selection
 from tests.channels.live.conftest import SAMPLE, numbers, sample
 from tests.selection import LONG
 
@@ -80,7 +81,8 @@ def play(space, seed, caplog, names):
         return events, [own.refusals for own in subscriptions], sorted(caplog.messages)
 
 
-@pytest.mark.parametrize("seed", range(50 if LONG else 2))
+@pytest.mark.more
+@pytest.mark.parametrize("seed", selection.sample(range(50 if LONG else 2), in_ci=1))
 @pytest.mark.parametrize("names", [CODES, ["above"], ["fragile"]], ids=["a tree", "one filter", "one that traps"])
 def test_derived_events_and_reports_are_those_of_the_batch_path(tmp_path, monkeypatch, caplog, seed, names):
     single = play(ChannelSpace.create(tmp_path / "single"), seed, caplog, names)
@@ -155,6 +157,7 @@ def test_the_state_forgets_an_event_that_ctrl_c_keeps_from_being_sent(live, monk
         assert numbers(mine.events()) == [1, 4]
 
 
+@pytest.mark.more
 @pytest.mark.usefixtures("no_columns")
 def test_programs_of_two_versions_keep_their_units(space):
     fahrenheit, celsius = ({"reading": {"temp": {"type": "float64", "units": unit}}} for unit in ("degF", "degC"))
@@ -169,6 +172,7 @@ def test_programs_of_two_versions_keep_their_units(space):
     assert temps == [[50, 212, 32, 122], [212, 122], [10, 100, 0, 50]]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("row", "options"),
     [

@@ -19,6 +19,7 @@ def ends():
     receiver.close()
 
 
+@pytest.mark.more
 def test_no_ctrl_c_is_lost_and_messages_stay_whole(ends):
     (receiver, peer), choose, raised = ends, random.Random(0), []
 

@@ -53,6 +53,7 @@ def refusal(match: str = r"commit \d+") -> pytest.RaisesExc[PbioError]:
     return pytest.raises(PbioError, match=rf"\[PBIO_BAD_LOG\] .*{match}")
 
 
+@pytest.mark.more
 def test_a_lost_commit_is_an_error_for_newcomers_and_nothing_is_written(space: ChannelSpace) -> None:
     filled(space)
     sound = all_files(space)
@@ -139,6 +140,7 @@ def test_what_a_listing_passes_over_is_not_lost(space: ChannelSpace, monkeypatch
     assert numbers(again(space)) == list(range(EVENTS))
 
 
+@pytest.mark.more
 def test_a_commit_in_the_place_of_another_is_noticed_before_its_events_are_read(space: ChannelSpace) -> None:
     filled(space)
     texts = {version: entry(space, version).read_bytes() for version in range(1, EVENTS + 2)}
@@ -155,6 +157,7 @@ def test_a_commit_in_the_place_of_another_is_noticed_before_its_events_are_read(
         entry(space, place).write_bytes(texts[place])
 
 
+@pytest.mark.more
 def test_a_changed_commit_is_noticed_by_a_reader_of_the_next_one(space: ChannelSpace) -> None:
     filled(space)
     for place in range(2, EVENTS + 2):
@@ -205,6 +208,7 @@ def test_a_commit_of_a_newer_form_says_so(space: ChannelSpace) -> None:
         numbers(again(space))
 
 
+@pytest.mark.more
 def test_whatever_is_lost_or_exchanged_events_are_read_up_to_there_or_not_at_all(tmp_path: Path) -> None:
     for trial in range(40):
         chance = random.Random(trial)

@@ -60,6 +60,7 @@ def listed(space: ChannelSpace, ending: str) -> list[str]:
     return [name for name in space.folder.names("_log") if name.endswith(ending)]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("kind", ["local", "memory"])
 def test_folded_commits_are_read_as_before(space: ChannelSpace, kind: str) -> None:
     if kind == "memory":
@@ -86,6 +87,7 @@ def test_folded_commits_are_read_as_before(space: ChannelSpace, kind: str) -> No
     assert numbers(again(space)) == list(range(42))  # the folds say it all
 
 
+@pytest.mark.more
 def test_smaller_folds_give_way_to_larger_ones(space: ChannelSpace) -> None:
     space.create_channel("counts", COUNT)
     for n in range(0, 48, 4):
@@ -105,6 +107,7 @@ def test_commits_that_are_young_are_copied_and_stay(full: ChannelSpace) -> None:
     assert numbers(again(full)) == list(range(39))
 
 
+@pytest.mark.more
 def test_who_has_the_space_open_notices_nothing(space: ChannelSpace) -> None:
     space.create_channel("counts", COUNT)
     fill(space, 0, 5)
@@ -128,6 +131,7 @@ def test_who_has_the_space_open_notices_nothing(space: ChannelSpace) -> None:
     assert list(problems(again(space))) == []
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("commits", [2, 15])
 @pytest.mark.parametrize("kind", ["local", "memory"])
 def test_a_writer_that_slept_while_its_place_was_folded_finds_another(
@@ -207,6 +211,7 @@ def damages(full: ChannelSpace, other: ChannelSpace) -> dict[str, Callable[[], o
     }
 
 
+@pytest.mark.more
 def test_a_fold_that_was_lost_or_replaced_is_noticed(tmp_path: Path, space: ChannelSpace) -> None:
     space.create_channel("counts", COUNT)
     fill(space, 0, 18)
@@ -264,6 +269,7 @@ def test_commits_that_are_too_long_together_stay(full: ChannelSpace, monkeypatch
         assert numbers(again(full)) == list(range(39))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("after", [False, True])
 def test_a_vacuum_that_fails_anywhere_leaves_a_sound_log(tmp_path_factory: pytest.TempPathFactory, after: bool) -> None:
     made = ChannelSpace.create(str(tmp_path_factory.mktemp("root") / "space"))
@@ -287,6 +293,7 @@ def test_a_vacuum_that_fails_anywhere_leaves_a_sound_log(tmp_path_factory: pytes
     pytest.fail("a vacuum takes more than 100 steps")
 
 
+@pytest.mark.more
 def test_publishers_subscribers_and_vacuums_at_once(space: ChannelSpace) -> None:
     space.create_channel("counts", COUNT)
     is_over, failures = Flag(), list[BaseException]()

@@ -24,6 +24,7 @@ def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(publishing, "_PATIENCE", 0.0)
 
 
+@pytest.mark.more
 @pytest.mark.usefixtures("impatient")
 def test_changes_at_every_attempt_do_not_keep_a_writer_out(
     space: ChannelSpace, monkeypatch: pytest.MonkeyPatch
@@ -61,6 +62,7 @@ def changed(history: CommitHistory, version: int) -> bool:
     return entry is not None and type(entry.change).__name__ == "Change"
 
 
+@pytest.mark.more
 def test_no_writer_waits_for_one_that_died_in_its_turn(space: ChannelSpace) -> None:
     points = space.create_channel("points", POINT)
     space.history.commit(lambda _: Turn("somebody", 400))
@@ -71,6 +73,7 @@ def test_no_writer_waits_for_one_that_died_in_its_turn(space: ChannelSpace) -> N
     assert [row["x"] for row in values(points)] == [1.0, 2.0]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "act",
     [

@@ -48,6 +48,7 @@ def said(space: ChannelSpace, name: str) -> list[tuple[str | None, int | None, d
     return [(e.producer, e.sequence, e.event_time, e.values["n"]) for e in everything(space.channel(name))]
 
 
+@pytest.mark.more
 @given(
     st.lists(
         st.tuples(

@@ -73,12 +73,14 @@ def said(space: ChannelSpace) -> dict[str, list[Any]]:
     return {name: [(e.values, e.producer, e.sequence, e.event_time) for e in own] for name, own in events.items()}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "columns",
     [Columns("channel"), Columns("channel", "who"), Columns("channel", "who", "number", "at")],
     ids=["channels", "producers", "numbers and times"],
 )
 @pytest.mark.parametrize("is_large", [False, True], ids=["few rows for each type", "many"])
+@pytest.mark.release_cases("few*-producers", "few*-numbers and times", "many-channels", "many-producers")
 def test_channels_of_many_types_get_what_each_gets_alone(
     spaces: tuple[ChannelSpace, ChannelSpace], columns: Columns, is_large: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -96,6 +98,7 @@ def test_channels_of_many_types_get_what_each_gets_alone(
     assert list(problems(again(together))) == []
 
 
+@pytest.mark.more
 def test_an_encoder_runs_once_for_types_of_equal_shape(
     spaces: tuple[ChannelSpace, ChannelSpace], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -111,6 +114,7 @@ def test_an_encoder_runs_once_for_types_of_equal_shape(
     assert sorted(ran) == [3, 3, 6]
 
 
+@pytest.mark.more
 def test_the_events_of_each_type_name_only_their_own_producers(spaces: tuple[ChannelSpace, ChannelSpace]) -> None:
     space, rows = spaces[0], rows_of(300).select(["channel", "n", "s"])
     rows = rows.append_column("who", rows["channel"])
@@ -122,6 +126,7 @@ def test_the_events_of_each_type_name_only_their_own_producers(spaces: tuple[Cha
         assert len(groups.producers) == len(groups)
 
 
+@pytest.mark.more
 def test_a_value_that_does_not_fit_is_refused_with_the_type_concerned(
     spaces: tuple[ChannelSpace, ChannelSpace],
 ) -> None:

@@ -21,6 +21,7 @@ from pbio_spark.wire import ItemKind, Scanner
 from tests.channels.spaces import COUNT, NEW, OLD, READING, again, everything, reading, values
 
 
+@pytest.mark.more
 def test_rows_and_columns_become_the_same_events(space: ChannelSpace) -> None:
     channel = space.create_channel("readings", READING)
     rows = [reading(n) for n in range(5)]
@@ -75,6 +76,7 @@ def test_what_has_been_published_is_not_published_again(space: ChannelSpace, sha
     ]
 
 
+@pytest.mark.more
 def test_one_commit_holds_a_batch_for_many_channels_grouped_in_one_file(space: ChannelSpace) -> None:
     channels = [space.create_channel(f"counts {i}", COUNT) for i in range(20)]
     batch = [Submission(f"counts {n % 20}", [{"n": n}], producer=f"p{n % 3}", sequence=n) for n in range(60)]

@@ -35,6 +35,7 @@ def is_delivered(counts):
     return True
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("before", "after"), [(OLD, NEW), (None, NEW), (OLD, None)])
 def test_replaced_code_is_awaited_until_it_closes_and_keeps_its_events(counts, before, after):
     with pager(counts, before), pager(counts, after) as new:
@@ -48,6 +49,7 @@ def test_replaced_code_is_awaited_until_it_closes_and_keeps_its_events(counts, b
     assert not list(Path(counts.space.root).glob("_running/*"))
 
 
+@pytest.mark.more
 def test_code_is_awaited_again_after_a_rollback_even_while_it_is_away(counts):
     for code, delivered in [(OLD, None), (NOTHING, True), (OLD, False)]:
         pager(counts, code).close()
@@ -63,12 +65,14 @@ def test_code_that_came_after_the_event_is_awaited_in_place_of_the_old(counts):
         assert is_delivered(counts)
 
 
+@pytest.mark.more
 def test_another_name_with_the_old_code_is_still_awaited(counts):
     for code, name in [(OLD, "other"), (OLD, "pager"), (NOTHING, "pager")]:
         pager(counts, code, name).close()
     assert not is_delivered(counts)
 
 
+@pytest.mark.more
 def test_a_killed_process_runs_no_code(counts):
     program = (
         "import sys, pbio_spark as pbio\n"
@@ -93,6 +97,7 @@ def test_without_a_lock_a_fast_clock_does_not_take_code_for_given_up(counts, mon
     assert not is_delivered(counts)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("cause", ["earlier release", "too many subscriptions"])
 def test_without_a_lock_replaced_code_is_awaited_until_an_event_has_waited_long(counts, monkeypatch, cause):
     pager(counts, OLD).close()

@@ -87,6 +87,7 @@ def world(tmp_path_factory: pytest.TempPathFactory) -> World:
     return World(str(tmp_path_factory.mktemp("task") / "space"))
 
 
+@pytest.mark.more
 @given(BATCHES, COLUMNS, st.sampled_from([None, "p"]), st.booleans())
 @settings(max_examples=30)
 def test_a_file_has_the_events_of_all_batches(
@@ -117,6 +118,7 @@ def small(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> World:
     return World(f"{tmp_path}/space")
 
 
+@pytest.mark.more
 def test_files_are_written_in_order_while_the_task_goes_on(small: World, monkeypatch: pytest.MonkeyPatch) -> None:
     add, added, went_on = small.space.folder.add, [], threading.Event()
 
@@ -137,6 +139,7 @@ def test_files_are_written_in_order_while_the_task_goes_on(small: World, monkeyp
     assert [one.file.path for one in files] == added
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("failing", [1, 2, 3])
 def test_no_file_begins_after_one_that_fails_and_none_is_left(
     small: World, monkeypatch: pytest.MonkeyPatch, failing: int
@@ -156,6 +159,7 @@ def test_no_file_begins_after_one_that_fails_and_none_is_left(
     assert small.space.folder.names("data") == []
 
 
+@pytest.mark.more
 def test_an_error_of_the_rows_waits_for_the_file_that_is_being_written(
     small: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:

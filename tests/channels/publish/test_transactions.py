@@ -131,6 +131,7 @@ def test_contents_are_those_of_events_however_they_are_split_and_ordered(
     assert of([*(one for one in events if one[0] != data), (data + b"\0", channel)]) != whole
 
 
+@pytest.mark.more
 def test_groups_of_many_events_count_each_one(space: ChannelSpace) -> None:
     """However a table is cut into submissions, and its producers into groups, the contents are the same."""
     space.create_channel("readings", READING)
@@ -173,6 +174,7 @@ def test_a_repeat_is_quiet_even_if_its_batch_made_no_commit(counts, caplog) -> N
     assert (published(counts), caplog.text) == ([7, 8], "")
 
 
+@pytest.mark.more
 def test_a_number_whose_commit_was_cut_from_the_log_is_quiet(counts, caplog) -> None:
     counts.evolve_channel("counts", keep="subscribed")
     reader = counts.channel("counts").subscribe(lambda _: None, name="reader")

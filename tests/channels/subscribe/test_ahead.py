@@ -75,6 +75,7 @@ def one_by_one(space: ChannelSpace, name: str, **more: Any) -> list[Event]:
         return seen(again(space), name, **more)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("seed", range(10 if LONG else 1))
 def test_events_read_ahead_are_those_read_one_by_one(space: ChannelSpace, seed: int) -> None:
     filled(space, seed)
@@ -114,6 +115,7 @@ def test_many_commits_are_read_in_one_go(space: ChannelSpace, monkeypatch: pytes
     assert reader.position == Position(48)  # after the compaction
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("damage", ["gone", "cut", "other bytes"])
 def test_where_something_is_wrong_all_before_it_is_delivered(space: ChannelSpace, damage: str) -> None:
     channel = space.create_channel("a", COUNT)

@@ -32,6 +32,7 @@ def describe(value):
     return type(value)(map(describe, value)) if isinstance(value, list | tuple) else value
 
 
+@pytest.mark.more
 @any_channel
 @any_size
 @pytest.mark.parametrize("machine", ["native", "be32"])
@@ -52,6 +53,7 @@ def test_arrays_stay_valid_after_the_handler(space, is_live, size, machine):
         }
 
 
+@pytest.mark.more
 @any_channel
 @any_size
 def test_nested_lists_become_arrays_unless_they_have_a_null(space, is_live, size):
@@ -70,6 +72,7 @@ def test_nested_lists_become_arrays_unless_they_have_a_null(space, is_live, size
             assert [describe(event.values) for event in subscription.events()] == [nest(expected)] * size
 
 
+@pytest.mark.more
 @any_channel
 @any_size
 def test_filtered_arrays_have_the_readers_type_and_can_be_submitted_again(space, is_live, size):

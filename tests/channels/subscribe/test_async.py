@@ -26,6 +26,7 @@ async def collect(subscription, seen):
         seen.append(event.values["n"])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("modulator", [None, Modulator(filter="{ return input.n >= 0; }")])
 def test_events_come_in_order_until_close(channel, modulator):
     async def main():
@@ -63,6 +64,7 @@ def test_the_loop_runs_while_a_format_is_planned(channel, monkeypatch):
         assert asyncio.run(main()).values["n"] == 0
 
 
+@pytest.mark.more
 def test_cancelling_at_any_moment_loses_and_repeats_nothing(channel):
     chance, seen = random.Random(88), []
 
@@ -121,6 +123,7 @@ def test_an_iterator_goes_on_after_a_timeout(channel):
         assert asyncio.run(main()).values["n"] == 7
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("count", [0, 2])
 def test_only_delivered_events_are_acknowledged(space, count):
     async def main():

@@ -16,6 +16,7 @@ def submit(space, numbers):
     space.evolve_channel("c", LARGE).submit([{"n": n, "note": None} for n in numbers])
 
 
+@pytest.mark.more
 @CAUSES
 @pytest.mark.parametrize("way", ["events", "deliveries"])
 def test_a_live_subscriber_gets_the_error_in_its_place(space, bad, filter_, code, way):

@@ -84,6 +84,7 @@ def test_the_way_to_continue_that_the_error_names_works(days: Channel, caplog: p
     assert delivery.batch.column("day").cast(pa.int32()).to_pylist() == [20000, 20000, 20000, BEYOND, 20000, 20000]
 
 
+@pytest.mark.more
 def test_a_time_inside_lists_and_structures_is_named(space: ChannelSpace) -> None:
     channel = space.create_channel("times", TIMES)
     values = [{"when": [0, 1]}, {"when": [0, -(10**17)]}, {"when": [253402300800000000]}, {"when": []}]

@@ -48,6 +48,7 @@ def test_a_thread_takes_over_from_an_iterator_at_rest(five):
         next(events)
 
 
+@pytest.mark.more
 def test_threads_share_the_events_of_a_live_subscription(space):
     live, interval = space.create_channel("live", SAMPLE, live=True), sys.getswitchinterval()
     with live.subscribe(filter="{ return input.n % 2; }") as mine, ThreadPoolExecutor(4) as pool:

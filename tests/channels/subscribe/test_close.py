@@ -127,6 +127,7 @@ def test_a_signal_handler_closes_while_the_read_holds_a_lock(kind, channel, lock
     assert [info.name for info in channel.space.channels()] == ["counts"]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("kind", ["plain"])
 def test_a_signal_handler_closes_a_sender_in_the_middle_of_send(channel, close_at):
     with channel.sender(batch_size=1) as sender:

@@ -186,6 +186,7 @@ def test_all_code_under_a_name_ends_at_once(stocks: Channel, caplog: pytest.LogC
     stocks.unsubscribe("clerk")
 
 
+@pytest.mark.more
 def test_replaced_code_is_derived_as_before(stocks: Channel) -> None:
     space = stocks.space
     dear = space.derive_channel("dear", "stocks", filter=DEAR.filter, when="subscribed")

@@ -40,6 +40,7 @@ def page(channel, modulator=None, **options):
     return [next(iter(event.values.values())) for event in seen]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("before", [None, above(50.0), TWICE])
 @pytest.mark.parametrize(("after", "wanted"), [(HIGH, [99, 20, 30]), (above(25.0), [99, 30])])
 def test_new_code_begins_where_the_name_left_off(loads, caplog, before, after, wanted):
@@ -68,6 +69,7 @@ def test_events_of_the_backlog_are_like_those_of_a_source(loads):
     assert events[1].position < events[2].position
 
 
+@pytest.mark.more
 def test_a_subscriber_that_dies_in_its_backlog_goes_on_there(loads):
     loads.space.evolve_channel("loads", keep="subscribed")
     other = loads.subscribe(lambda _: None, name="other")
@@ -148,6 +150,7 @@ def test_a_subscriber_that_gives_up_its_modulator_loses_nothing(loads, start, wa
     assert page(loads, start=start) == wanted
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("joined", ["before", "meanwhile", "trimmed", "replaced"])
 def test_code_that_others_share_has_the_whole_backlog_once(loads, joined):
     loads.space.evolve_channel("loads", keep="subscribed")
@@ -191,6 +194,7 @@ def test_code_with_state_or_services_is_told_what_it_misses(loads, caplog, code)
     assert caplog.text.count("'pager' misses 3 events of 'loads'") == 1
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("cut", "said"), [(False, "2 events"), (True, "at least ")])
 @pytest.mark.parametrize("after", [HIGH, None])
 def test_events_that_the_parent_no_longer_has_are_counted(loads, caplog, after, cut, said):
@@ -243,6 +247,7 @@ def test_a_stream_with_new_code_is_told_what_it_misses(loads, caplog):
     assert "'pager' misses 2 events" in caplog.text
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("before", "after"), [(None, HIGH), (above(50.0), HIGH), (HIGH, None)])
 @pytest.mark.parametrize("skips", [False, True])
 def test_new_code_that_asks_for_latest_hears_of_its_backlog_and_can_skip_it(loads, caplog, before, after, skips):

@@ -61,6 +61,7 @@ async def start_holder(subscription, *, hides_cancellation=False):
     return task, outcome
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("end", ["cancelled", "hidden", "failed", "returned"])
 def test_an_event_comes_again_unless_its_task_has_dealt_with_it(orders, billing, caplog, end):
     async def main():
@@ -90,6 +91,7 @@ def test_a_single_task_acknowledges_its_own_event(orders, billing, call):
     assert unread(orders) == [2, 3]
 
 
+@pytest.mark.more
 @any_call
 def test_tasks_acknowledge_everything_in_the_end(orders, billing, call):
     async def main():

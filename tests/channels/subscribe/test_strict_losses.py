@@ -24,6 +24,7 @@ def assert_stops_twice(job, code="PBIO_EVENTS_GONE"):
             job()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("before", "after", "delivered"),
     [
@@ -50,6 +51,7 @@ def test_a_source_that_refuses_code_stops_its_subscriber(loads):
     assert page(loads, timed, fail_on_loss=False) == []
 
 
+@pytest.mark.more
 def test_a_trap_in_a_folded_commit_stops_a_batch_read(loads):
     space = loads.space
     space.derive_channel("some", loads, filter=DIVIDES.filter)

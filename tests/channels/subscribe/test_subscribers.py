@@ -45,6 +45,7 @@ def test_its_position_never_goes_back(folder: Folder) -> None:
         assert found.position == Position(*kept)
 
 
+@pytest.mark.more
 def test_who_only_polls_writes_a_few_times_until_it_would_expire(folder: Folder, clock: Clock) -> None:
     subscribers.acknowledge(folder, 3, "a", Position(5), timedelta(days=4))
     seen = set()

@@ -38,6 +38,7 @@ def numbers(channel: Channel, **options: Any) -> list[int]:
     return [event.values["n"] for event in channel.subscribe(**options).events()]
 
 
+@pytest.mark.more
 def test_from_earliest_latest_a_position_and_a_time(counts: Channel) -> None:
     assert numbers(counts, start="earliest") == list(range(10))
     assert numbers(counts) == []

@@ -46,6 +46,7 @@ def count_data_files(space: ChannelSpace) -> int:
     return len(space.folder.names(DATA))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("writer", "cleaner"), [(0, 0), (-3 * HOUR, 0), (-50 * YEAR, -YEAR), (-HOUR, YEAR)])
 @pytest.mark.parametrize("upkeep", ["vacuum", "compact and cut"])
 def test_events_stay_for_their_keep_and_no_longer(space, clocks, writer, cleaner, upkeep):
@@ -65,6 +66,7 @@ def test_events_stay_for_their_keep_and_no_longer(space, clocks, writer, cleaner
     assert count_data_files(space) == 0
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("writer", "cleaner"), [(0, 30), (0, HOUR), (0, YEAR), (-HOUR, 0), (-YEAR, HOUR)])
 @pytest.mark.parametrize("change", ["drop", "compact", "cut"])
 def test_unneeded_files_stay_for_linger_and_no_longer(space, clocks, writer, cleaner, change):

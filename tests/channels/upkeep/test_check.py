@@ -82,6 +82,7 @@ DAMAGES: dict[str, tuple[str, Callable[[Path], object]]] = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mixed", ["_log", "_subscribers", "_space.json"])
 def test_two_spaces_that_were_mixed_up_are_told_apart(full: ChannelSpace, tmp_path: Path, mixed: str) -> None:
     other = ChannelSpace.create(str(tmp_path / "other"))
@@ -113,6 +114,7 @@ def test_two_spaces_that_were_mixed_up_are_told_apart(full: ChannelSpace, tmp_pa
             attempt()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("damage", DAMAGES)
 def test_every_damage_is_found(full: ChannelSpace, damage: str) -> None:
     pattern, do = DAMAGES[damage]

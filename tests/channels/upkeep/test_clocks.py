@@ -68,6 +68,7 @@ def recipe(title: str) -> dict[str, Any]:
     return given
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("seed", range(2))
 def test_a_clock_that_jumps_loses_nothing_and_stops_nothing(
     ticks: Channel, wrong: Wrong, seed: int, caplog: pytest.LogCaptureFixture
@@ -105,6 +106,7 @@ def test_a_clock_that_jumps_loses_nothing_and_stops_nothing(
     assert not list(problems(again(space)))
 
 
+@pytest.mark.more
 def test_the_rate_limit_of_the_docs_continues_when_the_clock_jumps(ticks: Channel, wrong: Wrong) -> None:
     calm = ticks.space.derive_channel("calm", "ticks", **recipe("Rate limit"))
     count = 0

@@ -24,7 +24,7 @@ from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.upkeep import folding
 from tests.channels.clock import Clock
 from tests.channels.spaces import COUNT, again, everything, values
-from tests.selection import LONG
+from tests.selection import LONG, sample
 
 
 @pytest.fixture(autouse=True)
@@ -72,6 +72,7 @@ def assert_sound(space: ChannelSpace) -> None:
     assert space.folder.strangers() == []
 
 
+@pytest.mark.more
 def test_the_size_follows_what_is_kept(space: ChannelSpace) -> None:
     fill(space, 0, 1)
     sizes = []
@@ -103,6 +104,7 @@ def test_only_a_cut_locks_earlier_releases_out(space: ChannelSpace) -> None:
         space.vacuum(cut="no")  # type: ignore[arg-type]
 
 
+@pytest.mark.more
 def test_a_cut_in_a_bucket(bucket: str) -> None:
     space = with_channels(bucket)
     fill(space, 0, 7)
@@ -222,6 +224,7 @@ def interrupted(owner: type, methods: list[str], call: int, action: Callable[[],
         yield reached
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("others", [(1, 1), (1, 8), (5, 8)])
 def test_a_writer_may_sleep_through_a_cut_at_any_step(
     new_space: Callable[[], ChannelSpace], others: tuple[int, int]
@@ -259,6 +262,7 @@ def crash() -> None:
     raise KeyboardInterrupt
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_first", [True, False])
 def test_a_cut_may_crash_at_any_step(new_space: Callable[[], ChannelSpace], is_first: bool) -> None:
     def crashes(call: int) -> bool:
@@ -281,6 +285,7 @@ def test_a_cut_may_crash_at_any_step(new_space: Callable[[], ChannelSpace], is_f
     assert next(call for call in count(0, 1 if LONG else 3) if not crashes(call)) > 15
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("work", ["read", "compact", "cut"])
 def test_another_program_may_cut_at_any_step(space: ChannelSpace, tmp_path: Path, work: str) -> None:
     fill(space, 0, 6)
@@ -334,7 +339,8 @@ def test_damage_is_noticed(space: ChannelSpace, ending: str, is_lost: bool) -> N
     assert [problem.code for problem in problems(space)] == ["PBIO_BAD_LOG"]
 
 
-@pytest.mark.parametrize("seed", range(30 if LONG else 2))
+@pytest.mark.more
+@pytest.mark.parametrize("seed", sample(range(30 if LONG else 2), in_ci=1))
 def test_programs_of_any_age_see_the_kept_events(
     clock: Clock, space: ChannelSpace, monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:

@@ -50,6 +50,7 @@ def before(monkeypatch, owner, method, action):
     monkeypatch.setattr(owner, method, late)
 
 
+@pytest.mark.more
 def test_publishers_and_subscribers_of_all_versions_meet(space, sensors):
     old, sender = sensors.subscribe(start="earliest"), sensors.sender(producer="old")
     other = again(space)
@@ -89,6 +90,7 @@ def test_a_widened_field_takes_large_values(space):
     assert values(counts) == [{"n": 1}, {"n": 2**40}]
 
 
+@pytest.mark.more
 def test_code_goes_on_seeing_its_version(space, sensors):
     hot = space.derive_channel("hot", sensors, filter=HOT)
     summed = "{ state.sum += input.rh; output.sum = state.sum; return 1; }"
@@ -134,6 +136,7 @@ def test_rows_that_fit_two_meanings_keep_the_one_that_their_program_knows(space,
     assert [event["temp"] for event in values(sensors)] == [100.0] * 6
 
 
+@pytest.mark.more
 def test_further_columns_reach_all_versions(space, sensors):
     old = sensors.subscribe()
     space.evolve_channel(sensors, V2)
@@ -143,6 +146,7 @@ def test_further_columns_reach_all_versions(space, sensors):
     assert values(sensors)[1:] == [row(2, 2, None), row(2, 2)]
 
 
+@pytest.mark.more
 def test_an_unlinked_type_joins_the_version_that_it_fills(space, sensors):
     old, hot = sensors.subscribe(), space.derive_channel("hot", sensors, filter=HOT)
     sensors.submit(pa.Table.from_pylist([row(1, 2) | dict.fromkeys("abcdefg", 7)]))
@@ -153,6 +157,7 @@ def test_an_unlinked_type_joins_the_version_that_it_fills(space, sensors):
     assert values(sensors) == table.to_pylist() == [row(2, 1, None), row(2, 2, None), row(2, 3)]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("new", "reason"),
     [
@@ -206,6 +211,7 @@ KEPT = {"text": "string", "price": {"type": "int64", "logical": "decimal(6,2)"},
 KEPT_VALUES = {"text": "a", "price": Decimal("1.50"), "pair": [1.0, 2.0]}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("old", "new", "changes", "value"),
     [
@@ -223,6 +229,7 @@ def test_a_step_that_cannot_fail_opens_no_data_file(space, opened, old, new, cha
     assert opened != []
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("old", "new", "value", "step"),
     [
@@ -301,6 +308,7 @@ def test_code_that_loses_the_race_does_not_get_another_meaning(space, sensors, m
     assert values(hot) == [row(1, 2)]
 
 
+@pytest.mark.more
 def test_versions_outlast_checkpoints_compaction_and_vacuum(space, sensors):
     hot = space.derive_channel("hot", sensors, filter=HOT)
     space.evolve_channel(sensors, V2, keep="30d")

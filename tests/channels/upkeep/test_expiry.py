@@ -67,6 +67,7 @@ def test_who_only_wants_to_know_leaves_no_note(folder: Folder, clock: Clock) -> 
         assert names(folder, clock.now, note=False) == []
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("off", [YEAR, -YEAR, 10 * YEAR])
 def test_a_clock_that_jumps_expires_no_active_subscriber(folder: Folder, clock: Clock, off: int) -> None:
     """For any clock, whenever it jumps or is set right again: the observer has two clocks here."""
@@ -80,6 +81,7 @@ def test_a_clock_that_jumps_expires_no_active_subscriber(folder: Folder, clock: 
             assert names(folder, clock.now) == []
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("off", [YEAR, -YEAR])
 def test_a_subscriber_whose_own_clock_is_off_stays(folder: Folder, clock: Clock, off: int) -> None:
     for _ in range(24 * 30):

@@ -54,6 +54,7 @@ def all_events(space: ChannelSpace) -> list[Any]:
     return [event for info in space.channels() for event in everything(space.channel(info.name))]
 
 
+@pytest.mark.more
 def test_compaction_changes_no_event_and_no_position(full: ChannelSpace) -> None:
     before = all_events(full)
     late = full.channel("counts").subscribe(start="earliest")
@@ -91,6 +92,7 @@ def test_files_that_are_large_stay_and_new_ones_have_their_size(full: ChannelSpa
     assert list(problems(full)) == []
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("after", [False, True])
 def test_a_compaction_that_fails_anywhere_does_no_harm(tmp_path_factory: pytest.TempPathFactory, after: bool) -> None:
     for number in range(60):
@@ -111,6 +113,7 @@ def test_a_compaction_that_fails_anywhere_does_no_harm(tmp_path_factory: pytest.
     pytest.fail("a compaction of three files takes more than 60 steps")
 
 
+@pytest.mark.more
 def test_of_two_compactions_at_once_one_is_made(full: ChannelSpace, monkeypatch: pytest.MonkeyPatch) -> None:
     """A reader that has planned to read the file of the first one finds it, however much is removed later."""
     rival, known, turns = again(full), all_events(full), [1]
@@ -218,6 +221,7 @@ def is_on_disk(space: ChannelSpace, text: str) -> bool:
     return any(text.encode() in path.read_bytes() for path in Path(space.root).glob("data/*"))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_compacted", [False, True])
 def test_expired_events_leave_beside_those_that_stay(space: ChannelSpace, is_compacted: bool) -> None:
     space.create_channel("brief", NOTE, keep=NOW)
@@ -404,6 +408,7 @@ def test_a_time_that_cannot_be_is_refused(space: ChannelSpace, keep: timedelta) 
         space.create_channel("counts", COUNT, keep=keep)
 
 
+@pytest.mark.more
 def test_old_and_new_readers_a_format_that_joins_and_compaction_at_once(space: ChannelSpace) -> None:
     channel = space.create_channel("loads", OLD)
     channel.submit({"average": -1.0})

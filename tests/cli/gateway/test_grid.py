@@ -188,6 +188,7 @@ def test_what_another_archive_says_is_nothing_that_is_known() -> None:
     assert text_to_handed("thanks; come again") == text_to_handed(None) == Handed()
 
 
+@pytest.mark.more
 def test_a_subscription_that_the_producer_ends_is_said_to_be_over(
     pbio: Callable[..., Ran], gateway: Gateway, tmp_path: Path
 ) -> None:

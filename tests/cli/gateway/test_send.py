@@ -78,6 +78,7 @@ def encrypted(tmp_path: Path) -> Iterator[tuple[ChannelSpace, dict[str, str]]]:
     thread.join()
 
 
+@pytest.mark.more
 def test_a_selection_is_sent_encrypted_and_a_stranger_sends_nothing(
     pbio: Callable[..., Ran], tmp_path: Path, encrypted: tuple[ChannelSpace, dict[str, str]]
 ) -> None:
@@ -124,6 +125,7 @@ def test_a_filter_that_does_not_compile_is_said_before_a_connection_is_made(
     assert "input.m" in ran.err or "'m'" in ran.err
 
 
+@pytest.mark.more
 def test_a_signal_ends_a_sender(tmp_path: Path) -> None:
     space = space_at(tmp_path)
     with socket.create_server(("127.0.0.1", 0)) as listener:

@@ -37,6 +37,7 @@ def rows_of(folder: Path, **options: object) -> list[dict[str, Any]]:
     ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("values", bp5_sets())
 def test_steps_have_exactly_the_values(values: Path) -> None:
     assert rows_of(bp5_folder(values)) == expected_rows(json.loads(values.read_text()))
@@ -81,6 +82,7 @@ SAYS = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "wanted"), damaged())
 def test_damaged_sets_give_what_is_sound_and_say_what_is_not(name: str, wanted: dict[str, Any]) -> None:
     folder = DAMAGED / f"{name}.bp"

@@ -76,6 +76,7 @@ def shown(value: Any) -> Any:
     return [spelled(value.real), spelled(value.imag)] if isinstance(value, complex) else spelled(value)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("values", [one for one in SETS if one.id not in ("refused", "flattened")])
 @pytest.mark.parametrize("most", ["16m", "64"])
 def test_elements_are_those_of_the_arrays(values: Path, most: str, monkeypatch: pytest.MonkeyPatch) -> None:

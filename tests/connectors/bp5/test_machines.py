@@ -18,8 +18,10 @@ SETS = (
 ELEMENTS = {"arrays": "cube", "blocks": "x", "column_major": "x", "attributes": "x"}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("machine", ["be64", "be32", "le32"])
 @pytest.mark.parametrize("name", SETS)
+@pytest.mark.release_cases("*-be64")
 def test_values_are_the_same_from_every_machine(
     name: str, machine: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -144,6 +144,7 @@ def is_touched(steps: list[Step], number: int, name: str, begin: int, end: int) 
     return begin < high and low < end
 
 
+@pytest.mark.more
 def test_wrong_bytes_are_errors_or_rows_and_stay_in_their_step(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Format, "from_body", lru_cache(1000)(Format.from_body))  # most descriptions stay as they are
     chance = random.Random(int(os.environ.get("PBIO_SEED", 5)))

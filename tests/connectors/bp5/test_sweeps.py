@@ -32,6 +32,7 @@ def middle(tmp_path: Path) -> Path:
     return runs[1]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("options", LENIENT)
 @pytest.mark.parametrize("index", [b"", b"ADIOS", bytes(200)])
 def test_a_dead_run_is_left_out(
@@ -79,6 +80,7 @@ def test_a_corrupt_step_costs_only_its_rows(tmp_path: Path, options: dict[str, s
     assert [row["step"] for row in found if not row.get("_corrupt_record")] == [0, 2]
 
 
+@pytest.mark.more
 def test_ignoring_corrupt_files_hides_no_mistake_of_the_query(tmp_path: Path, middle: Path) -> None:
     os.truncate(middle / "data.0", 3)
     assert read_bp5(tmp_path, ignoreCorruptFiles=True)["t"].to_pylist() == [0, 2]

@@ -44,6 +44,7 @@ def gateway(space, folder, config="", *flags):
         children.end(process)
 
 
+@pytest.mark.more
 def test_metrics_and_the_log_show_what_happens(tmp_path):
     space = new_space(tmp_path)
     with gateway(space, tmp_path, "", "--archive", NAME, "--log-level", "WARNING") as at:
@@ -62,6 +63,7 @@ def test_metrics_and_the_log_show_what_happens(tmp_path):
     assert ("'absent'" in log, "INFO" in log) == (True, False)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("denied", ["publish", "code", "parameters"])
 def test_each_right_is_for_the_peers_that_have_it(tmp_path, denied):
     space = new_space(tmp_path)

@@ -232,6 +232,7 @@ def test_a_port_that_anyone_may_use_is_logged(tmp_path: Path, caplog: pytest.Log
         assert ("anyone who reaches 0.0.0.0" in caplog.text) == is_open
 
 
+@pytest.mark.more
 def test_a_thousand_idle_connections_keep_no_other_from_sending(tmp_path: Path) -> None:
     """The gateway is a process of its own, as it is for people; it ends in order at SIGTERM."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

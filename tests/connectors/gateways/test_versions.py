@@ -59,6 +59,7 @@ def test_a_named_consumer_returns_to_its_version(space):
     assert (float(event["temp"]), float(event["rh"])) == (212, 0.5)
 
 
+@pytest.mark.more
 def test_thin_senders_and_stones_keep_their_versions(space):
     source, target = (space.create_channel(name, V1) for name in ("source", "target"))
     later = pbio.evolve(V1, {"sensor": {"id": "int64", "rh": "float64", "temp": C}}, changes={"n": "id"})

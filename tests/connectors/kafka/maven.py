@@ -11,7 +11,7 @@ import pyspark
 
 from pbio_spark.spark.compat import VERSION
 from tests.conftest import ROOT
-from tests.tiers import need
+from tests.selection import need
 
 CACHE = ROOT / "build" / "jars"
 

@@ -15,9 +15,10 @@ from tests.conftest import ROOT
 from tests.connectors.kafka.test_store import make
 from tests.pages.manual import DOCS, EXAMPLES, assert_shown, blocks
 
-pytestmark = pytest.mark.spark
+pytestmark = [pytest.mark.more, pytest.mark.spark]
 
 
+@pytest.mark.release
 @pytest.mark.parametrize(("folder", "archived"), [(DOCS, 2), (EXAMPLES, 4)], ids=["page", "examples"])
 def test_the_page_runs(
     folder: Path,

@@ -27,6 +27,8 @@ from tests.conftest import ROOT
 from tests.connectors.kafka.test_store import admin, make, say
 from tests.selection import LONG
 
+pytestmark = pytest.mark.more
+
 KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 1))
 
 OLD = Format.of(pbio.parse_record({"Load": {"n": "int64", "host": "string", "load": "float64"}}), machine="sparc")

@@ -15,7 +15,7 @@ import pbio_spark as pbio
 from pbio_spark import Format, PbioDeserializer, PbioSerializer, evolve, from_pbio, schema_of_pbio, to_pbio
 from tests.connectors.kafka.test_store import make, say
 
-pytestmark = pytest.mark.spark
+pytestmark = [pytest.mark.more, pytest.mark.spark]
 
 FIRST = Format.of(pbio.parse_record({"Load": {"host": "string", "n": "int64", "load": "float64"}}), machine="sparc")
 SECOND = evolve(

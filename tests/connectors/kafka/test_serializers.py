@@ -40,6 +40,7 @@ def received(broker: str, topic: str, count: int, deserialize: PbioDeserializer)
     return found
 
 
+@pytest.mark.more
 def test_producers_of_several_generations_and_a_consumer_that_knows_one(broker: str, topic: str) -> None:
     from confluent_kafka import SerializingProducer
 
@@ -117,6 +118,7 @@ def test_addresses_and_settings_are_refused_when_they_are_given() -> None:
         PbioDeserializer("kafka://h:1/formats", OLD, settings={"securty.protocol": "SSL"})
 
 
+@pytest.mark.more
 def test_the_store_that_lacks_a_format_is_named(broker: str, topic: str, tmp_path: Path) -> None:
     record, address = PbioSerializer(OLD, MemoryStore())({"host": "a", "load": 1.0}), f"kafka://{broker}/{topic}"
     for store, said in ((address, f"{address} (there is no such topic)"), (str(tmp_path), str(tmp_path))):
@@ -128,6 +130,7 @@ def test_the_store_that_lacks_a_format_is_named(broker: str, topic: str, tmp_pat
         PbioDeserializer(address)(record)
 
 
+@pytest.mark.more
 def test_a_deserialiser_waits_for_a_format(tmp_path: Path) -> None:
     record = PbioSerializer(OLD, MemoryStore())({"host": "a", "load": 1.0})
     later = threading.Timer(0.3, FolderStore(tmp_path).put, [OLD])
@@ -197,6 +200,7 @@ def test_none_is_told_what_has_nulls() -> None:
         PbioSerializer(OLD, MemoryStore())({"host": "a", "load": None})
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("nulls", ["mask", "pointer"])
 def test_a_null_array_is_not_an_empty_one(tmp_path: Path, nulls: str) -> None:
     """As tables have it, whatever represents nulls."""

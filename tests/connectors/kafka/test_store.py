@@ -77,6 +77,7 @@ def say(broker: str, topic: str, *messages: tuple[bytes | None, bytes | None]) -
     producer.flush()
 
 
+@pytest.mark.more
 def test_formats_come_back_here_and_elsewhere(broker: str, topic: str) -> None:
     store = KafkaStore(f"kafka://{broker}/{topic}")
     assert (list(store), store.get(ONE.id)) == ([], None)
@@ -93,6 +94,7 @@ def test_formats_come_back_here_and_elsewhere(broker: str, topic: str) -> None:
     assert high == {0: 2}  # what is there is not put again
 
 
+@pytest.mark.more
 def test_the_topic_is_compacted_and_takes_large_bodies(broker: str, topic: str) -> None:
     from confluent_kafka.admin import ConfigResource, ResourceType
 
@@ -105,12 +107,14 @@ def test_the_topic_is_compacted_and_takes_large_bodies(broker: str, topic: str) 
     assert client.describe_configs([resource])[resource].result()["cleanup.policy"].value == "compact"
 
 
+@pytest.mark.more
 def test_a_store_is_shared_in_a_process_and_pickles_as_its_address(broker: str, topic: str) -> None:
     store = open_store(f"kafka://{broker}/{topic}", PATIENT)
     assert pickle.loads(pickle.dumps(store)) is store is shared_store(f"kafka://{broker}/{topic}", PATIENT)
     assert b"consumer" not in pickle.dumps(store)
 
 
+@pytest.mark.more
 def test_what_is_not_remembered_is_read_again(broker: str, topic: str) -> None:
     forms = [form(f"form{i}", 3) for i in range(20)]
     store = KafkaStore(f"kafka://{broker}/{topic}", most_bytes=3 * len(forms[0].body))
@@ -123,6 +127,7 @@ def test_what_is_not_remembered_is_read_again(broker: str, topic: str) -> None:
     assert set(store) == set(forms)
 
 
+@pytest.mark.more
 def test_garbage_is_skipped_and_said_when_it_is_asked_for(
     broker: str, topic: str, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -147,6 +152,7 @@ def test_garbage_is_skipped_and_said_when_it_is_asked_for(
     assert store.get(ONE.id) == ONE
 
 
+@pytest.mark.more
 def test_an_id_that_is_not_a_hash_has_one_body(broker: str, topic: str) -> None:
     from dataclasses import replace
 
@@ -157,6 +163,7 @@ def test_an_id_that_is_not_a_hash_has_one_body(broker: str, topic: str) -> None:
         KafkaStore(f"kafka://{broker}/{topic}").put(two)
 
 
+@pytest.mark.more
 def test_a_null_value_removes_a_format(broker: str, topic: str) -> None:
     store = KafkaStore(f"kafka://{broker}/{topic}")
     store.put(ONE)
@@ -167,6 +174,7 @@ def test_a_null_value_removes_a_format(broker: str, topic: str) -> None:
     assert store.get(ONE.id) == ONE
 
 
+@pytest.mark.more
 def test_a_topic_that_is_not_compacted_is_refused_for_writing(
     broker: str, topic: str, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -182,6 +190,7 @@ def test_a_topic_that_is_not_compacted_is_refused_for_writing(
     KafkaStore(f"kafka://{broker}/{topic}-kept").put(TWO)
 
 
+@pytest.mark.more
 def test_a_topic_that_is_deleted_and_created_again(broker: str, topic: str) -> None:
     store = KafkaStore(f"kafka://{broker}/{topic}", PATIENT)
     store.put(ONE)
@@ -194,6 +203,7 @@ def test_a_topic_that_is_deleted_and_created_again(broker: str, topic: str) -> N
     assert store.get(three.id) == three
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("later", [[], [TWO], [TWO, form("three", 3)]], ids=["missing", "as long", "longer"])
 def test_a_format_is_put_again_into_a_topic_that_was_created_again(
     broker: str, topic: str, later: list[Format]
@@ -209,6 +219,7 @@ def test_a_format_is_put_again_into_a_topic_that_was_created_again(
     assert sorted(each.id for each in store) == sorted(each.id for each in [ONE, *later])
 
 
+@pytest.mark.more
 def test_formats_put_in_a_transaction_and_one_that_hangs(broker: str, topic: str) -> None:
     from confluent_kafka import Producer
 
@@ -232,6 +243,7 @@ def test_formats_put_in_a_transaction_and_one_that_hangs(broker: str, topic: str
     assert store.get(TWO.id) == TWO
 
 
+@pytest.mark.more
 def test_waiting_for_a_format(broker: str, topic: str) -> None:
     address = f"kafka://{broker}/{topic}"
     store = open_store(address, PATIENT, wait=20)
@@ -247,6 +259,7 @@ def test_waiting_for_a_format(broker: str, topic: str) -> None:
     assert pickle.loads(pickle.dumps(brief))._wait == 0.5
 
 
+@pytest.mark.more
 def test_a_broker_that_is_not_there(topic: str) -> None:
     pytest.importorskip("confluent_kafka")
     with socket.socket() as nobody:
@@ -258,7 +271,7 @@ def test_a_broker_that_is_not_there(topic: str) -> None:
                 call(store)
 
 
-@pytest.mark.long
+@pytest.mark.release
 def test_a_broker_that_goes_away_and_comes_back(broker: str, topic: str, tmp_path: Path) -> None:
     own = Broker(tmp_path)
     store = KafkaStore(f"kafka://{own.address}/{topic}", {"default.api.timeout.ms": "1000"})
@@ -280,6 +293,7 @@ def test_a_broker_that_goes_away_and_comes_back(broker: str, topic: str, tmp_pat
         own.stop()
 
 
+@pytest.mark.more
 def test_brokers_that_want_a_login(brokers: tuple[str, str], topic: str) -> None:
     login = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="ann" password="{}";'
     sasl = {"kafka.security.protocol": "SASL_PLAINTEXT", "kafka.sasl.mechanism": "PLAIN", **BRIEF}
@@ -299,6 +313,7 @@ def test_brokers_that_want_a_login(brokers: tuple[str, str], topic: str) -> None
         KafkaStore(address, IMPATIENT).get(ONE.id)
 
 
+@pytest.mark.more
 def test_a_forked_process_reads_with_connections_of_its_own(broker: str, topic: str) -> None:
     code = f"""
 import os
@@ -366,6 +381,7 @@ def test_addresses_that_name_no_topic(address: str) -> None:
         open_store(address)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("brokers", "hint"),
     [
@@ -389,6 +405,7 @@ def test_without_the_client_the_error_says_how_to_get_it(monkeypatch: pytest.Mon
         open_store("kafka://nowhere:1/formats")
 
 
+@pytest.mark.more
 def test_a_record_type_that_a_folder_and_a_topic_keep_alike(broker: str, topic: str, tmp_path: Path) -> None:
     wide = record_to_format(record("wide", [Field("x", FLOAT64)]))
     for address in (str(tmp_path), f"kafka://{broker}/{topic}"):
@@ -397,6 +414,7 @@ def test_a_record_type_that_a_folder_and_a_topic_keep_alike(broker: str, topic: 
         assert [store.get(wide.id), *store.find([wide.id]), *store] == [wide] * 3
 
 
+@pytest.mark.more
 def test_a_topic_is_described_in_the_order_of_its_formats(broker: str, topic: str) -> None:
     address, formats = f"kafka://{broker}/{topic}", [form("one", fields) for fields in (1, 2, 3)]
     for one in formats:

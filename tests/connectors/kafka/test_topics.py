@@ -17,6 +17,8 @@ from pbio_spark.connectors.kafka.topics import loses, make_compacted
 from tests.connectors.kafka.test_serializers import OLD
 from tests.connectors.kafka.test_store import ONE, PATIENT, delete, make, say, topics
 
+pytestmark = pytest.mark.more
+
 
 def test_the_broker_makes_topics_of_itself(broker: str, topic: str) -> None:
     say(broker, topic, (None, b"x"))

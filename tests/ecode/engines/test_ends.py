@@ -66,6 +66,7 @@ def results(*expressions: str) -> str:
     return "{ " + " ".join(f"output.g{i} = {e};" for i, e in enumerate(expressions)) + " return 1; }"
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "expressions",
     [
@@ -90,6 +91,7 @@ def test_arithmetic_wraps_in_both_engines(expressions: tuple[str, ...]) -> None:
     assert_same(results(*expressions))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("type_", ["char", "short", "unsigned char", "int", "long", "unsigned long"])
 def test_variables_wrap_in_both_engines(type_: str) -> None:
     assert_same(
@@ -113,6 +115,7 @@ FAR = [
 ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "source",
     [
@@ -138,6 +141,7 @@ def test_an_index_that_has_wrapped_is_out_of_range(source: str) -> None:
     assert_same(source.replace("MASK", MASK), FAR)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("size", ["input.l", "input.m", "input.u", "1L << 62", "1L << 61", "1L << 31", "-1", "0"])
 def test_sizes_at_the_ends_end_the_event(size: str) -> None:
     """Counts times sizes do not wrap around to something small."""
@@ -146,6 +150,7 @@ def test_sizes_at_the_ends_end_the_event(size: str) -> None:
         assert isinstance(found[0], str), "it traps"
 
 
+@pytest.mark.more
 def test_an_unsigned_size_is_too_large_and_not_negative() -> None:
     (found,) = assert_same("{ output.u = 9223372036854775808ul; return 1; }", EVENTS[:1])
     assert f"ECODE_{TrapKind.SIZE_LIMIT.upper()}" in found
@@ -165,6 +170,7 @@ HEADS = [
 ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("head", HEADS)
 @pytest.mark.parametrize("type_", ["int", "long"])
 def test_counters_pass_the_end_of_their_type(head: str, type_: str) -> None:
@@ -186,6 +192,7 @@ def test_a_counter_that_wraps_is_checked_as_an_index() -> None:
     assert compiled(program, EVENTS[:1]) == interpreted(program, EVENTS[:1])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("one", "other"), [(MOST, LEAST), (1 << 62, -(1 << 61)), (MOST, -(1 << 62)), (0, LEAST)])
 def test_loops_of_more_rounds_than_fit_end_at_once(one: int, other: int) -> None:
     for head in ("i = input.m; i < input.l; i++", "i = input.m; i <= input.l; i++", "i = input.l; i >= input.m; i--"):

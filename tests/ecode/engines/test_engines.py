@@ -23,6 +23,8 @@ from ecode.types import FLOAT32, FLOAT64, INT32, Ref
 from tests.ecode.engines import programs, shapes
 from tests.selection import LONG
 
+pytestmark = pytest.mark.more
+
 PROGRAMS = settings(
     max_examples=1000 if LONG else 6,
     deadline=None,

@@ -18,6 +18,8 @@ from ecode.types import FLOAT32, FLOAT64, INT8, INT16, INT32, INT64, UINT16, UIN
 from tests.engine.columns.checked import CheckedKernel
 from tests.selection import LONG
 
+pytestmark = pytest.mark.more
+
 SIZES = {"n": INT32, "m": INT64}
 WIDTHS = Field("w", Array(INT32, (5,)))
 NUMBERS = (FLOAT64, FLOAT32, INT8, INT16, INT32, INT64, UINT16, UINT32)

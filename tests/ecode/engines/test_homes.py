@@ -34,6 +34,7 @@ PROGRAMS = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_arrays_that_change_their_size(name: str) -> None:
     chance, sizes = random.Random(name), (0, 0, 1, 2, 5, 40)

@@ -6,6 +6,8 @@ import ecode
 from ecode.columns import columns_of, values_of
 from ecode.types import FLOAT64, INT32, STRING, Field, Ref, record
 
+pytestmark = pytest.mark.more
+
 INPUT = [ecode.Param("input", record("input", [Field("a", INT32), Field("s", STRING)]))]
 
 
@@ -60,6 +62,7 @@ def test_a_thousand_in_a_row_are_interpreted(name):
 
 
 @pytest.mark.parametrize("name", ["or", "sum", "else if"])
+@pytest.mark.release_cases("or", "sum")
 def test_a_thousand_in_a_row_are_compiled(name):
     program, events, returned = results(PROGRAMS[name](1000), [0, 500, 999, 1000])
     assert compiled(program, events) == returned

@@ -60,6 +60,7 @@ def batch_of(program: ecode.Program, name: str, values: list[Any]) -> Column:
     return columns_of(values, program.typed.param_types[name], program.typed.structs)
 
 
+@pytest.mark.more
 def test_statics_survive_events_and_roll_back_on_traps() -> None:
     source = '{ static int n = 10; static string last = "-"; static int a[3]; static short n2;\n'
     source += "n += 1; a[n % 3]++; n2--; last = input.s; return a[input.x]; }"
@@ -140,6 +141,7 @@ def test_columns_that_a_program_never_writes_are_not_there() -> None:
     assert list(program.kernel().run({}, 2).outputs["output"].children) == ["a"]
 
 
+@pytest.mark.more
 def test_output_that_grows_beyond_every_first_guess() -> None:
     output = record("output", [Field("n", INT32), Field("v", Array(INT64, ("n",))), Field("s", STRING)])
     source = "{ int i; for (i = 0; i < 20000; i++) { output.n++; output.v[i] = i * input.x; }\n"
@@ -152,6 +154,7 @@ def test_output_that_grows_beyond_every_first_guess() -> None:
     assert [len(row["s"]) for row in rows] == [0, 500, 1000, 1500]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("source", "kind"),
     [
@@ -181,6 +184,7 @@ def test_traps(source: str, kind: str) -> None:
     assert str(trap) == str(caught.value)
 
 
+@pytest.mark.more
 def test_a_batch_program_needs_no_compiler_where_it_is_sent() -> None:
     program = ecode.compile(RANGE, [ecode.Param("input", STOCK)])
     column = batch_of(program, "input", [{"symbol": "x", "price": price} for price in (1.0, 77.0)])
@@ -289,6 +293,7 @@ NAMES = """
 """
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", NAMES.split())
 def test_variables_may_have_any_name(name: str) -> None:
     """Also those that generated text uses itself."""
@@ -344,6 +349,7 @@ def test_recursive_records_and_impossible_values() -> None:
         deep = deep["next"]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("source", "detail"),
     [
@@ -368,6 +374,7 @@ def test_an_index_is_told_with_its_array_and_the_length(source: str, detail: str
     assert str(trap) == str(caught.value)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "body",
     [

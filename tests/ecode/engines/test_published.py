@@ -52,6 +52,7 @@ def test_published_stock_filter_with_a_parameter_block() -> None:
         assert kernel.run({"input": events, "param": limits}, 3).passed.tolist() == expected
 
 
+@pytest.mark.more
 def test_published_wind_average() -> None:
     wind = record("wind", [Field("wind_velocity", Array(FLOAT32, (253, 37)))])
     output = record("average", [Field("average_velocity", FLOAT64)])

@@ -159,6 +159,7 @@ def batch_outcomes(program: ecode.Program) -> list[Any]:
     return [str(traps[i]) if i in traps else next(passed) for i in range(len(EVENTS))]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_engines_agree(name: str) -> None:
     program = ecode.compile(PROGRAMS[name], PARAMS)
@@ -188,6 +189,7 @@ OF_NUMBERS = {"c": 200, "e": 2**32 - 1, "n": 2, "es": [2**31, 5]}
 OF_SYMBOLS = {"c": -56, "e": -1, "n": 2, "es": [-(2**31), 5]}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "way", [(NUMBERED, OF_NUMBERS, SYMBOLIC, OF_SYMBOLS), (SYMBOLIC, OF_SYMBOLS, NUMBERED, OF_NUMBERS)]
 )

@@ -24,6 +24,7 @@ def both(source: str, value: int = 1) -> tuple[int, int]:
     return program.run({"input": event}).returned, values_of(result.returned, INT32, {})[0]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("source", "expected"),
     [
@@ -46,6 +47,7 @@ def test_both_engines_take_it(source: str, expected: int) -> None:
     assert both(source) == (expected, expected)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("source", "figure"),
     [
@@ -65,6 +67,7 @@ def test_the_parser_refuses_what_is_too_deep_or_too_long(source: str, figure: st
     assert figure in str(caught.value)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("source", "figure"),
     [
@@ -73,6 +76,7 @@ def test_the_parser_refuses_what_is_too_deep_or_too_long(source: str, figure: st
         ("{ int a = 1; " + "a = a / input.a; " * 2000 + "return a; }", "branches"),
     ],
 )
+@pytest.mark.release_cases("source1-*")
 def test_what_is_too_large_to_compile_is_refused_before_it_is_tried(source: str, figure: str) -> None:
     program = ecode.compile(source, [ecode.Param("input", INPUT)])
     with pytest.raises(ecode.NotCompilable, match=rf"[0-9,]+ {figure} of compiled code, more than [0-9,]+"):
@@ -97,6 +101,7 @@ def test_pointers_that_a_copy_brings_write_nothing(source: str) -> None:
         ecode.compile(source, [ecode.Param("input", KEPT)])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("asked", ["if (input.next) return 1;", "while (input.next) return 1;"])
 def test_a_pointer_of_a_recursive_type_may_be_asked_for(asked: str) -> None:
     node = record("node", [Field("v", INT32), Field("next", Pointer(Ref("node")))])

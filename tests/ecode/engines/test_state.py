@@ -143,6 +143,7 @@ def compiled_row(
     ]
 
 
+@pytest.mark.more
 @settings(PROGRAMS, max_examples=600 if LONG else 4)
 @given(SEEDS)
 def test_a_row_keeps_the_state_that_its_plain_twin_keeps(seed: int) -> None:
@@ -184,6 +185,7 @@ def stock_row() -> list[ecode.Program]:
     ]
 
 
+@pytest.mark.more
 def test_the_filter_updates_what_the_transform_of_the_same_event_sees() -> None:
     row = stock_row()
     twin, batch = Row(row, ("filter", "transform")), in_row(row, ("filter", "transform"))
@@ -202,6 +204,7 @@ def test_the_filter_updates_what_the_transform_of_the_same_event_sees() -> None:
     ]  # fmt: skip
 
 
+@pytest.mark.more
 def test_a_sampled_service_gives_one_number_for_a_batch_and_needs_no_compiling(monkeypatch: pytest.MonkeyPatch) -> None:
     host: dict[str, float] = {"load": 0.75, "queue": 2**40, "small": 300}
     services = [
@@ -262,6 +265,7 @@ def test_state_holds_only_what_has_a_fixed_place(type_: Any, field: str) -> None
         ecode.compile("{ return 0; }", [Param("state", type_, Mode.STATE)])
 
 
+@pytest.mark.more
 def test_a_batch_that_ends_early_leaves_the_state_as_after_its_events() -> None:
     """Outputs that grow, and strings that do, run the event again; a full batch leaves it for the next one."""
     row = stock_row()
@@ -286,6 +290,7 @@ def test_none_starts_afresh_each_time() -> None:
     assert batch.initial == {"n": 4}
 
 
+@pytest.mark.more
 def test_constant_strings_survive_others_that_change() -> None:
     text = '{ static const string a = "first"; static string b; b = input.s; return a == "first"; }'
     program = ecode.compile(text, [Param("input", STOCK)])

@@ -60,6 +60,7 @@ def kernel(count, table):
 """
 
 
+@pytest.mark.more
 def test_the_short_pipeline_and_remembered_types_make_the_machine_code_of_numbas_own(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -96,6 +97,7 @@ def test_a_variable_of_a_kernel_may_be_wider_than_what_it_gets() -> None:
     assert compile_kernel(text)(0, Table([-1])) == -1
 
 
+@pytest.mark.more
 def test_the_first_kernel_of_a_process_may_have_only_operators_in_place() -> None:
     text = "def kernel(count, table):\n" + "".join(f"    count {op}= count\n" for op in "+*|&") + "    return count\n"
     job = f"from ecode.native import *; print(compile_kernel({text!r})(3, Table([0])))"
@@ -136,6 +138,7 @@ def test_the_dependency_has_both_bounds_and_the_installed_version_is_between_the
     assert parts[0] <= parts[1] < parts[2]
 
 
+@pytest.mark.more
 def test_no_other_module_uses_what_numba_keeps_to_itself() -> None:
     users = {
         path.relative_to(ROOT).as_posix()

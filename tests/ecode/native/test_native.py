@@ -163,6 +163,7 @@ def kernel(count, table):
 """
 
 
+@pytest.mark.more
 def test_helpers_of_one_name_in_kernels_of_two_processes_stay_apart(tmp_path: Path) -> None:
     sources = [TWO_HELPERS.replace("FACTOR", factor) for factor in ("7", "11")]
     kernels = []
@@ -191,6 +192,7 @@ def _interpreted(source: str, count: int, word: int) -> int:
     return int(wrapped - (wrapped >> 63 << 64))
 
 
+@pytest.mark.more
 def test_kernels_share_a_helper_that_is_compiled_once(private_cache: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Whatever numbers it is given, as literals or not; each kernel has its machine code and needs no other's."""
     monkeypatch.setattr(compiler, "_shared", {})

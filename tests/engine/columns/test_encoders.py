@@ -51,6 +51,7 @@ def batch_of(shape: str) -> pa.RecordBatch:
     )
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("machine", ["native", "be32"])
 @pytest.mark.parametrize("shape", list(SHAPES))
 def test_formats_of_equal_shape_are_encoded_together_as_alone(shape: str, machine: str) -> None:

@@ -29,6 +29,7 @@ def content_of(name: str) -> bytes:
     return dump_to_bytes((FOLDER / "wire" / f"{name}.hex").read_text(encoding="utf-8"))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", NAMES)
 def test_kernels_read_and_write_as_the_plain_codec(name: str) -> None:
     content = content_of(name)

@@ -136,6 +136,7 @@ def accepts(type_: Type, logical: str | None, want: pa.DataType) -> bool:
     return True
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("type_", "logical"), SOURCES, ids=str)
 def test_every_cell_at_the_ends_of_its_types(type_: Type, logical: str | None) -> None:
     """Kernels (as Python) agree with exact Python about each value that the codec wrote, alone and in arrays."""
@@ -155,6 +156,7 @@ def test_every_cell_at_the_ends_of_its_types(type_: Type, logical: str | None) -
                 assert same(found, value), (want, found, value)
 
 
+@pytest.mark.more
 @given(st.data())
 @settings(max_examples=200, deadline=None, suppress_health_check=list(HealthCheck))
 def test_any_numbers_in_arrays(data: st.DataObject) -> None:
@@ -178,6 +180,7 @@ def test_any_numbers_in_arrays(data: st.DataObject) -> None:
 KINDS: list[tuple[Type, str | None]] = [*SOURCES, (INT64, "timestamp"), (INT64, "timestamp_ntz"), (INT32, "date")]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("type_", "logical"), KINDS, ids=str)
 def test_what_matching_takes_reading_takes(type_: Type, logical: str | None) -> None:
     """One rule: a field that fits a wanted one can become its column; a column that is taken is one that fits."""

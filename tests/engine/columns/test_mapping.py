@@ -199,6 +199,7 @@ def rules(tree: Iterable[Mapped]) -> Iterator[FieldRule]:
         yield from rules(node.parts)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("machine", MACHINES)
 @pytest.mark.parametrize("direction", DIRECTIONS)
 @pytest.mark.parametrize("rule", FieldRule)
@@ -339,6 +340,7 @@ def assert_alike(columns: Iterable[SchemaColumn], tree: Iterable[Mapped]) -> Non
         assert_alike(column.children, node.parts)
 
 
+@pytest.mark.more
 @given(strategies.record_types(strategies.Limits(long_double=False)), LOOKS)
 @settings(max_examples=2000 if LONG else 30, suppress_health_check=list(HealthCheck))
 def test_an_inferred_schema_maps_onto_its_record_type_by_the_same_rules(made: Record, look: Presentation) -> None:

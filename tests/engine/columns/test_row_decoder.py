@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -16,6 +17,8 @@ from tests.engine.columns import arrow_rows
 from tests.engine.columns.encode.test_generate import MANY
 from tests.engine.columns.encode.test_row_encoder import MACHINES, by_columns
 from tests.engine.columns.records import same
+
+pytestmark = pytest.mark.more
 
 FLAT = {"r": {"a": "int8", "text": "string", "f": "float32", "data": "binary", "u": "uint16", "last": "string"}}
 ROW = {"a": -1, "text": "é", "f": 1.5, "data": b"\0\1" * 2000, "u": 65535, "last": ""}

@@ -64,6 +64,7 @@ def test_errors_name_row_field_and_value(changed: dict[str, Any], reason: str, f
     assert caught.value.field == field
 
 
+@pytest.mark.more
 def test_arrays_say_their_counts(channel: Channel) -> None:
     """In rows, in structures, and in columns; a count that is given is checked."""
     channel.submit(ROW)
@@ -102,6 +103,7 @@ FOREIGN = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("kind", FOREIGN)
 def test_columns_of_pandas_polars_and_others(tmp_path: Path, kind: str) -> None:
     column, expected = FOREIGN[kind]
@@ -174,6 +176,7 @@ def test_values_that_are_not_sequence_numbers(channel: Channel, sequence: Any) -
         channel.submit(ROW, producer="p", sequence=sequence)
 
 
+@pytest.mark.more
 def test_the_last_sequence_number(channel: Channel) -> None:
     with pytest.raises(PbioError, match=r"PBIO_BAD_VALUE.*4611686018427387903"):
         channel.submit([ROW, ROW], producer="p", sequence=2**62 - 1)
@@ -213,6 +216,7 @@ def test_a_value_that_is_not_a_row_gets_a_hint(tmp_path: Path, channel: Channel,
             assert hint in (caught.value.hint or "")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("type_", "value", "said"),
     [
@@ -239,6 +243,7 @@ def test_values_of_another_type_get_the_way_to_it(tmp_path: Path, type_: str, va
     assert said in str(caught.value)
 
 
+@pytest.mark.more
 def test_a_row_may_be_reused_and_may_state_a_hidden_count(tmp_path):
     row = {"v_count": 1, "v": [0]}
     with open_writer(tmp_path / "a", {"r": {"v": "int32[]"}}) as writer:

@@ -22,7 +22,7 @@ from tests.engine.columns import arrow_rows
 from tests.engine.columns.encode.test_row_encoder import MACHINES, by_columns
 from tests.evolution.folders import Folder
 from tests.evolution.histories import History
-from tests.selection import LONG
+from tests.selection import LONG, sample
 
 
 def compile_converter(form, wanted, known=(), **request):
@@ -55,7 +55,7 @@ def damage(chance, form, items, count):
     return list(filter(format_to_item_check(form), damaged))
 
 
-@pytest.mark.parametrize("seed", range(300 if LONG else 12))
+@pytest.mark.parametrize("seed", sample(range(300 if LONG else 12), in_ci=4))
 def test_each_version_of_a_history_as_each_other(tmp_path, seed):
     chance, history = Random(seed), History(seed)
     folder, rows = Folder(tmp_path / "none", history, chance), []
@@ -74,6 +74,7 @@ def computed_copy(form):
     return compile_converter(form, form, transform="{ output = input; }", context=ProgramContext(form.record))
 
 
+@pytest.mark.more
 @given(st.data())
 def test_columns_of_any_type(data):
     schema, rows = data.draw(arrow_rows.rows(nulls=True))
@@ -92,6 +93,7 @@ C_STRUCT = {
 }  # fmt: skip
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_computed", [False, True])
 def test_records_that_outgrow_the_buffers_or_are_damaged(is_computed):
     form, chance = pbio.Format.of(C_STRUCT, "sparc"), Random(1)

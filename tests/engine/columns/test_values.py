@@ -75,6 +75,7 @@ def reader_of(mode: str = "PERMISSIVE", most: int = 1 << 15) -> ValueReader:
 READERS = {most: reader_of(most=most) for most in (1, 3, 1 << 15)}
 
 
+@pytest.mark.more
 @given(
     st.lists(st.one_of(GOOD, GOOD, BAD, st.none()), max_size=12),
     st.integers(0, 3),
@@ -91,6 +92,7 @@ def test_each_value_is_what_it_is_by_itself(
     assert made.to_pylist() == [expected(value) for value in values]
 
 
+@pytest.mark.more
 @given(st.lists(GOOD, min_size=1, max_size=8), st.integers(0, 8), BAD)
 @settings(max_examples=40)
 def test_the_first_bad_value_is_named(values: list[bytes], at: int, bad: bytes) -> None:
@@ -104,6 +106,7 @@ def test_the_first_bad_value_is_named(values: list[bytes], at: int, bad: bytes) 
     assert caught.value.offset is None or 0 <= caught.value.offset <= len(bad)
 
 
+@pytest.mark.more
 def test_a_format_that_comes_later_is_looked_for_once_it_comes() -> None:
     reader = reader_of("FAILFAST")
     assert reader.read(pa.array([value_of(FORMATS[0], 4)])).to_pylist() == [expected(value_of(FORMATS[0], 4))]

@@ -41,6 +41,7 @@ def firsts(frame):
     return sorted(row[0] for row in frame.collect())
 
 
+@pytest.mark.more
 def test_random_queries(on, table, tmp_path):
     plain(on, table).write.parquet(str(tmp_path / "copy"))
     # Parquet's own statistics lose NaN and -0.0.
@@ -64,6 +65,7 @@ def test_random_queries(on, table, tmp_path):
     frames[1].unpersist()
 
 
+@pytest.mark.more
 def test_explain_shows_what_is_pushed(on, table):
     frame = load(on, table)
     plan = plan_of(frame.where("day = 1 AND place.x < 0 AND length(host) = 1").select("hops.ms").limit(3))
@@ -75,6 +77,7 @@ def test_explain_shows_what_is_pushed(on, table):
     assert "Pushed" not in plan_of(plain(on, table).where("day = 1"))
 
 
+@pytest.mark.more
 def test_counts_and_limits(on, table):
     frame = load(on, table, recordsPerBatch=7)
     assert [frame.where(text).count() for text in ("true", "day = 1", "day = 9", "seq < 5")] == [
@@ -87,12 +90,14 @@ def test_counts_and_limits(on, table):
     assert frame.where("day = 9").collect() == []
 
 
+@pytest.mark.more
 def test_collations_are_left_to_spark(on, table):
     frame = on.read.format("pbio").schema("seq LONG, host STRING COLLATE UTF8_LCASE").load(str(table))
     wanted = pb.read_arrow(table, predicate="host = 'ab'").column("seq").to_pylist()
     assert firsts(frame.where("host = 'AB'")) == sorted(wanted) != []
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("schema", [None, "seq LONG"])
 def test_a_frame_is_right_each_time_and_keeps_its_files(on, tmp_path, schema):
     save(tmp_path / "a.ffs", {"seq": "long"}, [(n,) for n in range(5)])
@@ -104,6 +109,7 @@ def test_a_frame_is_right_each_time_and_keeps_its_files(on, tmp_path, schema):
     assert firsts(frame.where("seq < 3").join(frame.where("seq > 1"), "seq")) == [2]
 
 
+@pytest.mark.more
 def test_tables_keep_their_options_and_partitions(on, tmp_path):
     options = "OPTIONS (machine 'sparc', predicate 'id <> 2')"
     select = "SELECT id, int(id % 2) day FROM range(4)"
@@ -118,6 +124,7 @@ def test_tables_keep_their_options_and_partitions(on, tmp_path):
     assert pb.read_arrow(tmp_path / "saved" / "day=1").to_pydict() == {"id": [1, 3]}
 
 
+@pytest.mark.more
 def test_the_options_without_the_adapter_and_the_time_zone_with_it(on, table):
     frame = plain(on, table, columns="place.x,seq", predicate="day = 0 AND seq < 2")
     assert [row.asDict(True) for row in frame.collect()] == [{"place": {"x": -n}, "seq": n} for n in (0, 1)]
@@ -127,6 +134,7 @@ def test_the_options_without_the_adapter_and_the_time_zone_with_it(on, table):
         assert firsts(load(on, table, columns="seq", predicate="at = '2026-03-01 05:00'").where("seq > 0")) == [3]
 
 
+@pytest.mark.more
 def test_channels(on, tmp_path):
     space = pb.ChannelSpace.create(str(tmp_path))
     rows = on.range(0, 200_000, 1, 1).selectExpr("id seq", "id / 2 x", "string(id) s")
@@ -147,6 +155,7 @@ def test_channels(on, tmp_path):
         frame.where("s <> ''").count()
 
 
+@pytest.mark.more
 def test_bp5(on, tmp_path):
     for seed in (1, 2):
         blocks = [((50 * n,), np.arange(50 * n, 50 * n + 50)) for n in range(2)]
@@ -171,6 +180,7 @@ def test_bp5(on, tmp_path):
     assert firsts(load(on, tmp_path, "bp5").select("t")) == [0, 0, 1, 1, 2, 2]
 
 
+@pytest.mark.more
 def test_a_checkpoint_serves_with_and_without_the_adapter(on, tmp_path):
     space = pb.ChannelSpace.create(str(tmp_path / "space"))
     space.create_channel("c", pb.parse_record({"r": {"seq": "long"}}))
@@ -197,6 +207,7 @@ def test_other_threads_have_the_adapter_and_rows_give_the_same(on, table):
         assert frame.limit(5).count() == 2
 
 
+@pytest.mark.more
 def test_it_steps_back_where_it_does_not_compile(on, monkeypatch, tmp_path, caplog):
     monkeypatch.setenv("ECODE_CACHE_DIR", str(tmp_path / "cache"))
     monkeypatch.setattr(session, "_registered", {})
@@ -228,6 +239,7 @@ some.explain()
 """
 
 
+@pytest.mark.more
 @pytest.mark.spark
 def test_through_connect(table, tmp_path):
     known = {name: value for name, value in os.environ.items() if not name.startswith(("PYSPARK_", "SPARK_CONF"))}
@@ -239,6 +251,7 @@ def test_through_connect(table, tmp_path):
     assert all(part in ran.stdout for part in ("ColumnarToRow", "seq < 3"))
 
 
+@pytest.mark.more
 def test_the_examples_of_the_page(on, tmp_path):
     known = manual.run_examples(blocks_in_folder(tmp_path, "spark.md", "Reading less"), {"spark": on})
     assert firsts(known["busy"]) == list(range(906, 1000, 7))

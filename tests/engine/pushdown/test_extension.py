@@ -38,6 +38,7 @@ print(json.dumps([errors, rows, spark.catalog.tableExists("own"), is_kept]))
 """
 
 
+@pytest.mark.more
 def test_the_adapter_knows_the_methods_and_the_plans_of_this_spark(on, tmp_path):
     path = str(Job(tmp_path / "in").land(typed(temp="float64 degC"), {"temp": 1.0}))
     on.read.load(path, "pbio").write.format("noop").mode("append").save()

@@ -47,6 +47,7 @@ def home(tmp_path, monkeypatch):
     return home
 
 
+@pytest.mark.release
 @pytest.mark.spark
 def test_an_installed_jar_serves_every_session(pbio, home, tmp_path):
     path = home / "jars" / "pbio-adapter.jar"
@@ -77,6 +78,7 @@ def test_columns_are_read_on_the_versions_of_spark_that_are_tested():
     assert tuple(tuple(map(int, version.split(".")[:2])) for version in (*OLDER, pinned)) == jar.TESTED
 
 
+@pytest.mark.more
 def test_another_spark_reads_rows(spark, monkeypatch, tmp_path):
     monkeypatch.setenv("ECODE_CACHE_DIR", str(tmp_path / "cache"))
     monkeypatch.setattr(jar, "VERSION", (4, 99))

@@ -41,9 +41,11 @@ def write_facts(spark, folder, source):
     return facts
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("of_facts", "of_days"), [("pbio", "parquet"), ("parquet", "pbio"), ("pbio", "pbio"), ("bp5", "pbio")]
 )
+@pytest.mark.release_cases("adaptive-parquet-pbio", "adaptive-pbio-pbio", "static-pbio-parquet", "static-bp5-pbio")
 def test_the_keys_of_a_join_prune_partitions(session, tmp_path, of_facts, of_days):
     facts = write_facts(session, tmp_path / "facts", of_facts)
     session.sql(DAYS).write.partitionBy("shift").save(str(tmp_path / "days"), of_days)
@@ -54,6 +56,7 @@ def test_the_keys_of_a_join_prune_partitions(session, tmp_path, of_facts, of_day
         facts.join(days.where("name < 'c'"), "day").select("id").collect()
 
 
+@pytest.mark.more
 def test_pruning_one_join_leaves_the_other_readers_of_a_table_alone(session, tmp_path):
     session.range(40).selectExpr("id", "int(id % 4) day").write.partitionBy("day").save(str(tmp_path / "t"), "pbio")
     load(session, tmp_path / "t").createOrReplaceTempView("facts")
@@ -68,6 +71,7 @@ def test_pruning_one_join_leaves_the_other_readers_of_a_table_alone(session, tmp
     assert "dynamicpruning" in final_plan(counts)
 
 
+@pytest.mark.more
 def test_equal_scans_are_read_once_and_others_are_not(session, tmp_path):
     save(tmp_path / "a.ffs", {"n": "long"}, [(n,) for n in range(6)])
     first, second = load(session, tmp_path), load(session, tmp_path)

@@ -53,6 +53,7 @@ def decoded(monkeypatch):
     return counts
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mode", ["FAILFAST", "PERMISSIVE"])
 def test_random_predicates_keep_the_rows_that_sql_keeps(table, mode):
     rng, rows = random.Random(mode), pb.read_arrow(table).to_pylist()
@@ -145,6 +146,7 @@ def test_counts_come_from_sidecars_while_they_are_valid(tmp_path, monkeypatch):
 OLD = {"seq": "long", "kpa": "double", "note": "int", "same": "int"}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("code", "text", "wanted", "skips"),
     [

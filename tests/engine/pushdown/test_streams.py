@@ -57,6 +57,7 @@ def stored(folder):
     return offset, [path.read_text() for path in sorted((folder / "schema").glob("*.json"))]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("source", ["files", "channel"])
 def test_the_adapter_prunes_a_stream_and_a_restart_may_need_other_columns(on, tmp_path, source):
     deliver(source, tmp_path / "in", range(6))
@@ -71,6 +72,7 @@ def test_the_adapter_prunes_a_stream_and_a_restart_may_need_other_columns(on, tm
     assert (rows, "ColumnarToRow" in plan_of(query), query.lastProgress.numInputRows) == ([(3.0,), (3.5,)], False, 2)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("source", ["files", "channel"])
 def test_offsets_and_the_stored_schema_are_those_of_all_columns(spark, tmp_path, source):
     deliver(source, tmp_path / "in", range(4))
@@ -109,6 +111,7 @@ def test_each_batch_may_need_other_columns_and_rows(tmp_path, source):
     assert read("load") == [{"load": 0}, {"load": 0.5}, {"load": 1}]
 
 
+@pytest.mark.more
 def test_a_lenient_stream_reads_the_rows_that_its_query_refuses(on, tmp_path):
     """Otherwise its count of bad records would lack some."""
     deliver("channel", tmp_path / "in", range(6))
@@ -116,6 +119,7 @@ def test_a_lenient_stream_reads_the_rows_that_its_query_refuses(on, tmp_path):
     assert (rows, query.lastProgress.numInputRows) == ([(1, "n1", 0.5)], 6)
 
 
+@pytest.mark.more
 def test_an_observation_counts_the_rows_before_a_filter(on, tmp_path):
     deliver("files", tmp_path / "in", range(6))
     frame = on.readStream.format("pbio").schema("n LONG").load(str(tmp_path / "in"))
@@ -123,6 +127,7 @@ def test_an_observation_counts_the_rows_before_a_filter(on, tmp_path):
     assert (rows, query.lastProgress.observedMetrics["input"].rows) == ([(1,)], 6)
 
 
+@pytest.mark.more
 def test_a_stream_is_pruned_by_its_partition_columns(on, tmp_path):
     for day in (1, 2):
         deliver("files", tmp_path / f"day={day}", [day, 10 + day])
@@ -130,6 +135,7 @@ def test_a_stream_is_pruned_by_its_partition_columns(on, tmp_path):
     assert run(frame.where("day = 2").select("day"), tmp_path / "_state")[0] == [(2,), (2,)]
 
 
+@pytest.mark.more
 def test_a_stream_of_bp5_is_pruned(on, tmp_path):
     make(tmp_path / "run.bp", [{"a": n, "b": 2 * n, "c": 3 * n} for n in range(4)])
     frame = on.readStream.format("bp5").load(str(tmp_path / "run.bp"), schemaInference=True, columns="c,a")
@@ -137,6 +143,7 @@ def test_a_stream_of_bp5_is_pruned(on, tmp_path):
     assert (frame.columns, rows, query.lastProgress.numInputRows) == (["c", "a"], [(2,), (3,)], 2)
 
 
+@pytest.mark.more
 def test_a_schema_must_have_the_columns_of_the_option(spark, tmp_path):
     deliver("files", tmp_path / "in", [1])
     reader = spark.readStream.format("pbio").schema("name STRING")
@@ -160,6 +167,7 @@ print(len(reader.partitions(start, end)), "pandas" in sys.modules)
 """
 
 
+@pytest.mark.more
 def test_planning_with_a_predicate_does_not_import_pandas(tmp_path):
     """Each query plans in a new process, and its first batch would wait for that."""
     deliver("channel", tmp_path / "in", range(3))

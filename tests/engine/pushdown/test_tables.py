@@ -25,6 +25,7 @@ def space(tmp_path):
     return space
 
 
+@pytest.mark.more
 def test_a_table_on_a_channel_only_grows(on, sql, space):
     definition = f"USING pbio OPTIONS (channel 'c') LOCATION '{space.root}' AS SELECT * FROM range(2)"
     sql(f"CREATE TABLE t {definition}")
@@ -43,6 +44,7 @@ def test_a_table_on_a_channel_only_grows(on, sql, space):
     assert sql("SELECT * FROM t") == [(0,), (1,), (2,)]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("column", ["input_file_name()", "_metadata.file_name"])
 def test_only_files_of_records_have_names(on, space, tmp_path, column):
     make(tmp_path / "a.bp", [{"id": 1}])
@@ -58,6 +60,7 @@ def test_only_files_of_records_have_names(on, space, tmp_path, column):
     assert name.startswith((f"file://{tmp_path}/ä%20b/part-", "part-"))
 
 
+@pytest.mark.more
 def test_each_row_has_the_name_of_its_own_file(on, tmp_path):
     on.range(0, 90, 1, 1).write.save(str(tmp_path / "rows"), "pbio", maxRecordsPerFile=30)
     frame = on.read.load(str(tmp_path / "rows"), "pbio", metadataColumn="origin", recordsPerBatch=7)
@@ -67,6 +70,7 @@ def test_each_row_has_the_name_of_its_own_file(on, tmp_path):
     assert [row[1] for row in frame.groupBy(sf.input_file_name()).count().collect()] == [30] * 3
 
 
+@pytest.mark.more
 def test_a_table_like_another_has_its_options(sql, tmp_path):
     sql("CREATE TABLE t (id INT) USING pbio OPTIONS (machine 'sparc')")
     sql(f"CREATE TABLE u LIKE t LOCATION '{tmp_path}/u'")
@@ -81,6 +85,7 @@ def test_a_table_is_not_replaced_while_the_adapter_is_switched_off(on, sql):
     assert sql("SELECT * FROM t") == [(1,)]
 
 
+@pytest.mark.more
 def test_a_new_session_is_guarded_and_a_save_runs_its_query_once(on, sql, tmp_path):
     sql("CREATE TABLE t USING pbio AS SELECT 1 id")
     other = on.newSession()

@@ -52,6 +52,7 @@ def chunked(source: BinaryIO, end: int, store: FormatStore | None = None, most: 
     return found
 
 
+@pytest.mark.more
 def test_formats_and_unknown_records_in_any_mixture() -> None:
     """Against the plain scanner: 600 formats, described late, never, twice or only by a store."""
     chance = np.random.default_rng(5)
@@ -199,6 +200,7 @@ def test_honest_sharing_is_read_and_endless_sharing_is_refused(label: int, is_so
     assert [node["next"]["label"] for node in row["v"]] == ["x" * label] * 500
 
 
+@pytest.mark.more
 def test_records_that_grow_come_in_batches_of_bounded_size() -> None:
     """60 records of 12 kB that are 10 MB of columns each: 600 MB in all."""
     form, raw = hub(500, 20_000)
@@ -213,6 +215,7 @@ def test_records_that_grow_come_in_batches_of_bounded_size() -> None:
     assert max(sizes) < BATCH_ALLOWANCE
 
 
+@pytest.mark.more
 def test_structures_within_structures_cost_more_than_their_bytes() -> None:
     """22 kB that the codec would make gigabytes of: pointers to one array whose elements nest sixty deep."""
     count, elements, levels = 1_000, 10_000, 60

@@ -5,6 +5,8 @@ from __future__ import annotations
 import io
 import random
 
+import pytest
+
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
@@ -43,6 +45,7 @@ def damaged(content: bytes, chance: random.Random) -> bytes:
     return bytes(changed[: chance.randrange(len(changed))] if chance.random() < 0.1 else changed)
 
 
+@pytest.mark.more
 def test_damaged_files_end_in_batches_or_errors() -> None:
     chance = random.Random(20)
     files = [(content, plan) for content in contents() for plan in readers(content)]

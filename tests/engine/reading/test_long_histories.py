@@ -29,6 +29,7 @@ def read(path):
         return str(error)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "window"), [("a.ffs", chunks.FIRST_WINDOW), ("a.ffs", 512), ("a.ffs.gz", 512)])
 def test_a_cut_or_damaged_history_gives_the_same_rows_or_error(content, tmp_path, monkeypatch, name, window):
     monkeypatch.setattr(chunks, "FIRST_WINDOW", window)

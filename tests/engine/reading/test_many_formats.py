@@ -149,6 +149,7 @@ REQUESTS = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("program", list(REQUESTS))
 @given(entries(), st.sampled_from([1, 3, 32768]))
 @settings(max_examples=15, deadline=None, suppress_health_check=list(HealthCheck), phases=[Phase.generate])
@@ -169,6 +170,7 @@ def plans_of(formats: list[Format], program: str = "columns") -> ReadPlan:
     return plan_read(Selection(pa.schema(COLUMNS), request=REQUESTS[program]), formats, coming=formats)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("program", ["columns", "filter", "transform"])
 def test_formats_that_decode_alike_cost_little_more_than_their_bodies(program: str) -> None:
     """How long a task takes to unpickle its plan follows from this."""
@@ -222,6 +224,7 @@ ALMOST = {
 """Formats that differ in no more than this: size and places are equal."""
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("what", list(ALMOST))
 def test_formats_that_differ_in_one_respect_share_nothing(what: str) -> None:
     types = {"symbols": pa.string(), "scale": pa.decimal128(20, 3)}

@@ -48,7 +48,9 @@ def rows(plan: ReadPlan, content: bytes, **part: Any) -> list[dict[str, Any]]:
     return [row for batch in batches for row in batch.to_pylist()]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("path", ffs_files(*FILES))
+@pytest.mark.release_cases("*.be64.ffs", "*.le32.ffs")
 def test_reads_every_file_of_the_corpus(path: Path) -> None:
     content = content_of(path)
     scanner = Scanner(content)
@@ -88,6 +90,7 @@ def mixed(count: int = 40) -> tuple[bytes, list[dict[str, Any]], list[Format]]:
     return file.getvalue(), [{name: row[name] for name in names} for row in expected], formats
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("records", [1, 3, 32768])
 @pytest.mark.parametrize("size", [64, 1000, 1 << 20])
 def test_rows_are_in_file_order_whatever_the_batches(records: int, size: int) -> None:
@@ -186,6 +189,7 @@ def test_damage_between_records_is_one_row_for_the_rest() -> None:
         rows(plan_of(record_to_arrow(UNION)), content)
 
 
+@pytest.mark.more
 def test_every_cut_is_an_error_or_the_end() -> None:
     content, expected, _ = mixed(4)
     ends = [item.end for item in Scanner(content).items()]

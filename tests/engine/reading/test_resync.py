@@ -161,6 +161,7 @@ def test_a_cut_record_that_holds_records_is_still_a_tail() -> None:
         list(Scanner(data[:-10]).items())
 
 
+@pytest.mark.more
 @given(st.integers(0, COUNT - 1), st.integers(0, 7), st.integers(1, 255))
 @settings(max_examples=60, deadline=None)
 def test_any_damage_to_a_head_invents_nothing(n: int, byte: int, change: int) -> None:
@@ -173,6 +174,7 @@ def test_any_damage_to_a_head_invents_nothing(n: int, byte: int, change: int) ->
     assert set(range(n)) <= set(found) <= set(range(COUNT))
 
 
+@pytest.mark.more
 def test_a_file_that_is_damaged_everywhere_is_not_read_over_and_over(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.ERROR)
     sound = FILE[ITEMS[0].offset : ITEMS[3].offset]

@@ -19,6 +19,7 @@ def write(path, type_, row, **options):
     return writer.format
 
 
+@pytest.mark.more
 def test_the_readers_own_changes_serve_both_directions(tmp_path) -> None:
     write(tmp_path / "1.ffs", V1, OLD_ROW)
     write(tmp_path / "2.ffs", V2, NEW_ROW)
@@ -28,6 +29,7 @@ def test_the_readers_own_changes_serve_both_directions(tmp_path) -> None:
     assert pbio.read_arrow(tmp_path / "1.ffs", readerFormat=V2, transforms=transforms).to_pylist() == [NEW_ROW]
 
 
+@pytest.mark.more
 def test_a_writer_attaches_changes(tmp_path) -> None:
     old = {"T": {"s": "long"}}
     transforms = [{"to": old, "changes": {"s": "ms / 1000"}, "upgrade": {"ms": "s * 1000"}}]

@@ -65,6 +65,7 @@ def read(folder, caplog, **options):
     return result, sorted(record.getMessage() for record in caplog.records if record.levelno >= logging.WARNING)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "options",
     [

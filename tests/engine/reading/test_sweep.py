@@ -11,7 +11,7 @@ from pbio_spark.engine.reading import planner
 from pbio_spark.engine.reading.counters import COUNTERS
 from pbio_spark.engine.reading.walking import chunks, sweep
 from pbio_spark.tables.files import indexing, table
-from tests.selection import LONG
+from tests.selection import LONG, sample
 
 FIELDS = {"id": "int64", "small": "int8", "wide": "uint32", "x": "float64", "text": "string", "marks": "int16[]"}
 NUMBERS = {
@@ -86,7 +86,7 @@ def compare(monkeypatch):
     return compare
 
 
-@pytest.mark.parametrize("seed", range(200 if LONG else 8))
+@pytest.mark.parametrize("seed", sample(range(200 if LONG else 8), in_ci=4))
 def test_files_with_other_items_and_damage(tmp_path, compare, seed):
     chance, path = random.Random(seed), tmp_path / "a.ffs"
     for part in range(3):
@@ -136,8 +136,9 @@ def write_interleaved(chance, path, trap=None):
     return rows
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("query", QUERIES)
-@pytest.mark.parametrize("seed", range(40 if LONG else 2))
+@pytest.mark.parametrize("seed", sample(range(40 if LONG else 2), in_ci=1))
 def test_interleaved_types_and_versions(tmp_path, monkeypatch, compare, seed, query):
     monkeypatch.setattr(indexing, "STEP", 9000)
     chance, path = random.Random(f"{seed}{query}"), tmp_path / "a.ffs"
@@ -177,6 +178,7 @@ def test_few_rows_do_not_hold_the_room_of_many(tmp_path, monkeypatch, compare):
     assert rows.get_total_buffer_size() < 1.5 * rows.nbytes
 
 
+@pytest.mark.more
 def test_batches_stay_small_when_strings_grow(tmp_path, monkeypatch, compare):
     texts = ["t" * (1 if number < 3000 else 500) for number in range(6000)]
     pbio.write(pa.table({"text": texts}), tmp_path / "t")
@@ -185,6 +187,7 @@ def test_batches_stay_small_when_strings_grow(tmp_path, monkeypatch, compare):
     assert max(batch.nbytes for batch in pbio.read_batches(tmp_path / "t", maxBatchBytes=50_000)) <= 50_000
 
 
+@pytest.mark.more
 def test_nulls_decimals_and_values_that_no_column_holds(tmp_path, compare):
     numbers = pa.array([None if n % 7 == 0 else n % 100 + 999 * (n == 2500) for n in range(3000)], pa.int16())
     pbio.write(pa.table({"n": numbers, "price": numbers.cast(pa.decimal128(9, 2))}), tmp_path / "t")
@@ -193,6 +196,7 @@ def test_nulls_decimals_and_values_that_no_column_holds(tmp_path, compare):
     assert compare(tmp_path / "t", predicate="n < 5", schema=pa.schema({"n": pa.int8()}), recordsPerBatch=500) > 1000
 
 
+@pytest.mark.more
 def test_parts_of_a_channel(tmp_path, compare):
     chance, space = random.Random(1), pbio.ChannelSpace.create(tmp_path)
     channel, other = (space.create_channel(name, {"row": FIELDS}) for name in "ab")

@@ -47,6 +47,7 @@ ARCHIVES = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("kind", ARCHIVES)
 def test_archives_that_are_not_read_are_refused_by_name(tmp_path, kind):
     name, pack = ARCHIVES[kind]
@@ -71,6 +72,7 @@ def with_wide_window(codec, data):
     return b"\x28\xb5\x2f\xfd\0\xa0" + (len(data) << 3 | 1).to_bytes(3, "little") + data  # 1 GB, one raw block
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("codec", "name"), [("zstd", "a.zst"), ("zstd", "a"), ("xz", "a.xz")])
 def test_a_window_beyond_the_limit_is_not_corruption(tmp_path, codec, name):
     (tmp_path / name).write_bytes(with_wide_window(codec, ffs(1)))
@@ -81,6 +83,7 @@ def test_a_window_beyond_the_limit_is_not_corruption(tmp_path, codec, name):
         Query(tmp_path, None, columns(("n", pa.int32())), ignoreCorruptFiles=True).batch()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("kind", [container.ItemKind.DATA, container.ItemKind.FORMAT])
 def test_a_small_compressed_file_cannot_claim_much_memory(tmp_path, pbio, kind, monkeypatch):
     monkeypatch.setattr("resource.getrlimit", lambda _: (1 << 30, -1))
@@ -98,6 +101,7 @@ def test_a_small_compressed_file_cannot_claim_much_memory(tmp_path, pbio, kind, 
         tracemalloc.stop()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("options", [{}, {"recordsPerBatch": 4}])
 @pytest.mark.parametrize("described", [True, False])
 def test_a_torn_record_is_not_completed_by_what_was_appended(tmp_path, pbio, options, described):
@@ -114,6 +118,7 @@ def test_a_torn_record_is_not_completed_by_what_was_appended(tmp_path, pbio, opt
     assert [json.loads(line)["value"]["n"] for line in lines] == [0, 1, 2, 7, 8, 9]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("lost", range(1, 6))
 def test_a_torn_record_is_not_completed_by_the_start_of_another_file(tmp_path, lost):
     (tmp_path / "a.ffs").write_bytes(ffs(0, 1)[:-lost] + ffs(7, 8))
@@ -138,11 +143,13 @@ def test_durations_that_no_column_holds_are_refused(tmp_path, duration):
             writer.write(given)
 
 
+@pytest.mark.more
 def test_a_record_that_carries_a_file_is_not_torn(tmp_path):
     (tmp_path / "a.ffs").write_bytes(ffs(1, 2, note=ffs(5, 6, 7, 8))[:-9])
     assert pb.read_arrow(tmp_path, truncatedTail="ignore")["n"].to_pylist() == [1]
 
 
+@pytest.mark.more
 def test_statistics_without_samples_are_ignored(tmp_path, pbio):
     (tmp_path / "a.ffs").write_bytes(ffs(1, 2))
     pbio("index", tmp_path / "a.ffs")
@@ -165,6 +172,7 @@ def test_numpy_times_with_a_multiple_of_a_unit(tmp_path, dtype):
     assert pb.read_arrow(tmp_path)["at"].to_pylist() == [wanted] * 2
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("members", ["", "int a, b, c;"])
 def test_text_in_records_that_a_predicate_excludes_is_not_an_error(tmp_path, members):
     padding = bytes(12 * bool(members))

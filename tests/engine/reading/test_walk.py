@@ -14,6 +14,7 @@ from tests.corpus import ffs_files
 FILES = ("generated/*.ffs", "foreign/*.ffs", "golden/file_output.*.bin", "golden/index_output.*.bin")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("path", ffs_files(*FILES))
 @pytest.mark.parametrize("most", [1, 7, 100_000])
 def test_walk_finds_what_the_scanner_finds(path: Path, most: int) -> None:

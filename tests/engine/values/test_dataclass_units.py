@@ -38,6 +38,7 @@ def through_serializer(folder, type_, row):
 doors = pytest.mark.parametrize("door", [through_file, through_channel, through_serializer])
 
 
+@pytest.mark.more
 @doors
 @pytest.mark.parametrize(
     ("type_", "row", "stored"),
@@ -55,6 +56,7 @@ def test_numbers_are_converted(tmp_path, door, type_, row, stored):
     assert (first, others) == ({"mass": stored}, [first] * len(others))
 
 
+@pytest.mark.more
 @doors
 def test_instances_inside_a_row_are_converted(tmp_path, door):
     kilos, given, stored = measured("kg"), measured("g")(500.0), {"mass": 0.5}

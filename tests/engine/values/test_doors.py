@@ -13,6 +13,8 @@ from tests.engine.values.doors import Doors, records_of
 from tests.engine.values.test_shown import plain
 from tests.selection import LONG
 
+pytestmark = pytest.mark.more
+
 SEEDS = range(12 if LONG else 1)
 BAD, NULL = "PBIO_BAD_VALUE", "PBIO_CANNOT_BE_NULL"
 

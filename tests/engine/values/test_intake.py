@@ -132,6 +132,7 @@ def write_arrow_dtypes(table, path):
     pbio.write(table.to_pandas(types_mapper=pd.ArrowDtype), path)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("write", [write_arrow, write_parquet, write_polars, write_arrow_dtypes])
 def test_the_types_of_arrow_are_stored_exactly_or_named(intake, write):
     def check(samples):
@@ -146,6 +147,7 @@ def test_the_types_of_arrow_are_stored_exactly_or_named(intake, write):
         check(ARROW_ONLY)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "load",
     [
@@ -164,6 +166,7 @@ def test_a_frame_of_each_type_can_be_written_back(tmp_path, seed, load):
     assert (after.schema.types, after.to_pydict()) == (before.schema.types, before.to_pydict())
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("way", ["label", "file", "type", "append", "step", "writer", "submit"])
 @pytest.mark.parametrize("rows", [slice(None), slice(1, None)], ids=["all", "empty"])
 def test_maps_and_lists_of_instants_go_back_in_every_way(tmp_path, way, rows):
@@ -247,6 +250,7 @@ def check_objects(intake, to_frame, samples):
     )
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("to_frame", [objects_to_pandas, objects_to_polars])
 def test_objects_of_one_kind_are_stored_in_any_order(intake, to_frame):
     pairs = [pair for kind in KINDS for pair in permutations(kind, 2)]
@@ -304,6 +308,7 @@ def test_a_lost_zone_warns_if_the_first_value_is_in_utc(tmp_path, caplog):
 # The own types of pandas, Polars and DuckDB
 
 
+@pytest.mark.more
 def test_the_dtypes_of_pandas_are_stored_exactly_or_named(intake):
     integers = [f"{kind}{bits}" for kind in ("int", "uint", "Int", "UInt") for bits in (8, 16, 32, 64)]
     stored = [pd.Series([np.iinfo(dtype.lower()).max, 0], dtype=dtype) for dtype in integers]
@@ -324,6 +329,7 @@ def test_the_dtypes_of_pandas_are_stored_exactly_or_named(intake):
     assert reported == set(frame.columns[len(stored) :])
 
 
+@pytest.mark.more
 def test_the_types_that_only_polars_has_are_stored_exactly_or_named(intake):
     samples = [pl.Series(["b", None], dtype=dtype) for dtype in (pl.Categorical, pl.Enum(["a", "b"]))]
     samples += [
@@ -356,6 +362,7 @@ SQL_WRAPPERS = (
 )
 
 
+@pytest.mark.more
 def test_the_types_of_duckdb_are_stored_exactly_or_named(intake):
     def check(samples):
         columns = nest(samples, SQL_WRAPPERS) | {"n": "1"}
@@ -414,6 +421,7 @@ SPARK_WRAPPERS = (
 )
 
 
+@pytest.mark.more
 @pytest.mark.spark
 def test_the_parquet_of_spark_keeps_its_values_and_units(spark, tmp_path, caplog, seed):
     columns = nest(SPARK_VALUES.items(), SPARK_WRAPPERS)

@@ -104,6 +104,7 @@ def stored(request, tmp_path):
     return store
 
 
+@pytest.mark.more
 @needs_scan
 @pytest.mark.parametrize("page", ["python.md", "reference/python.md"])
 def test_the_page_runs(page, tmp_path, monkeypatch) -> None:
@@ -111,6 +112,7 @@ def test_the_page_runs(page, tmp_path, monkeypatch) -> None:
     assert "pbio" in run_examples(blocks(DOCS / page), {"__name__": __name__})
 
 
+@pytest.mark.more
 def test_a_dataclass(stored) -> None:
     point, seen = Point(np.float32(0.5), ["a"]), {"x": 0.5, "tags": ["a"]}
     plain = {"at": datetime(2026, 1, 2, tzinfo=UTC), "day": None, "took": timedelta(1), "price": Decimal("1.5")}
@@ -128,6 +130,7 @@ def test_names_notes_and_defaults() -> None:
     assert pb.Format.of(Everything, "sparc").record.fields[-1].notes.default is True
 
 
+@pytest.mark.more
 def test_a_ctypes_structure_and_its_dtype(stored) -> None:
     frame = Frame(b"ab", 2**32 - 1, ((1, 2), (3, 4)), ((1, 0.5), (2, 1.5)))
     dtype = np.dtype([("tag", "S4"), ("n", "u4"), ("m", "i2", (2, 2)), ("parts", np.dtype(Inner), 2)], align=True)
@@ -135,12 +138,14 @@ def test_a_ctypes_structure_and_its_dtype(stored) -> None:
     assert stored(Frame, frame, (Frame * 2)(frame, frame), array[0], array[::2], list(array[:1])) == [FRAME] * 7
 
 
+@pytest.mark.more
 def test_base_classes_bit_fields_and_strings(stored) -> None:
     one = Derived(1, 0.5, -2, b"text", on=True)
     one.names[0].value = b"xy"
     assert stored(Derived, one) == [{"a": 1, "b": 0.5, "bits": -2, "text": "text", "names": ["xy"], "on": True}]
 
 
+@pytest.mark.more
 def test_a_dtype_of_other_kinds(stored) -> None:
     dtype = np.dtype([("u", "U3"), ("t", "M8[ns]"), ("d", "M8[D]"), ("s", "m8[m]"), ("n", ">u8"), ("h", "f2")])
     array = np.array([("äb", "2026-01-02T03:04", "2026-01-02", 2, 2**64 - 1, 0.5)], dtype)
@@ -156,6 +161,7 @@ def test_the_layout_is_that_of_the_type(type_) -> None:
     assert pb.Format.of(type_, "sparc").base_length == 16
 
 
+@pytest.mark.more
 def test_an_instance_may_be_used_again_after_write(tmp_path) -> None:
     one, array = Packed(), np.zeros(1, np.dtype(Packed))
     with pb.open_writer(tmp_path / "a.ffs", Packed) as writer:
@@ -165,6 +171,7 @@ def test_an_instance_may_be_used_again_after_write(tmp_path) -> None:
     assert pb.read_arrow(tmp_path / "a.ffs")["a"].to_pylist() == [0, 0, 1, 1, 2, 2]
 
 
+@pytest.mark.more
 def test_frames_and_streams(stored) -> None:
     table = pa.Table.from_pylist(LOADS)
     frame = pd.DataFrame(LOADS, index=[5, 9])
@@ -172,6 +179,7 @@ def test_frames_and_streams(stored) -> None:
     assert stored(Load, *given, frame[:0]) == LOADS * 5
 
 
+@pytest.mark.more
 def test_what_pandas_makes_of_instances(stored) -> None:
     type_ = make_dataclass("Mixed", [("at", datetime), ("x", np.float32), ("mode", Mode), ("v", list[int])])
     frame = pd.DataFrame([type_(datetime(2026, 1, 2), 0.5, Mode.ON, [])])
@@ -179,11 +187,13 @@ def test_what_pandas_makes_of_instances(stored) -> None:
     assert stored(type_, frame) == [row]
 
 
+@pytest.mark.more
 def test_nan_stays_where_it_cannot_be_null(stored) -> None:
     (row,) = stored(Load, pd.DataFrame([{**LOADS[1], "load": math.nan, "spare": math.nan}]))
     assert (math.isnan(row["load"]), row["spare"]) == (True, None)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("rows", "said"),
     [
@@ -238,12 +248,14 @@ def test_a_single_char_is_a_number(stored) -> None:
     assert stored(type_, [type_(b"a"), type_(), type_(b"\xff")]) == [{"tag": 97}, {"tag": 0}, {"tag": 255}]
 
 
+@pytest.mark.more
 def test_categories_of_polars(stored) -> None:
     types = {"host": pl.Categorical, "modes": pl.List(pl.Enum(["ON", "OFF"]))}
     rows = [{"host": "a", "modes": ["OFF", "ON"]}, {"host": None, "modes": []}]
     assert stored(make_dataclass("Host", [("host", str), ("modes", list[Mode])]), pl.DataFrame(rows, types)) == rows
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("kind", ["S4", "U4"])
 def test_text_of_numpy_is_not_cut_at_a_nul(stored, kind) -> None:
     rows = np.array([("ab",), ("a\0b",)], [("name", kind)])

@@ -66,6 +66,7 @@ def plain(value: Any) -> Any:
     return repr(value)
 
 
+@pytest.mark.more
 @relaxed
 @given(st.data())
 def test_records_of_any_format_are_shown_as_in_tables(data: st.DataObject) -> None:
@@ -78,6 +79,7 @@ def test_records_of_any_format_are_shown_as_in_tables(data: st.DataObject) -> No
     assert plain(Shown(form).shown(decode(form, record))) == plain(wanted)
 
 
+@pytest.mark.more
 @relaxed
 @given(rows(), st.sampled_from(("le64", "be32")), st.sampled_from(("none", "mask")))
 def test_rows_are_stored_as_in_tables(
@@ -113,6 +115,7 @@ ROW: dict[str, Any] = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("machine", ["le64", "be32"])
 def test_logical_types_are_shown_as_in_tables(machine: str) -> None:
     form = record_to_format(json_to_record({"r": EVERY}), machine)
@@ -120,6 +123,7 @@ def test_logical_types_are_shown_as_in_tables(machine: str) -> None:
     assert plain(Shown(form).shown(decode(form, record))) == plain(in_tables(form, record))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("field", "value"),
     [
@@ -160,6 +164,7 @@ def test_a_misspelled_field_is_suggested() -> None:
     assert caught.value.hint == "did you mean 'load'?"
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("value", [(1.0, 2.0), range(1, 3), np.array([1.0, 2.0]), [1, 2]])
 def test_a_list_may_be_any_sequence_of_numbers(value: Any) -> None:
     form = record_to_format(json_to_record({"r": {"v": "float64[]"}}))
@@ -167,6 +172,7 @@ def test_a_list_may_be_any_sequence_of_numbers(value: Any) -> None:
     assert both.shown(decode(form, stored(form, {"v": value}))) == {"v": [1.0, 2.0]}
 
 
+@pytest.mark.more
 def test_rows_without_elements_are_rows():
     form, store = record_to_format(json_to_record({"r": {"n": "int", "v": "int[2][n]"}})), MemoryStore()
     record = PbioSerializer(form, store)({"v": [[], []]})

@@ -41,6 +41,7 @@ def refused(code):
     return pytest.raises(pb.PbioError, match=rf"(?s)(?=.*\bPa\b)(?=.*\bkPa\b).*PBIO_({code})")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("reader", READERS, ids=range(len(READERS)))
 def test_a_transform_converts_or_the_read_is_refused(tmp_path, reader):
     save(tmp_path / "2.ffs", KILO, 2.0)
@@ -95,6 +96,7 @@ def test_a_reader_without_units_gets_those_of_its_channel_or_of_its_first_record
     assert [read(pb.encode(form, {"id": 1, "x": x}))["x"] for form, x in ((KILO, 2.0), (PLAIN, 2000.0))] == [2.0, 2.0]
 
 
+@pytest.mark.more
 def test_a_stream_keeps_its_unit_after_a_restart(tmp_path, spark):
     found = []
     for number, (form, x) in enumerate([(KILO, 2.0), (PLAIN, 3000.0)]):

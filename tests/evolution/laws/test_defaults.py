@@ -97,6 +97,7 @@ def list_readers(version, name, place):
     ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "place"), draw(VALUES, MEMBER_PLACES, seed=1))
 def test_readers_and_writers_take_a_default_as_a_value(tmp_path, name, place):
     version, lacking, stored = store_both(tmp_path, name, place)
@@ -108,6 +109,7 @@ def test_readers_and_writers_take_a_default_as_a_value(tmp_path, name, place):
     assert read(tmp_path / "written") == expected
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "place"), draw(VALUES, MEMBER_PLACES, seed=2, count=5))
 def test_programs_see_a_default_as_a_value(tmp_path, name, place):
     version, lacking, stored = store_both(tmp_path, name, place)
@@ -120,6 +122,7 @@ def test_programs_see_a_default_as_a_value(tmp_path, name, place):
     assert read(lacking, readerFormat=version, filter=keep) == read(stored)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "place"), draw(VALUES, MEMBER_PLACES, seed=3, count=5))
 def test_upgrades_see_a_default_as_a_value(tmp_path, name, place):
     version, lacking, stored = store_both(tmp_path, name, place)
@@ -127,6 +130,7 @@ def test_upgrades_see_a_default_as_a_value(tmp_path, name, place):
     assert read(lacking, readerFormat=later) == read(stored, readerFormat=later)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "place"), draw(VALUES, ["top"], seed=4, count=3))
 def test_subscribers_and_expressions_see_a_default_as_a_value(tmp_path, name, place):
     kind, value, number, _ = VALUES[name]
@@ -186,6 +190,7 @@ def test_spark_sees_a_default_as_a_value(spark, tmp_path):
     assert read(tmp_path / "written") == read(stored) * 2
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("kind", "value"),
     [
@@ -245,6 +250,7 @@ def test_the_defaults_of_a_dataclass_serve_its_readers_and_change_no_id(tmp_path
     assert receive(space.evolve_channel("c", version), new) == expected
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_nested", [False, True])
 def test_the_default_of_a_dataclass_stands_for_names_of_all_later_versions(tmp_path, is_nested):
     def make_type(*names):

@@ -81,6 +81,7 @@ def try_doors(folder, type_, row, table, strict):
     return refused
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "place"), draw(RANGES, PLACES, seed=1, count=7))
 def test_all_doors_take_and_refuse_the_same_values(tmp_path, name, place):
     kind, fitting, beyond, _ = RANGES[name]
@@ -90,6 +91,7 @@ def test_all_doors_take_and_refuse_the_same_values(tmp_path, name, place):
         assert refused == dict.fromkeys(refused, value is beyond)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("kind", "column", "place"),
     [(STATES, pa.array([7]), "map"), ("char[5]", NO_TEXT, "list"), ("string", NO_TEXT.view(pa.string()), "pointer")],
@@ -101,6 +103,7 @@ def test_a_value_that_is_stored_intact_fails_only_strict_all(tmp_path, caplog, k
     assert "PBIO_BAD_VALUE" in caplog.text
 
 
+@pytest.mark.more
 def test_values_outside_a_slice_or_below_a_null_raise_no_doubt(tmp_path):
     texts = pa.array([b"\xff", "ö".encode(), b"\xff"]).view(pa.string())
     parts = pa.StructArray.from_arrays([pa.array([7, 4, 7]), texts], ["x", "s"], mask=pa.array([False, False, True]))
@@ -109,6 +112,7 @@ def test_values_outside_a_slice_or_below_a_null_raise_no_doubt(tmp_path):
     assert list(pbio.read(tmp_path)) == [{"at": {"x": "RUN", "s": "ö"}}, {"at": None}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_channel", [False, True])
 def test_a_data_frame_is_judged_as_a_dict(spark, tmp_path, is_channel):
     type_ = type_with("list", STATES)
@@ -140,6 +144,7 @@ def narrow(folder, name, place, value, strict):
     return channel
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "place"), draw(NARROWED, PLACES, seed=2, count=5))
 def test_an_evolution_judges_kept_and_later_events_as_dicts(tmp_path, name, place):
     _, fitting, beyond, _ = RANGES[name]
@@ -170,6 +175,7 @@ def test_events_of_a_wider_type_are_judged_by_the_fields_of_their_channel(tmp_pa
         assert is_refused(channel.submit, row_with("top", value), format=type_with("top", "int16")) == (value == 256)
 
 
+@pytest.mark.more
 def test_events_with_further_symbols_are_judged_by_those_of_their_channel(tmp_path):
     channel = pbio.ChannelSpace.create(tmp_path, strict="all").create_channel("c", type_with("map", STATES))
     for name in ("RUN", "HOLD"):
@@ -181,6 +187,7 @@ def test_events_with_further_symbols_are_judged_by_those_of_their_channel(tmp_pa
 UNTOUCHED = [("symbol", "top"), ("uint64", "list"), ("char", "map"), ("code", "structures")]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("name", "place"), dict.fromkeys([*UNTOUCHED, *draw(RANGES, PLACES, seed=3, count=3)]))
 def test_a_write_with_a_step_keeps_the_other_columns(tmp_path, name, place):
     kind, value, *_ = RANGES[name]
@@ -194,6 +201,7 @@ def test_a_write_with_a_step_keeps_the_other_columns(tmp_path, name, place):
     assert outcome(pbio.read_arrow, tmp_path, readerFormat="r@3") == "PBIO_UNKNOWN_FORMAT"
 
 
+@pytest.mark.more
 def test_a_write_with_a_step_keeps_the_nulls_of_a_renamed_enumeration(tmp_path):
     store(tmp_path / "1.ffs", {"r": {"x": STATES, "v": "uint64[]"}}, {"x": "RUN", "v": [1]})
     rows = pa.table({"y": ["IDLE", None], "v": pa.array([[2, None], None], pa.list_(pa.decimal128(20, 0)))})

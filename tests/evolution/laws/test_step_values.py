@@ -24,6 +24,7 @@ def folder(tmp_path):
     return Folder(tmp_path / "data")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("change", "expected"),
     [
@@ -42,6 +43,7 @@ def test_a_step_gives_the_values_that_the_manual_states(change, expected):
     assert {key: results[key] for key in expected} == expected
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("expression", "upgrade", "value"),
     [
@@ -61,6 +63,7 @@ def test_only_a_half_that_rounds_is_no_offset(folder, expression, upgrade, value
     assert read_x(folder, new) == [value]
 
 
+@pytest.mark.more
 def test_a_float_becomes_the_nearest_decimal_and_only_a_null_is_warned_of(folder, caplog):
     new = pbio.evolve(typed("float64[]"), typed("decimal(4,2)[]"), changes={})
     folder.send([{"id": 1, "x": [19.99, -0.126]}], typed("float64[]"))

@@ -7,7 +7,7 @@ import pytest
 
 from tests.evolution.laws.changes import CHANGES
 from tests.evolution.laws.runs import NEIGHBOURS, PLACES, Run, find_breaches, without_compiler
-from tests.selection import LONG
+from tests.selection import LONG, marked, sample
 
 
 @cache
@@ -32,25 +32,29 @@ def check(run):
         assert_lawful(run, run.observe())
 
 
-@pytest.mark.parametrize(
-    "seed", range(2000) if LONG else [*range(0, 2000, 67), 572, 582, 589, 698, 714, 1070, 1200, 1445]
-)
+REGRESSIONS = marked(pytest.mark.more, (572, 582, 589, 698, 714, 1070, 1200, 1445))
+
+
+@pytest.mark.parametrize("seed", range(2000) if LONG else [*sample(range(0, 2000, 67), in_ci=4), *REGRESSIONS])
 def test_a_drawn_history_breaks_no_law(seed):
     check(Run.draw(seed))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("neighbour", NEIGHBOURS)
 @pytest.mark.parametrize("change", ["uint8 to uint16", "decimal(10,2) to decimal(12,4) by round($ / 100.0)"])
 def test_a_neighbour_in_the_same_structure_changes_no_value(change, neighbour):
     check(Run(change, "structure", neighbour, ("mask", "mask")))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("place", PLACES)
 @pytest.mark.parametrize("change", ["int64 from s to ms", "float64 to decimal(10,2)", "int32 is dropped"])
 def test_each_place_gives_the_values_of_the_top(change, place):
     check(Run(change, place, "is renamed", ("none", "mask")))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "run",
     [
@@ -68,6 +72,7 @@ def test_the_storage_of_nulls_changes_no_value(run):
     check(run)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("change", ["float32 to float64", "float64 to decimal(10,2)", "float64 from km to m"])
 def test_spark_gets_the_values_of_a_scan(spark, change):
     def load(path, reader):

@@ -204,6 +204,7 @@ def test_what_has_no_column_is_refused_with_its_path(type_: Type, logical: str |
     assert (caught.value.field or "").startswith("$.a")
 
 
+@pytest.mark.more
 def test_small_formats_cannot_become_endless_tables() -> None:
     doubling = [
         Struct(f"s{i}", (Field("l", Pointer(Ref(f"s{i + 1}"))), Field("r", Ref(f"s{i + 1}")))) for i in range(50)
@@ -317,6 +318,7 @@ def element_as_read(name: str, field: pa.Field) -> pa.Field:
     return pa.field(name, as_read(field.type), nullable)
 
 
+@pytest.mark.more
 @given(arrow_fields(ARROW_TYPES), st.sampled_from(["le64", "be32"]))
 def test_what_the_writer_makes_of_a_schema_reads_back_as_that_schema(fields: list[pa.Field], machine: str) -> None:
     schema = pa.schema(fields)
@@ -328,6 +330,7 @@ def spark_arrow(schema: pa.Schema) -> pa.Schema:
     return convert_to_arrow(StructType.fromJson(json.loads(arrow_to_spark_json(schema))))
 
 
+@pytest.mark.more
 @given(record_types(Limits(recursive=False, long_double=False)), st.sampled_from(["string", "binary", "array"]))
 def test_schemas_are_exactly_those_of_spark(type_: Record, chars: Any) -> None:
     schema = record_to_arrow(type_, Presentation(char_arrays_as=chars))
@@ -352,6 +355,7 @@ def test_types_of_spark_that_no_field_can_have_are_refused_by_name(type_: Any) -
         spark_json_to_arrow(said)
 
 
+@pytest.mark.more
 @given(record_types(Limits(long_double=False)), st.integers(1, 4))
 def test_columns_hold_together(type_: Record, depth: int) -> None:
     """Children are what the Arrow types of their parents say, so a planner may follow either."""

@@ -46,6 +46,7 @@ READ = [
 ]
 
 
+@pytest.mark.more
 def test_the_library_reads_all_names_that_are_let_through(tmp_path: Path) -> None:
     names = [*READ, "n" * 10_000]
     lists = pa.list_(pa.field("element", pa.int32(), nullable=False))
@@ -65,6 +66,7 @@ ROW = {"sum(x)": 1, "sum_x": 2, "Temp (C)": [0.5, None], "(": {"count(1)": 3}}
 ROWS = [ROW, dict.fromkeys(ROW)]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("nulls", ["mask", "pointer"])
 def test_names_with_parentheses_come_back_from_files(tmp_path: Path, nulls: str) -> None:
     save(tmp_path, pa.RecordBatch.from_pylist(ROWS), nulls=nulls)
@@ -74,6 +76,7 @@ def test_names_with_parentheses_come_back_from_files(tmp_path: Path, nulls: str)
     assert (first["sum_x_2"], first["sum_x"], first["Temp_C"][0], first["column"]["count_1"]) == (1, 2, 0.5, 3)
 
 
+@pytest.mark.more
 def test_names_with_parentheses_come_back_from_channels(tmp_path: Path) -> None:
     space = ChannelSpace.create(str(tmp_path))
     channel = space.create_channel("all", pa.Table.from_pylist(ROWS).schema)

@@ -77,6 +77,7 @@ def test_every_registration_of_the_corpus_makes_the_body() -> None:
     assert len(entries) == 16
 
 
+@pytest.mark.more
 @given(formats())
 def test_formats_survive_their_body_and_pickling(format_: Format) -> None:
     again = Format.from_body(format_.body, format_.id)
@@ -164,8 +165,10 @@ def test_contradictions_are_refused(structs: tuple[StructLayout, ...], code: str
         Format.from_body(body)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("machine", ["le64", "be32"])
 @pytest.mark.parametrize("version", [0, 1, 2])
+@pytest.mark.release_cases("0-be32", "1-le64", "2-be32")
 def test_every_byte_of_a_head_is_checked_or_harmless(machine: str, version: int) -> None:
     """No value of any single byte of the heads makes another error than ours."""
     structs = [one(N, ("s", "s[n]", 8, 8)), one(N, length=8, name="s")]
@@ -188,6 +191,7 @@ def _outcome(body: bytes) -> str:
     return "ok"
 
 
+@pytest.mark.more
 @settings(max_examples=2000 if LONG else 30)
 @given(formats(), st.integers(0, 2**32))
 def test_damaged_bodies_raise_nothing_but_pbio_errors(format_: Format, seed: int) -> None:
@@ -263,6 +267,7 @@ BOMBS: dict[str, tuple[Callable[[], bytes], str]] = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("bomb", BOMBS)
 def test_small_bodies_cannot_make_much_of_themselves(bomb: str) -> None:
     """Each of these takes hours or gigabytes if it is believed."""
@@ -277,6 +282,7 @@ def test_small_bodies_cannot_make_much_of_themselves(bomb: str) -> None:
         tracemalloc.stop()
 
 
+@pytest.mark.more
 def test_very_wide_formats_are_fine() -> None:
     fields = tuple(FieldLayout(f"field {i}", "integer", 4, 4 * i) for i in range(20_000))
     made = Format.from_structs([StructLayout("wide", fields, 4 * 20_000)], "be64")

@@ -70,6 +70,7 @@ def noted_fields(draw: st.DrawFn, name: str) -> Field:
     )
 
 
+@pytest.mark.more
 @given(st.data(), st.sampled_from(["le64", "be32"]), st.integers(0, 2))
 def test_notes_of_every_structure_survive(data: st.DataObject, machine: str, version: int) -> None:
     outer = [data.draw(noted_fields(f"f{i}")) for i in range(3)]

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.spark
 
 
+@pytest.mark.more
 def test_every_set_of_the_corpus_comes_through_spark(spark: SparkSession) -> None:
     for parameter in bp5_sets():
         (values,) = parameter.values
@@ -44,12 +45,14 @@ def rows(spark: SparkSession, folder: Path) -> list[dict[str, Any]]:
     ]
 
 
+@pytest.mark.more
 def test_every_set_of_the_conformance_set_comes_through_spark(spark: SparkSession) -> None:
     for values in sorted(GOLDEN.glob("*.json")):
         if values.stem not in REFUSED:
             assert rows(spark, values.with_suffix(".bp")) == json.loads(values.read_text())["rows"], values.stem
 
 
+@pytest.mark.more
 def test_batch_elements_metadata_and_a_stream(spark: SparkSession, tmp_path: Path) -> None:
     maker = Maker(tmp_path / "run.bp")
     for step in range(3):
@@ -76,6 +79,7 @@ def test_batch_elements_metadata_and_a_stream(spark: SparkSession, tmp_path: Pat
     assert sorted(row["t"] for row in spark.table("bp5_steps").collect()) == [0, 1, 2, 10]
 
 
+@pytest.mark.more
 def test_folders_are_only_read(spark: SparkSession, tmp_path: Path) -> None:
     with pytest.raises(Exception, match=r"(?s)PBIO_BAD_OPTION.*format\(.pbio.\)"):
         spark.range(2).write.format("bp5").mode("append").save(str(tmp_path / "out"))
@@ -87,6 +91,7 @@ def test_format_pbio_names_this_source_for_a_bp5_folder(spark: SparkSession, tmp
         spark.read.format("pbio").load(str(run))
 
 
+@pytest.mark.more
 def test_each_run_names_its_own_columns(spark: SparkSession, tmp_path: Path) -> None:
     write_table(tmp_path / "a.bp", x=1, y=2)
     write_table(tmp_path / "b.bp", z=4, x=3)
@@ -94,6 +99,7 @@ def test_each_run_names_its_own_columns(spark: SparkSession, tmp_path: Path) -> 
     assert [tuple(row) for row in table.where("x = 3").select("x", "y", "z").collect()] == [(3, None, 4)]
 
 
+@pytest.mark.more
 def test_different_units_stop_only_a_session_with_strict_all(spark: SparkSession, tmp_path: Path) -> None:
     write_depth(tmp_path / "runs/a.bp", 1.0, units="m")
     write_depth(tmp_path / "runs/b.bp", 100.0, units="cm")

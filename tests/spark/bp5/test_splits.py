@@ -29,6 +29,7 @@ def tasks(path: Path, **options: str) -> list[list[dict[str, Any]]]:
     return [[row for batch in reader.read(part) for row in batch.to_pylist()] for part in reader.partitions()]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", SETS)
 @pytest.mark.parametrize("rows", ["elements", "blocks"])
 @pytest.mark.parametrize(("share", "most"), [(700, "16m"), (200, "40")])

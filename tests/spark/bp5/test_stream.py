@@ -66,6 +66,7 @@ def test_new_steps_come_once_also_those_of_an_appended_run_and_of_a_new_folder(t
     assert stream.batch() == []
 
 
+@pytest.mark.more
 def test_a_step_that_is_not_whole_waits(tmp_path: Path) -> None:
     run, copy = make(tmp_path / "run.bp", [values(t) for t in range(3)]), tmp_path / "copy.bp"
     index = bytearray((run / "md.idx").read_bytes())
@@ -131,6 +132,7 @@ def test_steps_without_the_variable_of_elements_have_no_rows(tmp_path: Path) -> 
     assert [stream.batch("a") for _ in range(4)] == [[], [0.0, 2.0], [], []]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("where", "batches"),
     [

@@ -318,5 +318,5 @@ class Channel(RuleBasedStateMachine):
             self.scratch.cleanup()
 
 
-TestChannel = pytest.mark.essential(Channel.TestCase)
+TestChannel = pytest.mark.machine_code(Channel.TestCase)
 TestChannel.settings = settings(max_examples=60 if LONG else 6, stateful_step_count=80 if LONG else 40)

@@ -40,6 +40,7 @@ def test_a_stream_keeps_its_columns_until_it_is_loaded_again(space, sensors):
     assert load(space.root, channel="sensors") == [row(2, 1, None), row(2, 2)]
 
 
+@pytest.mark.more
 def test_a_stream_with_code_returns_to_it(space, sensors):
     options = {"channel": "sensors", "modulator": json.dumps({"filter": "{ return input.rh > 1; }"})}
     query = Query(space, **options)
@@ -47,6 +48,7 @@ def test_a_stream_with_code_returns_to_it(space, sensors):
     assert Query(space, query.offset, **options).batch() == query.batch() == [row(1, 4)]
 
 
+@pytest.mark.more
 def test_writers_of_both_versions(space, sensors):
     old = sensors.subscribe()
     write(space, batch(1, 1), channel="sensors", txnAppId="job", txnVersion=0)
@@ -81,6 +83,7 @@ def test_tasks_that_wrote_before_the_evolution_are_checked_at_the_commit(space, 
     assert values(sensors) == [row(2, 10, "b")]
 
 
+@pytest.mark.more
 def test_a_query_from_channel_to_channel_runs_while_both_evolve(spark, space, sensors, tmp_path):
     copies = space.create_channel("copies", V1)
     read = spark.readStream.format("pbio").options(channel="sensors", startingOffsets="earliest").load(space.root)

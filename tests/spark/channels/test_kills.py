@@ -27,7 +27,7 @@ from tests.channels.spaces import everything
 from tests.conftest import ROOT
 from tests.selection import LONG
 
-pytestmark = [pytest.mark.spark, pytest.mark.kills]
+pytestmark = [pytest.mark.more, pytest.mark.spark, pytest.mark.kills]
 
 KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 2))
 EVENTS = (67 if LONG else 20) * KILLS

@@ -101,6 +101,7 @@ except EOFError:
 """
 
 
+@pytest.mark.more
 def test_the_code_goes_though_spark_closes_the_socket_before_its_signal(space: ChannelSpace, stocks: Channel) -> None:
     environment = {**os.environ, "SPARK_PYTHON_RUNTIME": "PYTHON_WORKER"}
     subprocess.run([sys.executable, "-c", RUNNER, space.root], cwd=ROOT, env=environment, check=True)
@@ -156,6 +157,7 @@ def test_under_a_name_the_code_stays(space: ChannelSpace, stocks: Channel) -> No
     assert derived(space) == []
 
 
+@pytest.mark.more
 def test_a_new_name_reads_a_shared_channel_from_now_on(space: ChannelSpace, stocks: Channel) -> None:
     code = '{"filter": "{ return input.price > 2; }"}'
     first = Query(space, channel="stocks", modulator=code)

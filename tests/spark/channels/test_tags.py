@@ -34,6 +34,7 @@ def percentages(space):
     return space
 
 
+@pytest.mark.more
 def test_a_stream_of_a_later_version_is_converted_for_its_output(spark, percentages, tmp_path):
     rows = read(spark.readStream, percentages, readerFormat="node@2", **EARLIEST)
     run(rows, percentages.root, tmp_path / "checkpoint", channel="out", strict=True)
@@ -48,12 +49,14 @@ def test_a_computed_column_has_the_meaning_of_the_channel_or_of_write_format(spa
     assert loads(percentages.root, channel="out") == [0.5, 0.25, 1.0]
 
 
+@pytest.mark.more
 def test_a_batch_of_latest_is_refused_by_a_channel_of_another_meaning(spark, percentages):
     with pytest.raises(Exception, match="PBIO_TAG_CONFLICT"):
         publish(read(spark.read, percentages, readerFormat="latest"), percentages)
     assert loads(percentages.root, channel="out") == []
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("target", ["channel", "folder"])
 def test_a_restarted_stream_of_latest_keeps_its_version_although_its_tags_move(spark, space, tmp_path, target):
     space.create_channel("in", FRACTION).submit({"id": 1, "load": 0.5})
@@ -90,6 +93,7 @@ def test_a_stream_of_a_pattern_keeps_its_meaning_when_channels_of_other_versions
     assert Query(space, query.offset, columns, **options).batch() == [{"id": 3, "load": 75.0}]
 
 
+@pytest.mark.more
 def test_a_batch_that_was_published_unconverted_is_recognised_when_it_is_replayed(spark, space):
     cents = pbio.evolve(FRACTION, {"node": {"id": "int64", "load": "int64"}}, changes={"load": "load / 100.0"})
     space.create_channel("in", cents).submit({"id": 1, "load": 50})

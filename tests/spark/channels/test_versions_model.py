@@ -221,7 +221,7 @@ class EvolvingChannels(durable.Channel, Programs):
             super().teardown()
 
 
-TestEvolvingChannels = pytest.mark.essential(EvolvingChannels.TestCase)
+TestEvolvingChannels = pytest.mark.machine_code(EvolvingChannels.TestCase)
 TestEvolvingChannels.settings = settings(
     max_examples=40 if LONG else 2, stateful_step_count=120 if LONG else 60, phases=[Phase.generate]
 )
@@ -282,7 +282,7 @@ class StartingPrograms(RuleBasedStateMachine):
                 self.read(name)
 
 
-TestStartingPrograms = pytest.mark.essential(StartingPrograms.TestCase)
+TestStartingPrograms = pytest.mark.machine_code(StartingPrograms.TestCase)
 TestStartingPrograms.settings = settings(
     max_examples=100 if LONG else 6, stateful_step_count=20, phases=[Phase.generate]
 )

@@ -72,6 +72,7 @@ def test_outside_of_an_executor_nothing_is_noted(folder: Path, own: Path, monkey
     assert not list(own.iterdir())
 
 
+@pytest.mark.more
 def test_notes_are_bounded(folder: Path, own: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(being_read, "QUERIES", 10)
     for query in range(25):

@@ -67,6 +67,7 @@ CHANGES: dict[str, Callable[[Path], None]] = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("change", CHANGES)
 @pytest.mark.parametrize("mode", ["FAILFAST", "DROPMALFORMED", "PERMISSIVE"])
 @pytest.mark.parametrize("more", [{}, {"maxPartitionBytes": "30k"}, {"ignoreCorruptFiles": True}], ids=str)
@@ -77,6 +78,7 @@ def test_a_file_that_became_shorter_is_an_error(file: Path, change: str, mode: s
         batches(reader)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("change", CHANGES)
 def test_a_file_with_checksums_that_became_shorter_is_not_taken_for_a_corrupt_one(file: Path, change: str) -> None:
     with file.open("rb") as source:
@@ -89,6 +91,7 @@ def test_a_file_with_checksums_that_became_shorter_is_not_taken_for_a_corrupt_on
         batches(reader)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("change", ["one record less", "half a record less"])
 @pytest.mark.parametrize("options", [{}, {"mode": "DROPMALFORMED"}, {"truncatedTail": "ignore"}], ids=str)
 def test_a_file_that_becomes_shorter_while_it_is_read_is_an_error(
@@ -183,6 +186,7 @@ def divided(tmp_path: Path) -> Path:
     return large(tmp_path / "in/a.ffs", 0)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("change", REWRITINGS)
 @pytest.mark.parametrize("options", [{}, {"mode": "DROPMALFORMED"}, {"mode": "PERMISSIVE"}, TOLERANT], ids=str)
 def test_tasks_do_not_mix_rows_of_two_files(divided: Path, change: str, options: dict[str, Any]) -> None:
@@ -219,6 +223,7 @@ def test_a_rewritten_file_is_not_taken_for_a_corrupt_one(divided: Path) -> None:
             list(reader.read(place))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("change", ["in place, larger", "another of its size"])
 def test_where_files_have_no_times_or_identities_their_bytes_decide(
     divided: Path, change: str, monkeypatch: pytest.MonkeyPatch
@@ -270,6 +275,7 @@ def test_files_are_compared_whatever_opens_them(divided: Path) -> None:
         list(reader.scan.read(last.value[0], opener=prefetch.open_split))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("change", REWRITINGS)
 def test_one_task_does_not_mix_rows_of_two_files(divided: Path, change: str) -> None:
     """What it has open stays what it was if another file takes the name."""
@@ -284,6 +290,7 @@ def test_one_task_does_not_mix_rows_of_two_files(divided: Path, change: str) -> 
         assert [row["n"] for row in rows] == list(range(100))
 
 
+@pytest.mark.more
 def test_a_file_of_the_planned_size_that_one_task_reads_is_what_it_is_then(divided: Path) -> None:
     reader = plan(divided.parent)
     REWRITINGS["another of its size"](divided)

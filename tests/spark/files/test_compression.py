@@ -92,6 +92,7 @@ def test_the_page_runs() -> None:
     assert (found.failed, found.attempted > 4) == (0, True)
 
 
+@pytest.mark.more
 @each_suffix
 def test_archives_are_read_through_every_door(tmp_path, pbio, suffix) -> None:
     data, path = plain(tmp_path, 9000), tmp_path / f"a.ffs.{suffix}"
@@ -122,6 +123,7 @@ def test_the_tools_of_the_codecs_agree(tmp_path, command) -> None:
     assert subprocess.run([tool, "-d"], input=ours, capture_output=True, check=True).stdout == data
 
 
+@pytest.mark.more
 @each_suffix
 def test_a_file_cut_anywhere_is_truncated(tmp_path, pbio, suffix) -> None:
     data, path = plain(tmp_path, 20), tmp_path / f"a.ffs.{suffix}"
@@ -299,7 +301,9 @@ class Stream:
         ]
 
 
+@pytest.mark.more
 @each_suffix
+@pytest.mark.release_cases("lz4", "bz2")
 def test_a_stream_follows_a_growing_archive(tmp_path, suffix) -> None:
     data, path, stream = plain(tmp_path, 20), tmp_path / f"a.ffs.{suffix}", Stream(tmp_path)
     whole, found = packed(data[:-280], suffix) + packed(data[-280:], suffix), []
@@ -347,6 +351,7 @@ def cut_into_frames(data: bytes, states_sizes: bool) -> list[bytes]:
     return [compressed.CODECS["zstd"].compress(part) if states_sizes else packed(part, "zst") for part in parts]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("states_sizes", [True, False])
 @pytest.mark.parametrize(("options", "passes"), [({}, 2), ({"schema": SCHEMA}, 1)])
 def test_passes_over_a_file_without_a_sidecar(tmp_path, monkeypatch, states_sizes, options, passes) -> None:
@@ -374,6 +379,7 @@ def test_a_single_pass_gives_no_row_of_a_corrupt_frame(tmp_path) -> None:
     assert numbers(path, schema=SCHEMA, ignoreCorruptFiles=True) == []
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("lost", [1, 4, 5, 3000])
 def test_a_single_pass_finds_a_truncated_frame(tmp_path, lost) -> None:
     path = tmp_path / "a.ffs.zst"

@@ -23,7 +23,7 @@ from pyspark.sql.types import LongType, StructField, StructType
 import pbio_spark as pbio
 from pbio_spark.base.errors import PbioError
 from tests.odd.permissions import bound_by_permissions
-from tests.selection import LONG
+from tests.selection import LONG, sample
 from tests.spark.files.random_folder import NOW, RandomFolder
 from tests.spark.local import batches, plan
 
@@ -268,7 +268,6 @@ def check(found: Rows | str, expected: Expected, options: Mapping[str, Any]) -> 
         assert found == expected.rows, (found, expected.rows, options)
 
 
-@pytest.mark.parametrize("seed", range(300 if LONG else 6))
-@pytest.mark.essential
+@pytest.mark.parametrize("seed", sample(range(300 if LONG else 6), in_ci=3))
 def test_a_read_gives_what_the_model_says(tmp_path: Path, seed: int) -> None:
     World(tmp_path, seed).steps(200 if LONG else 60)

@@ -38,6 +38,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return root
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("glob", GLOBS)
 def test_a_glob_reads_what_spark_reads(spark: SparkSession, folder: Path, glob: str) -> None:
     assert ours(f"{folder}/{glob}", Options()) == sparks(spark, f"{folder}/{glob}", {})

@@ -208,6 +208,8 @@ def damage_bytes(chance: random.Random, sample: Sample) -> None:
         sample.content[chance.randrange(start + (chance.random() < 0.9) * 4, end)] = chance.randrange(256)
 
 
+@pytest.mark.more
+@pytest.mark.machine_code
 def test_a_damaged_index_changes_nothing(tmp_path: Path, plan: ReadPlan) -> None:
     chance = random.Random(21)
     samples = [
@@ -337,6 +339,8 @@ def shorten_file(chance: random.Random, sample: Sample) -> None:
     sample.content[:] = sample.content[: chance.choice([item.end for item in sample.items])]
 
 
+@pytest.mark.more
+@pytest.mark.machine_code
 def test_a_damaged_outline_changes_nothing(tmp_path: Path, plan: ReadPlan) -> None:
     chance = random.Random(22)
     damages: list[Damage] = [damage_text, cut_text, damage_json, damage_json, replace_file, shorten_file]

@@ -193,6 +193,7 @@ def test_a_false_sidecar_is_not_used(large: Path) -> None:
         assert read_in_parts(large, truncatedTail="ignore", mode="DROPMALFORMED") == 4
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mode", ["FAILFAST", "PERMISSIVE", "DROPMALFORMED"])
 def test_parts_that_do_not_meet_are_an_error_in_every_mode(large: Path, mode: str) -> None:
     """A file that is replaced between planning and reading, by one of the same size."""
@@ -213,6 +214,7 @@ def test_what_was_found_out_is_remembered(large: Path, tmp_path: Path, monkeypat
     assert not outlined(large, scan_limit=1).is_whole
 
 
+@pytest.mark.more
 def test_partitions_keep_the_order_and_about_the_size(tmp_path: Path) -> None:
     sizes = [300, 5, 5, 5, 100, 1]
     for i, size in enumerate(sizes):

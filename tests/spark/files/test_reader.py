@@ -299,6 +299,7 @@ def test_options_are_checked() -> None:
         source("/nowhere", maxFilesPerTrigger=1).reader(WIDE)
 
 
+@pytest.mark.more
 def test_the_shim_is_light_and_never_fails() -> None:
     code = (
         "import sys, pyspark_pbio; print(pyspark_pbio.DefaultSource.name(), {'numba', 'llvmlite'} & set(sys.modules))"

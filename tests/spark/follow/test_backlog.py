@@ -8,7 +8,7 @@ import pytest
 from tests.adapter import adapter
 from tests.spark.samples import MIDDLE, write_readings
 
-pytestmark = pytest.mark.triggers
+pytestmark = [pytest.mark.more, pytest.mark.triggers]
 
 
 def ingest(spark, folder, checkpoint):

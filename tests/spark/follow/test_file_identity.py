@@ -206,6 +206,7 @@ def test_a_digest_depends_on_records_only(tmp_path: Path, monkeypatch: pytest.Mo
     assert BLOCK == 4 << 20
 
 
+@pytest.mark.more
 def test_offsets_of_many_files_are_small() -> None:
     def file(n: int) -> FileProgress:
         mark = Mark(10_000 + n, 100 + n, f"{n * 0x9E3779B97F4A7C15F39CC0605CEDC8:030x}"[-24:])
@@ -310,6 +311,7 @@ def test_a_new_file_is_not_one_whose_object_has_long_come_back_as_another(stream
     assert stream.batch() == [0]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("indexed", [False, True])
 def test_a_file_that_was_touched_is_known_by_its_new_time(
     stream: Stream, indexed: bool, monkeypatch: pytest.MonkeyPatch

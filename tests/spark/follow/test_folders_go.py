@@ -95,6 +95,7 @@ def test_a_query_resumes_when_its_folder_is_back(
     assert query.batch() == [10, 11]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mode", ["FAILFAST", "PERMISSIVE", "DROPMALFORMED"])
 @pytest.mark.parametrize("back", [returned, copied_back])
 def test_a_stream_that_tolerates_loss_waits_for_its_folder(
@@ -235,6 +236,7 @@ def test_a_file_of_a_folder_that_was_gone_may_return_as_a_copy_under_another_nam
     assert query.batch() == [10, 11, 20, 21]
 
 
+@pytest.mark.more
 def test_a_file_that_returned_while_another_folder_is_gone_may_move_on(folder: Path) -> None:
     other = folder.parent / "other"
     write_readings(other / "c", MIDDLE, range(5, 7))

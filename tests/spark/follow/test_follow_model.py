@@ -125,10 +125,11 @@ class Folder(RuleBasedStateMachine):
                 self.patches.undo()
 
 
-TestFolder = pytest.mark.essential(Folder.TestCase)
+TestFolder = pytest.mark.machine_code(Folder.TestCase)
 TestFolder.settings = settings(max_examples=300 if LONG else 12, stateful_step_count=80 if LONG else 40)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("seed", [187, 302, 376])
 def test_each_row_comes_once_where_it_once_did_not(tmp_path, seed):
     World(tmp_path, random.Random(seed)).steps(80)

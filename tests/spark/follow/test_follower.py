@@ -79,6 +79,7 @@ def test_new_files_and_growing_files(tmp_path: Path) -> None:
     assert stream.batch() == []
 
 
+@pytest.mark.more
 def test_only_complete_records(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pbio_spark.tables.file_stream.follower.IDLE", 0)
     whole = write(tmp_path / "whole", range(2)).read_bytes()

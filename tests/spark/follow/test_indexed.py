@@ -81,6 +81,7 @@ def bytes_to_plan(folder, **options):
     return int(counters.read_text().split()[1]) - before
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("compression", ["none", "zstd"])
 @pytest.mark.parametrize(
     "limit", [None, *(pytest.param(size, marks=pytest.mark.triggers) for size in (70_000, 333_333))]
@@ -97,6 +98,7 @@ def test_offsets_are_those_of_reading_the_files(tmp_path, compression, limit):
     assert offsets[0] == offsets[1] == offsets[2]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("indexed", [False, True])
 @pytest.mark.parametrize("limit", [None, pytest.param(50_000, marks=pytest.mark.triggers)])
 def test_a_senders_file_of_several_formats(tmp_path, indexed, limit):
@@ -112,6 +114,7 @@ def test_a_senders_file_of_several_formats(tmp_path, indexed, limit):
     assert hinted.offsets == plain.offsets
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("made_by", ["summary", "sidecars", "index"])
 def test_planning_reads_little(tmp_path, made_by):
     most = ROWS // 4 if made_by == "summary" else 4 * ROWS
@@ -132,6 +135,7 @@ def test_a_limit_inside_a_file_reads_only_around_it(tmp_path):
     assert bytes_to_plan(tmp_path, maxBytesPerTrigger=3 * FRAME) < FRAME
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("change", ["rename", "copy", "compress", "append"])
 def test_an_indexed_file_is_recognised_without_its_index(tmp_path, change):
     (path,) = write(tmp_path)
@@ -150,6 +154,7 @@ def test_an_indexed_file_is_recognised_without_its_index(tmp_path, change):
     assert query.run() == [-1] * (change == "append") + [ROWS, ROWS + 1]
 
 
+@pytest.mark.more
 def test_a_log_that_is_indexed_after_a_part_was_read(tmp_path):
     write_readings(tmp_path / "log", MIDDLE, range(500))
     query = Query(tmp_path)
@@ -185,6 +190,7 @@ def test_a_sidecar_that_cannot_be_used_is_passed_over(tmp_path, text):
     assert Query(tmp_path).run() == list(range(ROWS))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("limit", [None, pytest.param(5000, marks=pytest.mark.triggers)])
 def test_threads_find_what_a_loop_finds(tmp_path, monkeypatch, limit):
     for number in range(6):

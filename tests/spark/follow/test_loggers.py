@@ -26,6 +26,7 @@ def drain(query):
     return [number for batch in query.numbers() for number in batch]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("read_before", [0, 1000, 3000])
 def test_an_archive_that_grows_beside_its_original_gives_no_row_twice(tmp_path, read_before):
     log, query = tmp_path / "app.log.1", Query(tmp_path, schema=SCHEMA)
@@ -91,6 +92,7 @@ def test_a_file_from_the_future_hides_none_of_today(tmp_path):
     assert drain(query) == drain(Query(tmp_path, earlier_release, SCHEMA)) == [2]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("limit", [{"maxFilesPerTrigger": 1}, {"maxBytesPerTrigger": 1}])
 @pytest.mark.triggers
 def test_every_growing_file_gets_its_turn(tmp_path, limit):

@@ -15,7 +15,7 @@ from pyspark.sql.streaming import StreamingQuery
 from tests.spark.local import RUNS_AFTER_A_CRASH
 from tests.spark.samples import MIDDLE, NEW, OLD, write_readings
 
-pytestmark = pytest.mark.spark
+pytestmark = [pytest.mark.more, pytest.mark.spark]
 
 Start = Callable[..., StreamingQuery]
 

@@ -56,6 +56,7 @@ def refuse(job, code, **options):
     return [{name: value} for name, value in re.findall(r"(\w+)=([\w+]+)", refusal.value.hint)]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("indexed", [False, True])
 @pytest.mark.parametrize(("record", "size", "days"), [(0, 512, 1), (50, 512, 0), (50, 256, 1), (91, 256, 1)])
 def test_a_zeroed_upload_stops_a_stream_until_it_is_sent_again(job, indexed, record, size, days):
@@ -95,6 +96,7 @@ def test_a_zeroed_index_block_before_another_one_is_damage(job, block):
     refuse(job, "PBIO_BAD_ITEM")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("indexed", [False, True])
 @pytest.mark.parametrize("padding", [0, 100_000])
 def test_an_idle_or_preallocated_log_stops_no_stream(job, tmp_path, indexed, padding):
@@ -119,6 +121,7 @@ def test_a_cut_upload_goes_on_when_it_is_sent_again(job):
     assert delivered == rows(10)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("remedy", "expected"), [(0, rows(3)), (1, [])])
 def test_a_late_upload_stops_a_stream_until_an_age_is_given(job, remedy, expected):
     job.land(TRUCK, {"n": -1})
@@ -128,6 +131,7 @@ def test_a_late_upload_stops_a_stream_until_an_age_is_given(job, remedy, expecte
     assert job.run(**refuse(job, "PBIO_LEFT_OUT")[remedy]) == expected
 
 
+@pytest.mark.more
 def test_old_files_that_were_read_or_have_no_wanted_record_are_no_doubt(job):
     upload(path := job.folder / "old.ffs", data := write(path, 3), days=30)
     job.land(TRUCK, {"n": 3})

@@ -15,7 +15,7 @@ from pyspark.errors import PySparkException
 import pbio_spark as pbio
 from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.wire import ItemKind, Scanner
-from tests.selection import LONG
+from tests.selection import LONG, marked, sample
 from tests.spark.by_hand import write_stream
 from tests.spark.ingest.fleet import FIRST, draw_month, measure
 from tests.spark.ingest.job import Job
@@ -165,13 +165,16 @@ def check_month(ingest, seed, reader):
         assert {name: value for name, value in row.items() if value is not None} == pytest.approx(true_row)
 
 
-@pytest.mark.parametrize("seed", range(200) if LONG else (0, 1, 2, 3, 7, 44))
+@pytest.mark.more
+@pytest.mark.parametrize(
+    "seed", range(200) if LONG else [*sample((0, 3, 1, 2), in_ci=2), *marked(pytest.mark.more, (7, 44))]
+)
 def test_the_table_equals_what_was_sent_once_each_hint_is_followed(tmp_path, seed):
     reader = READERS[seed // 2 % 2]
     check_month(Ingest(tmp_path, reader, SINKS[seed % 2]), seed, reader)
 
 
-@pytest.mark.long
+@pytest.mark.release
 @pytest.mark.spark
 @pytest.mark.parametrize(("reader", "sink"), list(zip(READERS, SINKS, strict=True)))
 def test_the_hints_that_spark_prints_lead_to_the_same_table(spark, tmp_path, reader, sink):

@@ -8,12 +8,11 @@ import pytest
 from tests.evolution.folders import Folder
 from tests.evolution.histories import History
 from tests.evolution.reads import Read, attempt, expect
-from tests.selection import LONG
+from tests.selection import LONG, sample
 from tests.spark.ingest.job import Job
 
 
-@pytest.mark.parametrize("seed", range(200 if LONG else 6))
-@pytest.mark.essential
+@pytest.mark.parametrize("seed", sample(range(200 if LONG else 6), in_ci=4))
 def test_columns_agree_with_the_model(tmp_path, seed):
     folder = Folder(tmp_path / "in", History(seed), Random(f"files {seed}"))
     job, before = Job(folder.path, schemaLocation=tmp_path / "schema"), []

@@ -11,6 +11,8 @@ import pytest
 import pbio_spark as pbio
 from tests.spark.ingest.job import Job, typed
 
+pytestmark = pytest.mark.more
+
 NUMBER = typed(n="int64")
 
 

@@ -27,6 +27,7 @@ def test_a_late_file_is_named_once(job, caplog):
     assert (caplog.text.count("late.ffs"), reader.reportLatestOffset()["leftOut"]) == (1, {"tooOldFiles": 1})
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", ["first.ffs", "new.ffs"])
 def test_rows_that_a_batch_has_missed_are_read_when_their_file_returns(job, tmp_path, name):
     job.run(IDS)

@@ -9,7 +9,7 @@ from itertools import count
 import pytest
 
 import pbio_spark as pbio
-from tests.selection import LONG
+from tests.selection import LONG, sample
 from tests.spark.ingest.job import Job, typed
 
 METRES = {"km": 1000, "m": 1, "cm": 0.01, "mm": 0.001}
@@ -41,7 +41,7 @@ def draw_days(chance):
     return days
 
 
-@pytest.mark.parametrize("seed", range(120 if LONG else 6))
+@pytest.mark.parametrize("seed", sample(range(120 if LONG else 6), in_ci=3))
 def test_each_quantity_stays_in_its_column_unless_it_is_called_unrelated(tmp_path, seed):
     chance = random.Random(seed)
     job = Job(tmp_path / "landing", schemaLocation=tmp_path / "schema", strict="all")

@@ -39,6 +39,7 @@ def read_schemas(job):
     return {path.name: path.read_bytes() for path in Path(job.options["schemaLocation"]).iterdir()}
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_running", [False, True])
 @pytest.mark.parametrize(("choice", "row"), [(0, LINKED), (1, SPLIT)])
 def test_a_strict_ingest_stops_before_it_stores_anything_and_goes_on_with_either_entry(job, is_running, choice, row):
@@ -88,6 +89,7 @@ CHANGES = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_linked", [True, False])
 @pytest.mark.parametrize("name", CHANGES)
 def test_both_entries_fit_the_change(job, name, is_linked):
@@ -111,6 +113,7 @@ SECOND_CHANGES = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_archived", [True, False])
 @pytest.mark.parametrize("name", SECOND_CHANGES)
 def test_a_second_split_after_a_quiet_change_needs_one_hint_and_all_of_it(job, name, is_archived):

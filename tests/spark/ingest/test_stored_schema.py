@@ -97,6 +97,7 @@ STEPS = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", STEPS)
 def test_a_field_is_new_unless_a_column_determines_it(job, name):
     old, old_record, new, changes, new_record, (old_row, new_row) = STEPS[name]
@@ -137,6 +138,7 @@ def test_a_batch_is_replayed_with_the_columns_of_today(job):
     assert [(row["id"], row["wet"]) for row in job.run()] == [(1, None), (2, 0.5)]
 
 
+@pytest.mark.more
 def test_a_folder_gets_a_type_of_its_own_although_a_version_has_its_names(job, tmp_path):
     euros = typed(price="float64", v="int32[1]")
     cents = pbio.evolve(euros, typed(price="float64", v="int32[1]", tax="int32"), changes={"price": "price / 100"})
@@ -153,6 +155,7 @@ def test_a_folder_gets_a_type_of_its_own_although_a_version_has_its_names(job, t
         stage(job.folder, 0, batch)
 
 
+@pytest.mark.more
 def test_a_channel_recognises_a_batch_that_is_replayed_with_more_columns(tmp_path):
     rows = {"id": [1, None], "site": ["roof", None], "gps": [{"x": 1.0}, None]}
     grown = rows | {"gps": [{"x": 1.0, "z": 0.0}, None], "wet": pa.nulls(2, pa.float64())}
@@ -164,6 +167,7 @@ def test_a_channel_recognises_a_batch_that_is_replayed_with_more_columns(tmp_pat
     assert pbio.read_arrow(tmp_path, channel="rows").to_pydict() == rows
 
 
+@pytest.mark.more
 def test_maps_and_ragged_arrays_grow_and_take_nulls(job):
     def land(point, number):
         kind = pa.scalar(point).type
@@ -176,6 +180,7 @@ def test_maps_and_ragged_arrays_grow_and_take_nulls(job):
     assert land({"x": 2, "y": "new"}, None) == job.run()
 
 
+@pytest.mark.more
 def test_folders_stay_columns_and_filters_see_suffixes(job):
     job.land(seconds := typed(t="int64 s"), {"t": 1}, name="day=1/a.ffs")
     assert job.run() == [{"t": 1, "day": 1}]
@@ -189,6 +194,7 @@ def test_folders_stay_columns_and_filters_see_suffixes(job):
     assert (job.run(), job.schema.names) == ([], ["t", "day", "t_2"])
 
 
+@pytest.mark.more
 def test_a_value_beyond_its_column_follows_the_mode_until_that_is_widened(job, tmp_path):
     job.land(narrow := typed(n="int32"), {"n": 1})
     job.run()
@@ -207,6 +213,7 @@ def edit_columns(top, change):
     path.write_text(json.dumps(stored | {"columns": change(stored["columns"])}))
 
 
+@pytest.mark.more
 def test_a_column_that_cannot_hold_a_conversion_can_be_removed(job, tmp_path):
     job.land(coarse := typed(n="int16 m"), {"n": 1})
     job.run()
@@ -226,6 +233,7 @@ def test_two_units_for_a_column_without_one_stop_nothing(job):
     assert [[*row.values()] for row in job.run()] == [[0, None, None], [None, 1, None], [None, None, 2]]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_archived", [False, True])
 @pytest.mark.parametrize(
     "kinds", [("float64 km", "float64", "float64 m"), ("float32 km", "float32", "float64")], ids=["unit", "digits"]
@@ -266,6 +274,7 @@ def test_columns_that_1_3_0_has_split_stay(job, tmp_path):
     assert job.run() == [{"depth": None, "depth_2": None, "depth_3": 4}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", [None, "x", "y"], ids=["unlinked", "linked", "renamed"])
 @pytest.mark.parametrize("wide", ["decimal(7,2)", "decimal(8,3)", "decimal(30,2)"])
 def test_a_decimal_with_more_whole_digits_fills_the_first_column_where_it_fits(job, wide, name):
@@ -357,6 +366,7 @@ def test_no_file_is_too_old_unless_an_age_is_given(job):
     assert len(progress_from_json(job.done).files) == 2
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("step", range(8))
 def test_a_kill_before_or_after_any_write(job, monkeypatch, step):
     steps, create, rows = iter(range(100)), location.create_file, []
@@ -392,6 +402,7 @@ def test_two_queries_that_store_at_once_lose_no_column(job, tmp_path, monkeypatc
     assert job.run() == [{"b": None, "a": 1}]
 
 
+@pytest.mark.more
 def test_c_logs(job, tmp_path):
     (tmp_path / "1.h").write_text("struct log { int id; int rh; };")
     (tmp_path / "2.h").write_text("struct log { int id; int wet; int volts; };")
@@ -472,6 +483,7 @@ EDITS = {
 }
 
 
+@pytest.mark.more
 def test_an_edit_by_hand_that_is_wrong_names_the_file(spark, tmp_path):
     rows = [{"id": 1, "site": "roof", "at": {"x": 1}, "path": [{"x": 1}], "price": Decimal("1.5"), "day": 2}]
     pbio.write(pa.Table.from_pylist(rows), tmp_path / "logs", partitionColumns="day")

@@ -11,7 +11,7 @@ from tests.adapter import adapter
 from tests.spark.ingest.job import Job, typed
 from tests.spark.local import RUNS_AFTER_A_CRASH
 
-pytestmark = pytest.mark.spark
+pytestmark = [pytest.mark.more, pytest.mark.spark]
 
 FIRST = typed(id="int64", temp="float64 degF", load="int32")
 ADDED = pbio.evolve(FIRST, typed(id="int64", temp="float64 degF", load="int32", rh="*float64"), changes={})

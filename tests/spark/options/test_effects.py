@@ -157,6 +157,7 @@ def test_the_base_path(tmp_path):
     assert outcome(tmp_path, partitionTypeInference=False) == {"n": [1], "day": ["3"]}
 
 
+@pytest.mark.more
 @sees(" ".join(READS))
 @pytest.mark.parametrize("name", READS)
 def test_reading_files(files, name):
@@ -164,12 +165,14 @@ def test_reading_files(files, name):
     assert outcome(files / path, **others, **{name: value}) == wanted != outcome(files / path, **others)
 
 
+@pytest.mark.more
 @sees("cIncludePath")
 def test_the_folders_of_headers(files):
     options = {"cHeader": '#include "n.h"'}
     assert outcome(files / "raw", **options, cIncludePath=files) == {"n": [0, 1]} != outcome(files / "raw", **options)
 
 
+@pytest.mark.more
 @sees("metadataColumn recordsPerBatch maxBatchBytes")
 def test_batches(files):
     assert [row["at"]["ordinal"] for row in pb.read(files / "four", metadataColumn="at")] == [0, 1, 2, 3]
@@ -187,6 +190,7 @@ def test_a_file_that_vanishes(tmp_path):
         strict.read_all()
 
 
+@pytest.mark.more
 @sees("formatStore formatWait")
 def test_a_format_that_reaches_the_store_late(tmp_path):
     path, store = without_format(tmp_path / "a"), pb.FolderStore(tmp_path / "store")
@@ -197,6 +201,7 @@ def test_a_format_that_reaches_the_store_late(tmp_path):
     assert outcome(path, **options, formatWait="10m") == {"n": [1]}
 
 
+@pytest.mark.more
 @sees("kafka")
 def test_a_store_that_wants_a_login(tmp_path, brokers, topic):
     pb.KafkaStore(f"kafka://{brokers[0]}/{topic}").put(N)
@@ -234,6 +239,7 @@ def micro_batches(reader, checkpoint, column="n"):
     return list(filter(None, found))
 
 
+@pytest.mark.more
 @sees("partitionColumns maxRecordsPerFile index partitionOverwriteMode")
 def test_writing_folders(spark, tmp_path):
     write(spark, tmp_path, 4, "id % 2 k", partitionColumns="k", maxRecordsPerFile=1, index="none")
@@ -242,6 +248,7 @@ def test_writing_folders(spark, tmp_path):
     assert sorted(outcome(tmp_path)["n"]) == [0, 1, 3]
 
 
+@pytest.mark.more
 @sees("checksums maxPartitionBytes")
 def test_outlines(spark, tmp_path):
     write(spark, tmp_path, 300_000, checksums=True)
@@ -253,6 +260,7 @@ def test_outlines(spark, tmp_path):
     assert outcome(tmp_path) == "PBIO_CHECKSUM"
 
 
+@pytest.mark.more
 @sees("compression")
 def test_compression(spark, tmp_path):
     write(spark, tmp_path, 5, compression="gzip")
@@ -264,6 +272,7 @@ def test_compression(spark, tmp_path):
     assert frame.selectExpr("sum(n)").first()[0] == sum(range(600_000)) + 10
 
 
+@pytest.mark.more
 @sees("skipBlocks")
 def test_a_block_that_is_skipped_is_not_read(tmp_path, pbio):
     path = save(tmp_path / "a", *range(200_000))
@@ -288,6 +297,7 @@ def test_a_stored_schema(spark, tmp_path):
     assert reader.load(str(path)).columns == reader.load(str(save(tmp_path / "b", 1))).columns == ["n", "m"]
 
 
+@pytest.mark.more
 @sees("schemaInference maxFilesPerTrigger maxBytesPerTrigger maxFileAge onNewFormat")
 @pytest.mark.triggers
 def test_streams_of_files(spark, tmp_path):
@@ -317,6 +327,7 @@ def events(space, name):
     return list(space.channel(name).subscribe(start="earliest").events())
 
 
+@pytest.mark.more
 @sees("channelColumn producer producerColumn sequenceColumn eventTimeColumn services")
 def test_publishing(spark, space):
     space.derive_channel("timed", "a", filter="{ return clock() > 0; }", services=["clock"])
@@ -328,6 +339,7 @@ def test_publishing(spark, space):
     assert len(events(space, "timed")) == 1
 
 
+@pytest.mark.more
 @sees("channel txnAppId txnVersion failOnDataLoss delivery syncTimeout")
 def test_numbered_and_synchronous_writes(spark, space):
     space.channel("a").subscribe(name="slow")
@@ -338,6 +350,7 @@ def test_numbered_and_synchronous_writes(spark, space):
     assert space.publish([pb.Submission("a", [{"n": 0}])], transaction=("job", 3)).known == len(events(space, "a")) == 1
 
 
+@pytest.mark.more
 @sees("channels channelPattern startingOffsets startingTimestamp endingOffsets")
 def test_reading_channels(spark, space):
     def read(**options):
@@ -348,6 +361,7 @@ def test_reading_channels(spark, space):
     assert read(channelPattern="[bc]", startingTimestamp=events(space, "c")[0].published.isoformat()) == [2, 4, 5]
 
 
+@pytest.mark.more
 @sees("modulator parameters subscriber maxRecordsPerTrigger")
 @pytest.mark.triggers
 def test_streams_of_channels(spark, space, tmp_path):
@@ -378,6 +392,7 @@ def read_bp5(reader, path, **options):
     return reader.format("bp5").load(str(path), **options).toArrow().to_pydict()
 
 
+@pytest.mark.more
 @sees("rows variables indexColumns stepColumn fromStep toStep uncovered applyUnitSI columnAttributes", Bp5Options)
 def test_elements(spark, dataset):
     options = {"rows": "elements", "indexColumns": "i", "stepColumn": "s", "fromStep": 1, "toStep": 2}
@@ -386,6 +401,7 @@ def test_elements(spark, dataset):
     assert read_bp5(spark.read, dataset, **options, variables="table", columnAttributes="name")["q"] == [2.0]
 
 
+@pytest.mark.more
 @sees("columns where trustStatistics", Bp5Options)
 def test_statistics(spark, dataset):
     data = dataset / "data.0"
@@ -395,6 +411,7 @@ def test_statistics(spark, dataset):
     assert read_bp5(spark.read, dataset, **options, trustStatistics="all")["step"] == [3]
 
 
+@pytest.mark.more
 @sees("predicate timeZone", Bp5Options)
 def test_a_predicate_on_datasets(spark, dataset):
     assert read_bp5(spark.read, dataset, predicate="step BETWEEN 1 AND 2", columns="step") == {"step": [1, 2]}
@@ -403,6 +420,7 @@ def test_a_predicate_on_datasets(spark, dataset):
     assert read_bp5(spark.read, dataset, **options)["step"] == [0, 1, 2, 3]
 
 
+@pytest.mark.more
 @sees("strict")
 def test_strict_makes_a_doubt_an_error(spark, tmp_path):
     with pb.open_writer(tmp_path / "a.ffs", pb.evolve(N, N, changes={"n": "n / 100"}, upgrade={"n": "n * 100"})) as out:
@@ -413,6 +431,7 @@ def test_strict_makes_a_doubt_an_error(spark, tmp_path):
         latest.option("strict", True).load(str(tmp_path)).collect()
 
 
+@pytest.mark.more
 @sees("mode columnNameOfCorruptRecord metadataColumn unsignedLongAs onUnfilled", Bp5Options)
 def test_steps(spark, dataset):
     os.truncate(dataset / "data.0", (dataset / "data.0").read_bytes().index(np.float64(3.123).tobytes()))
@@ -423,6 +442,7 @@ def test_steps(spark, dataset):
     assert read_bp5(spark.read.schema("absent int"), dataset, onUnfilled="ignore") == {"absent": [None] * 4}
 
 
+@pytest.mark.more
 @sees("startingStep maxStepsPerTrigger maxBytesPerTrigger schemaInference", Bp5Options)
 @pytest.mark.triggers
 def test_streams_of_steps(spark, dataset, tmp_path):
@@ -436,6 +456,7 @@ def test_streams_of_steps(spark, dataset, tmp_path):
     assert micro_batches(reader, tmp_path / "_other", "step") == [[2], [3]]
 
 
+@pytest.mark.more
 @sees("recursiveFileLookup pathGlobFilter modifiedAfter modifiedBefore ignoreMissingFiles", Bp5Options)
 def test_choosing_datasets(spark, tmp_path):
     for year, name in ((2001, "a1"), (2011, "a2"), (2012, "a3"), (2013, "b1"), (2021, "a4")):
@@ -448,6 +469,7 @@ def test_choosing_datasets(spark, tmp_path):
     assert [row.year for row in frame.collect()] == [2011]
 
 
+@pytest.mark.more
 @sees("species mesh applyPositionOffset basePath ignoreCorruptFiles partitionTypeInference", Bp5Options)
 def test_a_series(spark, tmp_path):
     series = write_series(tmp_path / "seed=3", "file")

@@ -49,6 +49,7 @@ def test_a_strict_session_refuses_a_doubt_even_if_planning_has_not_seen_the_sett
         from_pbio("value", "x DOUBLE", [M])
 
 
+@pytest.mark.more
 @pytest.mark.skipif(VERSION < (4, 1), reason="Spark 4.0 does not let a session replace an installed source")
 def test_the_variable_of_the_driver_reaches_planning(session, tmp_path, monkeypatch):
     fill(tmp_path, *LENGTHS)
@@ -58,6 +59,7 @@ def test_the_variable_of_the_driver_reaches_planning(session, tmp_path, monkeypa
         session.read.format("pbio").load(str(tmp_path)).rdd.getNumPartitions()
 
 
+@pytest.mark.more
 def test_the_adapter_brings_the_setting_to_planning(session, tmp_path):
     fill(tmp_path, *LENGTHS)
     with adapter(session, True):
@@ -68,6 +70,7 @@ def test_the_adapter_brings_the_setting_to_planning(session, tmp_path):
         assert len(frame.select("id").collect()) == 2
 
 
+@pytest.mark.more
 def test_a_strict_session_refuses_a_doubt_that_a_task_finds(session, tmp_path):
     (tmp_path / "a.bin").write_bytes(pack_log(0))
     frame = session.read.format("pbio").load(str(tmp_path), **COUNTED)
@@ -76,7 +79,8 @@ def test_a_strict_session_refuses_a_doubt_that_a_task_finds(session, tmp_path):
         frame.collect()
 
 
-@pytest.mark.parametrize("has_adapter", [False, pytest.param(True, marks=pytest.mark.long)])
+@pytest.mark.more
+@pytest.mark.parametrize("has_adapter", [False, pytest.param(True, marks=pytest.mark.release)])
 def test_a_strict_session_stops_each_run_of_a_stream_that_leaves_records_out(session, tmp_path, has_adapter):
     def run():
         with adapter(session, has_adapter):

@@ -74,6 +74,7 @@ def test_events_of_a_channel(space):
     assert {(row["x"], row["_corrupt_record"] is None) for row in query.batch()} == {(None, False), (0.5, True)}
 
 
+@pytest.mark.more
 def test_saved_bad_records_are_read_back_as_a_column(tmp_path):
     send(tmp_path / "0.ffs", (GOOD, 0.5), MISFITS["shape"])
     table = pb.read_arrow(tmp_path, schema=pa.schema(COLUMNS), mode="PERMISSIVE")

@@ -48,6 +48,7 @@ def rows(df: DataFrame, *columns: str) -> list[tuple[Any, ...]]:
     return sorted(tuple(row) for row in df.select(*columns).collect())
 
 
+@pytest.mark.more
 def test_every_reader_reads_every_generation(spark: SparkSession, folder: Path) -> None:
     rev0 = read(spark, folder, readerFormat=record_to_json(REV0), **ANY)
     assert rows(rev0, "host", "total") == sorted(AS_REV0 * 2)
@@ -61,6 +62,7 @@ def test_every_reader_reads_every_generation(spark: SparkSession, folder: Path) 
     ] * 2
 
 
+@pytest.mark.more
 def test_a_target_by_its_id(spark: SparkSession, folder: Path) -> None:
     rev0 = generations("be32")[0].id.hex()
     assert rows(read(spark, folder, readerFormat=rev0, **ANY), "host", "total") == sorted(AS_REV0 * 2)
@@ -71,6 +73,7 @@ def test_a_target_by_its_id(spark: SparkSession, folder: Path) -> None:
         read(spark, folder, readerFormat="Load").collect()
 
 
+@pytest.mark.more
 def test_what_is_rejected(spark: SparkSession, folder: Path) -> None:
     far = record_to_json(record("Load", [Field("x", INT32), Field("y", INT32)]))
     with pytest.raises(Exception, match="PBIO_REJECTED"):
@@ -80,6 +83,7 @@ def test_what_is_rejected(spark: SparkSession, folder: Path) -> None:
     assert [row[0][:15] for row in bad.select("_corrupt_record.reason").collect()] == ["[PBIO_REJECTED]"] * 6
 
 
+@pytest.mark.more
 def test_a_filter_and_a_transform_at_the_source(spark: SparkSession, folder: Path) -> None:
     target = record_to_json(REV0)
     few = read(spark, folder, readerFormat=target, filter="{ return input.total > 3.5; }", **ANY)
@@ -104,6 +108,7 @@ def test_a_schema_alone_reaches_through_transforms_and_loses_nothing(spark: Spar
     assert rows(df, "host", "total") == sorted(AS_REV0 * 2)
 
 
+@pytest.mark.more
 def test_several_targets_are_dispatched(spark: SparkSession, folder: Path) -> None:
     targets = f"[{record_to_json(REV0)}, {record_to_json(REV2)}]"
     df = read(spark, folder, readerFormat=targets, metadataColumn="_pbio")
@@ -118,6 +123,7 @@ def test_several_targets_are_dispatched(spark: SparkSession, folder: Path) -> No
     assert counts["rest"] == 0
 
 
+@pytest.mark.more
 def test_written_transforms_are_read(spark: SparkSession, tmp_path: Path) -> None:
     store, folder = tmp_path / "store", tmp_path / "out"
     old = record_to_format(REV0)
@@ -133,6 +139,7 @@ def test_written_transforms_are_read(spark: SparkSession, tmp_path: Path) -> Non
         writer.option("transforms", bad).save(str(tmp_path / "bad"))
 
 
+@pytest.mark.more
 def test_streams_take_the_same_options(spark: SparkSession, folder: Path, tmp_path: Path) -> None:
     stream = (
         spark.readStream.format("pbio")
@@ -153,6 +160,7 @@ def test_streams_take_the_same_options(spark: SparkSession, folder: Path, tmp_pa
     assert rows(spark.table("loads"), "host", "total") == [("a", 4.0)] * 2 + [("c", 9.0)] * 2
 
 
+@pytest.mark.more
 def test_column_functions_take_the_same_options(spark: SparkSession) -> None:
     formats = generations("be32")
     records = [(encode(form, value),) for form, value in zip(formats, VALUES, strict=True)]

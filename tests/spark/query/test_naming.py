@@ -53,6 +53,7 @@ def option(source: Any, target: Any, ecode: str = UP) -> str:
     return json.dumps([{"from": source, "to": target, "ecode": ecode}])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("source", [*IDS.values(), "sensor@1", record_to_json(V1), json.loads(record_to_json(V1))])
 @pytest.mark.parametrize("target", [record_to_format(V2).id.hex(), "sensor@2", record_to_json(V2)])
 def test_a_transform_is_of_record_types_however_they_are_named(sensors: Path, source: Any, target: Any) -> None:

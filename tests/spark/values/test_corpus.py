@@ -19,7 +19,7 @@ from tests.corpus import ABSENT, CORPUS, expected_items
 from tests.engine.columns.expected import record_to_row
 from tests.ffs.test_library import stream_to_file
 
-pytestmark = pytest.mark.spark
+pytestmark = [pytest.mark.more, pytest.mark.spark]
 
 DEPTH = 4
 PRESENTATION = Presentation(recursive_depth=DEPTH)

@@ -18,7 +18,7 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.functions import from_pbio, to_pbio
 from pbio_spark.wire import FileWriter, ItemKind, Scanner
 
-pytestmark = pytest.mark.spark
+pytestmark = [pytest.mark.more, pytest.mark.spark]
 
 NULLS = """select * from values
     (1, null, 1.5D, true, null, 'x', null, array(1, null, 3), named_struct('a', 1, 'b', null),

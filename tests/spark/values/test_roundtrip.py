@@ -8,7 +8,7 @@ import pytest
 from chispa import assert_df_equality
 from pyspark.sql import SparkSession
 
-pytestmark = pytest.mark.spark
+pytestmark = [pytest.mark.more, pytest.mark.spark]
 
 NUMBERS = """select * from values
     (tinyint(-128), smallint(-32768), int(-2147483648), -9223372036854775808L, float('NaN'), double('-Infinity'), true,
@@ -43,6 +43,7 @@ ODD_NAMES = (
 
 @pytest.mark.parametrize("machine", ["native", "be32"])
 @pytest.mark.parametrize("query", [NUMBERS, TEXTS, STRUCTS, ODD_NAMES], ids=["numbers", "texts", "structs", "names"])
+@pytest.mark.release_cases("texts-be32", "names-be32")
 def test_what_is_written_reads_back_equal(spark: SparkSession, tmp_path: Path, query: str, machine: str) -> None:
     frame = spark.sql(query).coalesce(1)
     frame.write.format("pbio").mode("append").option("machine", machine).save(str(tmp_path))

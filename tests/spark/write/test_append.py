@@ -45,6 +45,7 @@ def numbers(folder: Path | str, **options: Any) -> list[int]:
     return sorted(row["n"] for row in load(folder, **options))
 
 
+@pytest.mark.more
 def test_what_is_added_has_the_name_that_is_there(tmp_path: Path, bucket: str) -> None:
     for folder in (str(tmp_path / "new"), f"{bucket}/new"):
         save(folder, rows(1), formatName="reading")
@@ -101,6 +102,7 @@ def test_several_names_are_refused_until_one_is_said(tmp_path: Path) -> None:
     assert (numbers(tmp_path, formatName="ping"), numbers(tmp_path, formatName="reading")) == ([1, 2], [1, 3])
 
 
+@pytest.mark.more
 def test_of_many_files_some_tell(tmp_path: Path) -> None:
     save(tmp_path, *(rows(n) for n in range(2 * SAMPLED + 1)), formatName="reading")
     save(tmp_path, rows(-1))
@@ -147,6 +149,7 @@ BIG, TEXT, DAY = pa.int64(), pa.string(), pa.date32()
 ID = one(id=(1, BIG), x=(1, BIG))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("there", "added", "says"),
     [
@@ -208,6 +211,7 @@ def test_who_says_how_readers_get_there_may_change_a_type(tmp_path: Path) -> Non
     assert sorted(row["id"] for row in wanted) == [1, 2]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("there", "added"),
     [

@@ -19,6 +19,7 @@ def test_a_compaction_keeps_what_arrives_after_the_load(spark, tmp_path):
     assert (read(tmp_path), folders(tmp_path)) == ([1, 2, 3], ["day=03", "day=03", "day=04"])
 
 
+@pytest.mark.more
 def test_a_cache_keeps_what_arrives_and_is_never_stored_twice(spark, tmp_path):
     add(tmp_path, [1], [1])
     with adapter(spark, True):
@@ -33,6 +34,7 @@ def test_a_cache_keeps_what_arrives_and_is_never_stored_twice(spark, tmp_path):
             rows.unpersist()
 
 
+@pytest.mark.more
 def test_an_insert_keeps_what_arrives_while_it_runs(spark, tmp_path):
     def append_meanwhile(batches):
         pbio.write(pa.table({"n": [2]}), tmp_path / "day=03", mode="append")

@@ -138,6 +138,7 @@ def test_odd_names_are_plain(tmp_path: Path, root: str) -> None:
 # --- partitions
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(("options", "conf"), [({"partitionOverwriteMode": "Dynamic"}, {}), ({}, DYNAMIC)])
 def test_only_partitions_that_are_written_are_replaced(
     tmp_path: Path, options: dict[str, str], conf: dict[str, str]
@@ -170,6 +171,7 @@ def test_without_partition_columns_all_is_replaced(tmp_path: Path) -> None:
     assert load(tmp_path) == [{"n": 2}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("overwrite", [False, True])
 @pytest.mark.parametrize(("there", "added"), [("k", ""), ("", "k"), ("k,j", "j,k"), ("k,j", "k"), ("k", "K")])
 def test_files_divided_by_other_columns_are_not_added(tmp_path: Path, there: str, added: str, overwrite: bool) -> None:
@@ -189,6 +191,7 @@ def test_files_divided_by_other_columns_are_not_added(tmp_path: Path, there: str
 NONE = rows(n=pa.int64(), k=pa.string())
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("overwrite", [False, True])
 @pytest.mark.parametrize("partitions", [(NONE,), (NONE, NONE)])
 def test_no_rows(tmp_path: Path, overwrite: bool, partitions: tuple[pa.RecordBatch, ...]) -> None:
@@ -228,6 +231,7 @@ def test_a_value_too_long_for_a_folder(tmp_path: Path) -> None:
     assert found(tmp_path) == []
 
 
+@pytest.mark.more
 def test_spark_escapes_the_same_characters(spark: SparkSession, tmp_path: Path) -> None:
     values = ["".join(map(chr, range(1, 64))), "".join(map(chr, range(64, 128))), "é%2F", "", None, "a b", "."]
     frame = spark.createDataFrame(list(enumerate(values)), "n int, k string").coalesce(1)
@@ -238,6 +242,7 @@ def test_spark_escapes_the_same_characters(spark: SparkSession, tmp_path: Path) 
     assert ["k=", *names[0]] == names[1]
 
 
+@pytest.mark.more
 def test_the_session_says_which_partitions_an_overwrite_replaces(spark: SparkSession, tmp_path: Path) -> None:
     frame = spark.createDataFrame([(1, "a"), (2, "b")], "n int, k string")
     write = {"pbio": lambda f, p: f.write.format("pbio").option("partitionColumns", "k").mode("overwrite").save(p)}

@@ -34,6 +34,7 @@ class Killed(BaseException):
     pass
 
 
+@pytest.mark.more
 def test_batches_are_partitioned_compressed_and_written_once(store):
     options = {"partitionColumns": "k", "compression": "zstd", "checksums": True, **store.options}
     for batch in (0, 0, 1, 1):
@@ -43,6 +44,7 @@ def test_batches_are_partitioned_compressed_and_written_once(store):
     assert all(at["file_path"].endswith(".ffs.zst") for at in table["at"].to_pylist())
 
 
+@pytest.mark.more
 def test_a_commit_that_is_killed_at_any_step_is_finished_by_the_next_run(tmp_path, monkeypatch):
     steps = [(sink, "create_file"), (staging, "move_file"), (staging, "write_sidecar"), (sink, "remove_folder")]
     options = {"partitionColumns": "k", "checksums": True}
@@ -108,6 +110,7 @@ def test_only_the_first_batch_without_rows_leaves_a_file(tmp_path):
     assert [path.name for path in (tmp_path / "other").glob("k=*")] == ["k=1"]
 
 
+@pytest.mark.more
 def test_a_batch_like_the_last_does_not_list_the_files_but_another_is_checked(tmp_path, monkeypatch):
     stage(tmp_path, 0, rows(0))()
     with monkeypatch.context() as patch:

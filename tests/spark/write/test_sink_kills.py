@@ -10,7 +10,7 @@ import pytest
 import pbio_spark as pb
 from tests.conftest import ROOT
 
-pytestmark = [pytest.mark.spark, pytest.mark.kills]
+pytestmark = [pytest.mark.more, pytest.mark.spark, pytest.mark.kills]
 
 OLD = pb.Format.of(pb.parse_record({"reading": {"n": "long", "metres": "double"}}))
 NEW = pb.evolve(OLD, {"reading": {"n": "long", "mm": "double"}}, changes={"metres": "mm / 1000"})

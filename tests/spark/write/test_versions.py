@@ -9,6 +9,7 @@ from tests.evolution.test_writes import column
 from tests.tables.frames.test_rewrite import add, read
 
 
+@pytest.mark.more
 def test_a_stream_takes_the_history_along(spark, tmp_path):
     rows = spark.readStream.load(str(make_orders(tmp_path / "orders")), "pbio", readerFormat="order@2")
     writer = rows.withColumn("shop", rows.id * 2).writeStream.option("checkpointLocation", str(tmp_path / "state"))
@@ -20,6 +21,7 @@ def test_a_stream_takes_the_history_along(spark, tmp_path):
     assert (column(tmp_path / "table", "price"), column(tmp_path / "table", "shop", "latest")) == ([1.5, 2.5], [2, 4])
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("more", ["", ", writeFormat 'order@2'"])
 def test_an_insert_is_the_version_of_its_table(on, tmp_path, more):
     on.sql(f"CREATE TABLE cents USING pbio OPTIONS (readerFormat 'order@2'{more}) LOCATION '{make_orders(tmp_path)}'")
@@ -30,6 +32,7 @@ def test_an_insert_is_the_version_of_its_table(on, tmp_path, more):
     assert column(tmp_path, "price") == [1.5, 2.5, 3.5, None]
 
 
+@pytest.mark.more
 def test_to_pbio_writes_the_version_of_its_schema_or_its_option(spark, tmp_path, caplog):
     store = {"formatStore": str(tmp_path)}
     pbio.PbioSerializer(pbio.evolve(EUROS, EUROS, changes=TO_EUROS), str(tmp_path))({"id": 0, "price": 0.0})

@@ -63,6 +63,7 @@ def formats(schema: pa.Schema, *, target: Path | None = None, **options: str) ->
     return form, *form.history
 
 
+@pytest.mark.more
 def test_what_was_read_is_written_as_it_was(file: Path) -> None:
     form = record_to_format(READING, "sparc")
     schema = record_to_arrow(form.record)
@@ -75,6 +76,7 @@ def test_what_was_read_is_written_as_it_was(file: Path) -> None:
     assert records == [encode(form, {**v, "id": 2**32 - 1 - i}) for i, v in enumerate(VALUES)]
 
 
+@pytest.mark.more
 def test_a_count_is_the_length_of_its_array_or_is_compared(file: Path) -> None:
     form = record_to_format(READING, "sparc")
     schema = record_to_arrow(form.record)
@@ -86,6 +88,7 @@ def test_a_count_is_the_length_of_its_array_or_is_compared(file: Path) -> None:
         format_to_encoder(form, schema).encode(pa.RecordBatch.from_pylist([{**row, "n": 2}], schema))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("column", "value", "field"),
     [
@@ -126,6 +129,7 @@ def test_columns_are_the_fields_of_the_format() -> None:
         format_to_encoder(form, schema.append(pa.field("nmae", pa.string())), is_complete=True)
 
 
+@pytest.mark.more
 def test_a_list_may_end_where_its_columns_do() -> None:
     node = Struct("node", (Field("v", INT32), Field("next", Pointer(Ref("node")))))
     form = record_to_format(record("list", [Field("head", Pointer(Ref("node")))], [node]))

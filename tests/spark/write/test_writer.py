@@ -46,6 +46,7 @@ def numbers(spark: SparkSession, count: int = 10, partitions: int = 1) -> DataFr
     return spark.range(0, count, 1, partitions).selectExpr("cast(id as int) n", "concat('t', id) t")
 
 
+@pytest.mark.more
 def test_a_folder_of_files(spark: SparkSession, tmp_path: Path) -> None:
     numbers(spark, 10, 2).write.format("pbio").mode("append").option("formatName", "reading").save(str(tmp_path))
     files = files_in(tmp_path)
@@ -62,6 +63,7 @@ def test_a_folder_of_files(spark: SparkSession, tmp_path: Path) -> None:
     assert (format.name, format.record.fields[1].name) == ("reading", "t")
 
 
+@pytest.mark.more
 def test_append_and_overwrite(spark: SparkSession, tmp_path: Path) -> None:
     folder = str(tmp_path / "new")
     numbers(spark, 3).write.format("pbio").mode("append").save(folder)
@@ -73,12 +75,14 @@ def test_append_and_overwrite(spark: SparkSession, tmp_path: Path) -> None:
     assert (Path(folder) / ".keep").exists()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mode", ["errorifexists", "ignore"])
 def test_other_modes_are_refused_by_spark(spark: SparkSession, tmp_path: Path, mode: str) -> None:
     with pytest.raises(PySparkException, match="UNSUPPORTED_DATA_SOURCE_SAVE_MODE"):
         numbers(spark).write.format("pbio").mode(mode).save(str(tmp_path))
 
 
+@pytest.mark.more
 def test_no_rows_leave_a_file_with_the_format(spark: SparkSession, tmp_path: Path) -> None:
     numbers(spark, 0).write.format("pbio").mode("append").save(str(tmp_path))
     (file,) = files_in(tmp_path)
@@ -86,11 +90,13 @@ def test_no_rows_leave_a_file_with_the_format(spark: SparkSession, tmp_path: Pat
     assert [item.kind for item in scanner.items()] == [ItemKind.FORMAT]
 
 
+@pytest.mark.more
 def test_max_records_per_file(spark: SparkSession, tmp_path: Path) -> None:
     numbers(spark, 10).write.format("pbio").mode("append").option("maxRecordsPerFile", 4).save(str(tmp_path))
     assert [len(records_in(file)) for file in files_in(tmp_path)] == [4, 4, 2]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("options", "machine"),
     [
@@ -109,6 +115,7 @@ def test_machines(spark: SparkSession, tmp_path: Path, options: dict[str, str], 
     assert [format.machine for format in scanner.formats.values()] == [machine]  # noqa: A001
 
 
+@pytest.mark.more
 def test_partition_columns(spark: SparkSession, tmp_path: Path) -> None:
     rows = [(1, "a/b", 1), (2, None, 1), (1, "a/b", 2), (1, "", 3)]
     frame = spark.createDataFrame(rows, "k int, s string, n int").coalesce(1)
@@ -121,6 +128,7 @@ def test_partition_columns(spark: SparkSession, tmp_path: Path) -> None:
     }
 
 
+@pytest.mark.more
 def test_more_folders_than_files_may_be_open(spark: SparkSession, tmp_path: Path) -> None:
     frame = spark.range(0, 400, 1, 1).selectExpr("id % 100 k", "id n")
     frame.write.format("pbio").mode("append").option("partitionColumns", "k").save(str(tmp_path))
@@ -152,6 +160,7 @@ def test_bad_partition_columns(columns: str, reason: str) -> None:
         FolderColumns.of(pa.schema(fields), columns.split(","))
 
 
+@pytest.mark.more
 def test_an_ffs_index(spark: SparkSession, tmp_path: Path) -> None:
     numbers(spark, 30).write.format("pbio").mode("append").option("index", "ffs").save(str(tmp_path))
     (file,) = files_in(tmp_path)
@@ -161,6 +170,7 @@ def test_an_ffs_index(spark: SparkSession, tmp_path: Path) -> None:
     assert records_in(file) == [{"n": n, "t": f"t{n}"} for n in range(30)]
 
 
+@pytest.mark.more
 def test_a_large_file_gets_a_sidecar(spark: SparkSession, tmp_path: Path) -> None:
     frame = spark.range(0, 90_000, 1, 1).selectExpr("id", "repeat('x', 100) t")
     frame.write.format("pbio").mode("append").save(str(tmp_path))
@@ -177,6 +187,7 @@ def test_a_large_file_gets_a_sidecar(spark: SparkSession, tmp_path: Path) -> Non
     assert decode(file_index.formats[0], scanner.read(first))["id"] == file_index.points[-1].ordinal
 
 
+@pytest.mark.more
 def test_files_of_one_block_have_outlines_that_leave_them_out(spark: SparkSession, tmp_path: Path) -> None:
     frame = spark.range(0, 30_000, 1, 3).selectExpr("id", "repeat('x', 20) t")
     frame.write.format("pbio").mode("append").save(str(tmp_path))
@@ -198,6 +209,7 @@ def test_files_of_one_block_have_outlines_that_leave_them_out(spark: SparkSessio
     assert kept(skipBlocks=False) == (list(range(19_000, 19_990)), 3)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("columns", "code", "place"),
     [
@@ -216,6 +228,7 @@ def test_types_that_are_refused(spark: SparkSession, tmp_path: Path, columns: st
     assert not (tmp_path / "out").exists()
 
 
+@pytest.mark.more
 def test_a_null_is_refused_by_name_and_the_option_helps(spark: SparkSession, tmp_path: Path) -> None:
     frame = spark.sql("select * from values (1, array(1)), (2, null), (cast(null as int), array(2)) t(n, a)").coalesce(
         1
@@ -233,6 +246,7 @@ def test_a_null_is_refused_by_name_and_the_option_helps(spark: SparkSession, tmp
     assert found == [(1, [1]), (2, None), (-1, [2])]
 
 
+@pytest.mark.more
 def test_a_failed_job_leaves_the_folder_as_it_was(spark: SparkSession, tmp_path: Path) -> None:
     numbers(spark, 3).write.format("pbio").mode("append").save(str(tmp_path))
     before = files_in(tmp_path)
@@ -244,6 +258,7 @@ def test_a_failed_job_leaves_the_folder_as_it_was(spark: SparkSession, tmp_path:
         assert (tmp_path / "_SUCCESS").exists()
 
 
+@pytest.mark.more
 def test_a_retried_task_leaves_no_duplicate(spark: SparkSession, tmp_path: Path) -> None:
     def fail_once(batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
         from pyspark import TaskContext
@@ -261,6 +276,7 @@ def test_a_retried_task_leaves_no_duplicate(spark: SparkSession, tmp_path: Path)
     assert not list(tmp_path.glob("_staging*"))
 
 
+@pytest.mark.more
 def test_a_refused_write_leaves_no_folder_that_it_made(tmp_path: Path) -> None:
     for folder in (tmp_path / "new", tmp_path):
         writer = PbioWriter(str(folder), Options(), SCHEMA, overwrite=False)
@@ -269,6 +285,7 @@ def test_a_refused_write_leaves_no_folder_that_it_made(tmp_path: Path) -> None:
         assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.more
 def test_a_commit_that_misses_a_file_publishes_none(tmp_path: Path) -> None:
     writer = PbioWriter(str(tmp_path), Options(), pa.schema([("n", pa.int32())]), overwrite=False)
     fs = fsspec.filesystem("file")
@@ -293,6 +310,7 @@ def space(tmp_path: Path) -> ChannelSpace:
     return made
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("inside", ["", "data", "data/new/folder", "_log"])
 @pytest.mark.parametrize("overwrite", [False, True])
 def test_files_are_not_written_into_a_channel_space(space: ChannelSpace, inside: str, overwrite: bool) -> None:
@@ -305,6 +323,7 @@ def test_files_are_not_written_into_a_channel_space(space: ChannelSpace, inside:
         PbioWriter(f"{link}/{inside}", Options(), SCHEMA, overwrite)
 
 
+@pytest.mark.more
 def test_an_overwrite_does_not_remove_a_channel_space(spark: SparkSession, space: ChannelSpace) -> None:
     folder = Path(space.root).parent
     numbers(spark).write.format("pbio").mode("append").save(str(folder))
@@ -335,6 +354,7 @@ def test_a_space_that_came_while_files_were_written_is_kept(tmp_path: Path, plac
     assert (made / "events.pbio").exists()
 
 
+@pytest.mark.more
 def test_channel_spaces_of_other_file_systems_are_kept(bucket: str) -> None:
     for root in (f"memory:///{uuid.uuid4().hex}", f"{bucket}/all"):
         check_that_a_space_is_kept(root)
@@ -349,6 +369,7 @@ def check_that_a_space_is_kept(root: str) -> None:
     PbioWriter(root, Options(), SCHEMA, overwrite=False)
 
 
+@pytest.mark.more
 def test_other_file_systems() -> None:
     writer = PbioWriter("memory://written", Options(), pa.schema([("n", pa.int32())]), overwrite=False)
     writer.commit([])

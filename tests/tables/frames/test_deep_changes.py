@@ -15,8 +15,9 @@ def nest(value, levels, in_lists):
     return value
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
-    ("levels", "in_lists"), [(24, False), pytest.param(58, False, marks=pytest.mark.long), (13, True)]
+    ("levels", "in_lists"), [(24, False), pytest.param(58, False, marks=pytest.mark.release), (13, True)]
 )
 def test_a_rename_deep_in_a_column(tmp_path, levels, in_lists):
     path = "c." + "s." * levels

@@ -63,6 +63,7 @@ def assert_same(database, query):
     assert ours == theirs, query
 
 
+@pytest.mark.more
 def test_predicates_keep_the_rows_that_they_keep_in_parquet(database):
     chance, tests = random.Random(2), list(SPECIAL)
     for name in (*VALUES, "place.x"):
@@ -75,6 +76,7 @@ def test_predicates_keep_the_rows_that_they_keep_in_parquet(database):
         assert_same(database, f"SELECT id FROM ROWS WHERE {test}")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "query",
     [
@@ -124,6 +126,7 @@ def estimated_rows(scan):
     return int(re.search(r"~([\d,]+) rows?", scan.to_duckdb().explain())[1].replace(",", ""))
 
 
+@pytest.mark.more
 def test_a_join_with_a_small_table_does_not_hold_the_scan_in_memory(tmp_path):
     numbers = pa.array(range(1_500_000))
     pbio.write(pa.table({"station": pc.bit_wise_and(numbers, 255), "x": numbers, "y": numbers}), tmp_path / "t")

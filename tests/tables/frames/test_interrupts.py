@@ -39,7 +39,7 @@ PLANNING = {"stage": "planning", "module": "api", "method": "TableQuery.scan"}
 READING = {"stage": "reading", "module": "base", "method": "Scan.to_reader"}
 
 
-@pytest.mark.essential
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("query", "place"),
     [(SUM, READING), (SUM, PLANNING), ("channel.submit(scan)", READING)],

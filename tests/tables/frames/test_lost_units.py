@@ -37,6 +37,7 @@ def test_a_job_with_strict_true_is_only_warned(keys, tmp_path, caplog):
     assert caplog.text.count("PBIO_HISTORY_LOST") == 1
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("column", "value"),
     [("total", 2.0), ("count", 2), ("weight", "heavy"), (pa.field("weight", "double", metadata={"units": "t"}), 2.0)],

@@ -94,6 +94,7 @@ def warnings_of(request, tmp_path, caplog):
     return write
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("index", [DAYS, ["a", "b"], DAYS.rename("x"), pd.Index([7, 8], name="x"), [[0, 1], DAYS]])
 def test_a_dropped_index_warns(warnings_of, index):
     (warning,) = warnings_of(pd.DataFrame({"x": [1.5, 2.5]}, index=index))
@@ -105,6 +106,7 @@ def test_a_renamed_index_is_stored(tmp_path, caplog):
     assert (list(pbio.scan(tmp_path / "t").to_pandas()["x"]), caplog.text) == (list(DAYS), "")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "frame",
     [

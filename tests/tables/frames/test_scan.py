@@ -54,6 +54,7 @@ def draw_filter(chance, depth=2):
     )
 
 
+@pytest.mark.more
 def test_filters_keep_the_rows_that_polars_keeps(tmp_path):
     chance = random.Random(1)
     columns = {name: pa.array(chance.choices([*values, None], k=99), type_) for name, (type_, values) in VALUES.items()}
@@ -141,6 +142,7 @@ def test_the_working_folder_is_read_but_not_written(days, monkeypatch):
         pbio.write(pa.table({"n": [1]}), ".", mode="overwrite")
 
 
+@pytest.mark.more
 def test_threads_keep_the_order_of_rows_and_errors(tmp_path, monkeypatch):
     monkeypatch.setattr(file_table, "gains_by_threads", lambda *_: True)
     monkeypatch.setattr(pa, "cpu_count", lambda: 4)
@@ -194,6 +196,7 @@ def test_later_tasks_start_before_the_first_batch_unless_the_read_is_limited(is_
 NARROW = pa.schema({"n": pa.int8()})
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("options", "rows"),
     [

@@ -44,6 +44,7 @@ def read_both_ways(path, **options):
                 yield str(error)
 
 
+@pytest.mark.more
 def test_a_small_read_of_versions_loads_neither_a_compiler_nor_pandas(tmp_path):
     old = {"sensor": {"id": "int64", "rh": "float64", "free": "int64", "gone": "int32"}}
     new = {"sensor": {"id": "int64", "humidity": "float64", "total": "int64", "used": "int64"}}
@@ -56,6 +57,7 @@ def test_a_small_read_of_versions_loads_neither_a_compiler_nor_pandas(tmp_path):
     assert {"numba", "llvmlite", "pandas"}.isdisjoint(run(JOB, tmp_path))
 
 
+@pytest.mark.more
 def test_rows_of_alternating_layouts_are_put_in_order_without_pandas(tmp_path):
     for number in range(4):
         fields = dict.fromkeys(["n", "m"] if number % 2 else ["m", "n"], "int64")
@@ -65,6 +67,7 @@ def test_rows_of_alternating_layouts_are_put_in_order_without_pandas(tmp_path):
     assert run(job, tmp_path) == ["0", "1", "2", "3", "False"]
 
 
+@pytest.mark.more
 def test_compiling_begins_when_reads_add_up(tmp_path):
     pbio.write(pa.table({"n": range(3_000)}), tmp_path / "t")
     job = """
@@ -76,6 +79,7 @@ for _ in range(7):
     assert run(job, tmp_path)[::6] == ["False", "True"]
 
 
+@pytest.mark.more
 def test_a_filter_with_a_loop_is_compiled_since_one_event_may_take_long(tmp_path):
     pbio.write(pa.table({"n": [30_000_000]}), tmp_path / "t")
     job = """
@@ -86,6 +90,7 @@ print("llvmlite" in sys.modules)
     assert run(job, tmp_path) == ["1", "True"]
 
 
+@pytest.mark.more
 @given(st.data())
 @settings(
     max_examples=300 if LONG else 8,
@@ -110,6 +115,7 @@ def test_drawn_files_with_corrupt_bytes_read_alike(tmp_path_factory, data):
         path.write_bytes(content)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "statement",
     [
@@ -142,6 +148,7 @@ def test_a_signalling_nan_keeps_its_bits(tmp_path, monkeypatch):
     assert column.buffers()[1].to_pybytes() == bits
 
 
+@pytest.mark.more
 def test_the_tables_of_parsers_come_only_from_a_private_and_intact_cache(tmp_path):
     class Intruder:
         def __reduce__(self):

@@ -30,12 +30,14 @@ for day in range(3):
 """
 
 
+@pytest.mark.more
 def test_compiling_begins_when_writes_add_up(tmp_path):
     command, env = [sys.executable, "-c", JOB, tmp_path / "t"], os.environ | {"ECODE_CACHE_DIR": ""}
     assert subprocess.check_output(command, env=env, text=True).split()[::2] == ["False", "True"]
     assert pb.read_arrow(tmp_path / "t")["n"].to_pylist() == [*range(6_000), None] * 3
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("machine", ["le64", "be32"])
 @pytest.mark.parametrize("frame", [FRAME, EXTREMES], ids=["nested", "extremes"])
 def test_records_and_their_ranges_are_those_of_machine_code(tmp_path, monkeypatch, frame, machine):

@@ -46,6 +46,7 @@ def test_each_run_names_its_own_columns(tables: Path, caplog: pytest.LogCaptureF
     assert not caplog.text
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("selection", "xs"),
     [

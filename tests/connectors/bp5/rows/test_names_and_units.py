@@ -26,6 +26,7 @@ def named(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return make(tmp_path_factory.mktemp("named") / "run.bp", steps)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("where", "found"),
     [
@@ -92,6 +93,7 @@ def units(path: Path, *runs: tuple[dict[str, Any], dict[int, Any]]) -> Path:
     return path
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("rows", ["steps", "elements"])
 @pytest.mark.parametrize(
     ("unit", "said"),
@@ -138,6 +140,7 @@ def test_the_unit_is_that_of_the_steps_that_are_read(tmp_path: Path) -> None:
         read(late, applyUnitSI="true")
 
 
+@pytest.mark.more
 def test_programs_see_what_columns_show(tmp_path: Path) -> None:
     path = units(tmp_path / "run.bp", ({"t": 3.0, "x": np.arange(3)}, {0: 10.0}))
     where = "{ return input.t == 30.0; }"

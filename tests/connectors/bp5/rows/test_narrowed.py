@@ -61,6 +61,7 @@ def steps(draw: st.DrawFn) -> tuple[list[dict[str, Any]], dict[str, float]]:
     return made, units
 
 
+@pytest.mark.more
 @settings(max_examples=2000 if LONG else 15)
 @given(steps(), st.lists(CONDITIONS, min_size=1, max_size=3), st.sampled_from(("16m", "24")), st.booleans())
 def test_the_same_rows_come_with_and_without(
@@ -93,6 +94,7 @@ def test_the_same_rows_come_with_and_without(
     assert repr(narrowed.to_pylist()) == repr(everything.to_pylist())
 
 
+@pytest.mark.more
 def test_what_a_program_excludes_is_not_read(tmp_path: Path) -> None:
     size = 50_000
     parts = [((part * size,), np.arange(size) + float(part * size)) for part in range(4)]

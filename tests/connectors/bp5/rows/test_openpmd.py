@@ -47,6 +47,7 @@ def same(table: pa.Table, parts: list[dict[str, Any]]) -> None:
         assert table[name].to_pylist() == [value for part in parts for value in part[name].tolist()], name
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("encoding", ENCODINGS)
 @pytest.mark.parametrize("unit_si", [False, True])
 @pytest.mark.parametrize("offsets", [False, True])
@@ -255,6 +256,7 @@ def test_an_iteration_may_grow_over_several_steps(tmp_path: Path) -> None:
         stream.batch("w")
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("encoding", ENCODINGS)
 def test_a_stream_reads_each_iteration_once(tmp_path: Path, encoding: str) -> None:
     series, path = open_series(tmp_path, encoding)

@@ -23,6 +23,7 @@ from pbio_spark.connectors.bp5.data import flat
 from pbio_spark.connectors.bp5.rows.elements import boxes
 from tests.connectors.bp5.made import Joined, Local, Maker, PerWriter
 from tests.connectors.bp5.values import read, spelled
+from tests.selection import sample
 
 FIRST, _, LAST = os.environ.get("PBIO_SEEDS", "0-12").partition("-")
 PALETTES: dict[str, tuple[Any, ...]] = {
@@ -290,7 +291,7 @@ def query_blocks(chance: Chance, made: Made) -> None:
     assert [(r["step"], r["start"], r["count"], spelled(r["value"])) for r in found] == wanted
 
 
-@pytest.mark.parametrize("seed", range(int(FIRST), int(LAST or FIRST) + 1))
+@pytest.mark.parametrize("seed", sample(range(int(FIRST), int(LAST or FIRST) + 1), in_ci=5))
 def test_every_query_gives_what_was_put(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     chance = Chance(seed)
     made = make(chance, tmp_path / "run.bp")

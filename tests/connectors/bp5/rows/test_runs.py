@@ -26,6 +26,7 @@ def runs(path: Path, *values: Any) -> Path:
     return path
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("values", "type_"),
     [

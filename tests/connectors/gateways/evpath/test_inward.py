@@ -38,6 +38,7 @@ def numbers(*of: int) -> bytes:
     return thin_stream(COUNT_FORMAT, [{"n": n} for n in of])
 
 
+@pytest.mark.more
 def test_ten_thousand_small_events_are_a_few_commits(space: ChannelSpace) -> None:
     before = space.history.catch_up().version
     with running(space) as gateway:
@@ -90,6 +91,7 @@ def test_a_sender_with_more_fields_than_the_channel_keeps_them(space: ChannelSpa
     assert [event.values for event in events] == [{"n": 7, "who": "me"}]
 
 
+@pytest.mark.more
 def test_channels_are_derived_from_what_comes_whatever_its_format_is(space: ChannelSpace) -> None:
     space.derive_channel("odd", "counts", filter="{ return input.n % 2 == 1; }")
     space.derive_channel(
@@ -116,6 +118,7 @@ def test_strings_and_arrays_arrive(space: ChannelSpace) -> None:
     assert values(channel) == sent
 
 
+@pytest.mark.more
 def test_a_stone_without_a_channel_gets_one_of_the_first_format_if_that_is_wanted(space: ChannelSpace) -> None:
     with running(space, ThinSettings(create=True, stones={4: Stone("named")})) as gateway:
         gateway.send(numbers(1))
@@ -290,6 +293,7 @@ def test_what_is_wrong_with_a_stone_is_said_when_the_gateway_starts(
     assert not caplog.records
 
 
+@pytest.mark.more
 def test_a_silent_peer_is_let_go_but_not_one_that_rests_between_events(
     space: ChannelSpace, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -31,7 +31,7 @@ from tests.conftest import ROOT
 from tests.connectors.gateways.evpath.streams import thin_stream
 from tests.selection import LONG
 
-pytestmark = pytest.mark.kills
+pytestmark = [pytest.mark.more, pytest.mark.kills]
 
 KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 3))
 EVENTS = max(30_000, 5_000 * KILLS)

@@ -62,6 +62,7 @@ def space(tmp_path: Path) -> ChannelSpace:
     return ChannelSpace.create(str(tmp_path / "space"))
 
 
+@pytest.mark.more
 def test_the_library_receives_the_events_of_a_channel(space: ChannelSpace) -> None:
     channel = space.create_channel("readings", READING)
     sent = [reading(number) for number in range(2000)]
@@ -72,6 +73,7 @@ def test_the_library_receives_the_events_of_a_channel(space: ChannelSpace) -> No
         assert listening.events() == sent
 
 
+@pytest.mark.more
 def test_the_library_receives_structures_and_what_other_machines_and_versions_published(space: ChannelSpace) -> None:
     inner = [Struct("point", (Field("x", FLOAT64), Field("y", FLOAT64)))]
     kind = record("track", [Field("n", INT32), Field("points", Array(Ref("point"), ("n",)))], inner)
@@ -91,6 +93,7 @@ def test_the_library_receives_structures_and_what_other_machines_and_versions_pu
         assert listening.events() == events
 
 
+@pytest.mark.more
 def test_a_sender_follows_its_channel_and_resumes_where_it_was(space: ChannelSpace) -> None:
     channel = space.create_channel("readings", READING)
     channel.submit([reading(0)])

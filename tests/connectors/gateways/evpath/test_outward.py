@@ -48,6 +48,7 @@ def read_all_and_leave(connection: socket.socket) -> None:
     connection.recv(1 << 16)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("serve", [read_magic, read_all_and_leave, lambda _: None])
 @pytest.mark.parametrize("follow", [False, True])
 def test_a_peer_that_closes_the_connection_is_named_before_an_event_is_lost(
@@ -63,6 +64,7 @@ def test_a_peer_that_closes_the_connection_is_named_before_an_event_is_lost(
     assert len([*channel.subscribe(name="viewer").deliveries(0)]) > 0  # nothing was acknowledged
 
 
+@pytest.mark.more
 def test_a_gateway_that_does_not_know_the_stone_gets_no_events(
     channel: Channel, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -86,6 +88,7 @@ def test_a_connection_that_breaks_later_is_not_a_defect_of_the_file_system(
     assert (raised.value.code, raised.value.reason) == ("PBIO_DISCONNECTED", "the peer closed the connection")
 
 
+@pytest.mark.more
 def test_a_sender_whose_peer_reads_nothing_stops_when_it_is_to(
     channel: Channel, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -98,6 +101,7 @@ def test_a_sender_whose_peer_reads_nothing_stops_when_it_is_to(
         done.set()
 
 
+@pytest.mark.more
 def test_a_peer_that_reads_nothing_for_long_is_given_up(channel: Channel, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(link, "_SLOW", 0.2)
     monkeypatch.setattr(outward.ThinSender, "_encode", lambda *_: bytes(64 << 20))

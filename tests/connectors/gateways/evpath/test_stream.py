@@ -105,6 +105,7 @@ def mutated(data: bytes, chance: random.Random) -> tuple[bytes, int]:
     return bytes(made), at
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("indexed", [False, True])
 def test_a_sound_stream_is_taken_whole_however_it_comes(indexed: bool) -> None:
     data = sound_stream(indexed)
@@ -118,6 +119,7 @@ def test_a_sound_stream_is_taken_whole_however_it_comes(indexed: bool) -> None:
         ]
 
 
+@pytest.mark.more
 def test_mutated_streams_give_what_is_sound_in_them_and_an_error_or_nothing_more(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -182,6 +184,7 @@ def test_a_false_length_takes_no_memory() -> None:
     tracemalloc.stop()
 
 
+@pytest.mark.more
 def test_a_large_item_is_looked_at_once_it_is_whole() -> None:
     """However small the pieces are in which it comes: to copy it each time would take the square of its size."""
     large = Format.of(record("large", [Field("n", INT32), Field("v", Array(FLOAT64, ("n",)))]))

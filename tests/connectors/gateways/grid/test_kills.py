@@ -28,7 +28,7 @@ from tests.connectors.gateways.grid.samples import NAME, TYPES, VALUES
 from tests.connectors.gateways.grid.spaces import new_space
 from tests.selection import LONG
 
-pytestmark = pytest.mark.kills
+pytestmark = [pytest.mark.more, pytest.mark.kills]
 
 KILLS = int(os.environ.get("PBIO_KILLS", 100 if LONG else 2))
 BATCH = 100

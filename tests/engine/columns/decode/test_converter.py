@@ -61,12 +61,14 @@ def agree(data: st.DataObject, **options: bool) -> None:
             assert same(found, row), (found, row)
 
 
+@pytest.mark.more
 @given(st.data(), st.booleans())
 @settings(max_examples=3_000 if LONG else 60, deadline=None, suppress_health_check=list(HealthCheck))
 def test_kernels_agree_with_the_oracle(data: st.DataObject, fused: bool) -> None:
     agree(data, fused=fused, checked=True)
 
 
+@pytest.mark.more
 @given(st.data(), st.booleans())
 @settings(
     max_examples=100 if LONG else 4,
@@ -89,6 +91,7 @@ def mutated(draw: st.DrawFn, record: bytes, start: int) -> bytes:
     return bytes(changed)
 
 
+@pytest.mark.more
 @given(st.data(), st.booleans())
 @settings(max_examples=20_000 if LONG else 60, suppress_health_check=list(HealthCheck))
 def test_damaged_records_are_refused_by_both_or_read_alike(data: st.DataObject, fused: bool) -> None:
@@ -113,6 +116,7 @@ def test_damaged_records_are_refused_by_both_or_read_alike(data: st.DataObject, 
         assert same(found, row), (found, row)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("fused", [False, True])
 @pytest.mark.parametrize("column_major", [False, True])
 def test_strings_in_arrays_of_arrays_are_contiguous_in_any_order_of_indices(fused: bool, column_major: bool) -> None:
@@ -133,6 +137,7 @@ def test_strings_in_arrays_of_arrays_are_contiguous_in_any_order_of_indices(fuse
     assert same(found, record_to_row(form, decode(form, record, text=None), DEFAULT))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("fused", [False, True])
 @pytest.mark.parametrize("column_major", [False, True])
 def test_an_empty_array_may_claim_any_other_extent(fused: bool, column_major: bool) -> None:
@@ -185,6 +190,7 @@ def cubes(*extents: int, is_null: bool) -> bytes:
     return record[:start] + b"".join(extent.to_bytes(4, "little") for extent in extents) + record[start + 12 :]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("fused", [False, True])
 @pytest.mark.parametrize("is_null", [False, True])
 def test_arrays_without_elements_keep_their_lists(fused: bool, is_null: bool) -> None:
@@ -251,6 +257,7 @@ NESTED = record_to_format(
 LONGER = st.lists(strategies.values(NESTED), min_size=1, max_size=3)
 
 
+@pytest.mark.more
 @given(LONGER, LONGER, st.integers(1, 2000))
 @settings(max_examples=200 if LONG else 15, deadline=None, suppress_health_check=list(HealthCheck))
 def test_a_decoder_that_has_seen_few_elements_reads_many(few: list[Any], many: list[Any], times: int) -> None:

@@ -33,7 +33,9 @@ def records_by_format(path: Path) -> Iterator[tuple[Format, list[bytes]]]:
     yield from found.values()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("path", ffs_files(*FILES, STREAMS))
+@pytest.mark.release_cases("*.be64.ffs", "*.le32.ffs")
 def test_writes_every_record_again(path: Path) -> None:
     for form, records in records_by_format(path):
         values = [decode(form, record, text=None) for record in records]

@@ -293,6 +293,7 @@ def test_large_offsets_and_wide_lists_are_the_same() -> None:
     ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("machine", ["le64", "be32"])
 def test_wrapped_records_are_items_of_a_file(machine: str) -> None:
     schema = pa.schema([("a", pa.int32()), ("s", pa.string())])
@@ -314,6 +315,7 @@ def test_wrapped_records_are_items_of_a_file(machine: str) -> None:
     assert [scanner.read(i) for i in items] == plain.to_array().to_pylist()
 
 
+@pytest.mark.more
 def test_no_rows_and_no_columns() -> None:
     form = one("f", Array(INT32, ("n",)), default=None)
     encoder = format_to_encoder(form, pa.schema([("f", pa.list_(I32))]))
@@ -321,6 +323,7 @@ def test_no_rows_and_no_columns() -> None:
     assert (encoded.buffer.size, encoded.offsets.tolist()) == (0, [0])
 
 
+@pytest.mark.more
 def test_an_encoder_travels_with_its_machine_code(tmp_path: Path) -> None:
     schema = pa.schema([("a", pa.int32()), ("v", pa.list_(pa.float64()))])
     form = record_to_format(arrow_to_record(schema, "r"), "le64")
@@ -345,6 +348,7 @@ def test_an_encoder_travels_with_its_machine_code(tmp_path: Path) -> None:
     assert "def kernel(count, table):" in encoder.source
 
 
+@pytest.mark.more
 def test_structures_are_written_as_deep_as_they_are_nested() -> None:
     arrow: pa.DataType = pa.int32()
     value: Any = 7

@@ -8,6 +8,7 @@ from unittest.mock import patch
 
 import numpy as np
 import pyarrow as pa
+import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
@@ -97,12 +98,14 @@ def agree_on_formats(data: st.DataObject, *, checked: bool) -> None:
         assert same(record_to_row(form, again, presentation), row), (row, record)
 
 
+@pytest.mark.more
 @MANY
 @given(st.data())
 def test_kernels_agree_with_the_oracle(data: st.DataObject) -> None:
     agree_on_formats(data, checked=True)
 
 
+@pytest.mark.more
 @FEW
 @given(st.data())
 def test_compiled_kernels_agree_with_the_oracle(data: st.DataObject) -> None:
@@ -123,12 +126,14 @@ def agree_on_rows(data: st.DataObject, *, checked: bool) -> None:
     assert same(decoded.batch.to_pylist(), batch.to_pylist())
 
 
+@pytest.mark.more
 @MANY
 @given(st.data())
 def test_rows_come_back(data: st.DataObject) -> None:
     agree_on_rows(data, checked=True)
 
 
+@pytest.mark.more
 @FEW
 @given(st.data())
 def test_rows_come_back_from_compiled_kernels(data: st.DataObject) -> None:
@@ -158,6 +163,7 @@ WIDE = "pbio_spark.engine.columns.encode.generate.WIDE"
 LESS = settings(MANY, max_examples=MANY.max_examples // 4)
 
 
+@pytest.mark.more
 @LESS
 @given(st.data())
 def test_kernels_in_a_loop_agree_with_the_oracle(data: st.DataObject) -> None:
@@ -165,6 +171,7 @@ def test_kernels_in_a_loop_agree_with_the_oracle(data: st.DataObject) -> None:
         agree_on_formats(data, checked=True)
 
 
+@pytest.mark.more
 @settings(FEW, max_examples=(FEW.max_examples + 1) // 2)
 @given(st.data())
 def test_compiled_kernels_in_a_loop_agree_with_the_oracle(data: st.DataObject) -> None:
@@ -172,6 +179,7 @@ def test_compiled_kernels_in_a_loop_agree_with_the_oracle(data: st.DataObject) -
         agree_on_formats(data, checked=False)
 
 
+@pytest.mark.more
 @LESS
 @given(st.data())
 def test_rows_come_back_from_kernels_in_a_loop(data: st.DataObject) -> None:
@@ -179,6 +187,7 @@ def test_rows_come_back_from_kernels_in_a_loop(data: st.DataObject) -> None:
         agree_on_rows(data, checked=True)
 
 
+@pytest.mark.more
 def test_a_thousand_fields_are_written_in_a_loop_as_without_it() -> None:
     kinds = [
         (pa.int32(), lambda i: i - 500),

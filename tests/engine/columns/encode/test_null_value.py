@@ -64,6 +64,7 @@ def test_null_value_is_what_nulls_become() -> None:
         write(one("f", INT32), {"f": I32}, {"f": None}, null=math.nan)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("arrow", "null"),
     [
@@ -94,6 +95,7 @@ TIMES = {
 }
 
 
+@pytest.mark.more
 def test_a_number_for_all_nulls_is_neither_a_boolean_nor_a_date() -> None:
     """It would turn a date into 1970, and an unknown value into false."""
     schema = pa.schema(list(TIMES.items()))
@@ -105,6 +107,7 @@ def test_a_number_for_all_nulls_is_neither_a_boolean_nor_a_date() -> None:
             encoder.encode(pa.RecordBatch.from_pylist([{**there, name: empty}], schema))
 
 
+@pytest.mark.more
 def test_null_values_by_column() -> None:
     types = {**TIMES, "s": pa.struct([("a", pa.int8()), ("b", pa.int8())]), "d": pa.decimal128(9, 2)}
     schema = pa.schema(list(types.items()))
@@ -157,6 +160,7 @@ def test_null_values_that_are_none_of_their_columns_are_refused_before_writing(
         format_to_encoder(form, schema, null_value=NullValue(by_column=((column, value),))).checked()
 
 
+@pytest.mark.more
 def test_a_null_value_need_not_fit_where_no_null_can_be() -> None:
     schema = pa.schema([pa.field("f", pa.int8(), nullable=False), pa.field("s", pa.string()), pa.field("n", I32)])
     form = record_to_format(arrow_to_record(schema, "r"))

@@ -48,12 +48,14 @@ def come_back(data: st.DataObject, *, checked: bool) -> None:
     assert Format.from_body(form.body, form.id).record == form.record
 
 
+@pytest.mark.more
 @MANY
 @given(st.data())
 def test_nulls_come_back(data: st.DataObject) -> None:
     come_back(data, checked=True)
 
 
+@pytest.mark.more
 @FEW
 @given(st.data())
 def test_nulls_come_back_from_compiled_kernels(data: st.DataObject) -> None:
@@ -84,6 +86,7 @@ def written(mode: Mode, machine: str = "be32", schema: pa.Schema = SCHEMA) -> tu
     return form, format_to_encoder(form, schema).encode(batch).to_array().cast(pa.binary())
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mode", MODES)
 @pytest.mark.parametrize(
     ("keep", "kept"),
@@ -104,6 +107,7 @@ def test_filters_see_what_the_table_shows(mode: Mode, keep: str, kept: list[int]
     assert found == [row if number in kept else None for number, row in enumerate(ROWS)]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mode", MODES)
 def test_a_null_is_zero_to_a_transform_which_may_ask(mode: Mode) -> None:
     form, values = written(mode)
@@ -124,6 +128,7 @@ def test_a_null_is_zero_to_a_transform_which_may_ask(mode: Mode) -> None:
     ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("mode", MODES)
 def test_versions_with_other_nulls_have_one_union(mode: Mode) -> None:
     """A field that became nullable, or says so in another way, or whose bit is another one."""
@@ -148,6 +153,7 @@ def test_versions_with_other_nulls_have_one_union(mode: Mode) -> None:
     assert found == [old, *({**nothing, **row} for row in ROWS), {**nothing, **row}]
 
 
+@pytest.mark.more
 def test_the_bytes_under_a_null_do_not_matter() -> None:
     """A stranger need not write zeros where its bits say null; both engines and programs see nothing there."""
     form, values = written("mask", "le64", SCHEMA.remove(2))
@@ -166,6 +172,7 @@ def test_the_bytes_under_a_null_do_not_matter() -> None:
     ]
 
 
+@pytest.mark.more
 def test_a_reader_without_knowledge_of_the_mask_sees_one_more_field() -> None:
     form, values = written("mask", "be64")
     bare = Format.from_structs(

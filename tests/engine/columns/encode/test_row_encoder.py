@@ -119,6 +119,7 @@ def fits(form: Format) -> bool:
     return not any(map(pa.types.is_decimal, types))
 
 
+@pytest.mark.more
 @MANY
 @given(st.data())
 def test_right_rows_have_the_bytes_of_columns_and_of_the_oracle(data: st.DataObject) -> None:
@@ -134,6 +135,7 @@ def test_right_rows_have_the_bytes_of_columns_and_of_the_oracle(data: st.DataObj
     assert records_of(encoded) == [encode(form, row) for row in rows]
 
 
+@pytest.mark.more
 @MANY
 @given(st.data())
 def test_what_is_encoded_of_odd_rows_is_what_columns_make_of_them(data: st.DataObject) -> None:
@@ -195,6 +197,7 @@ def test_lists_structures_and_times_have_the_bytes_of_columns(what: str) -> None
     assert is_same(made(form).encode(rows), by_columns(form, rows))
 
 
+@pytest.mark.more
 @MANY
 @given(st.data())
 def test_what_is_encoded_of_any_schema_is_what_columns_make_of_it(data: st.DataObject) -> None:

@@ -120,6 +120,7 @@ def test_programs_see_what_the_codec_sees(data: st.DataObject) -> None:
     assert same(found, wanted), (found, wanted)
 
 
+@pytest.mark.more
 @given(st.data())
 @MANY
 def test_damaged_records_end_the_event_and_nothing_else(data: st.DataObject) -> None:

@@ -17,7 +17,7 @@ from ecode.types import Array, Basic, Kind, Record, Ref, Type
 from morph import compile_transform
 from morph.effects import programs_to_effects
 from pbio_spark.formats.arrow.written import columns_to_record
-from tests.selection import LONG
+from tests.selection import LONG, sample
 
 NUMBERS = ("int8", "int16", "int32", "int64", "uint16", "uint32", "float32", "float64")
 VALUES = ("#", "#", "#", "# * 1.8 + 32", "7 - #", "-#", "# / 3", "# / -4", "# * 1000", "(# - 0.1f) * -3", "# * #")
@@ -89,7 +89,8 @@ def write(path: Path, formats: list[pb.Format], rows: list[dict[str, Any]]) -> N
         writer.write(rows)
 
 
-@pytest.mark.parametrize("seed", range(200 if LONG else 6))
+@pytest.mark.more
+@pytest.mark.parametrize("seed", sample(range(200 if LONG else 6), in_ci=2))
 def test_any_query_gives_what_the_whole_programs_give(seed: int, tmp_path: Path, pbio) -> None:
     rng = random.Random(seed)
     records = [version(rng, number) for number in range(rng.randint(2, 4))]
@@ -139,6 +140,7 @@ FIRST = f"int i; old.id = new.id; old.t = new.t + 1; old.x = new.p.x; old.p.x = 
 SECOND = f"int i; old.id = new.id; old.t = 2 * new.t; old.x = new.x - 1; old.p = new.p; old.o = new.m; {ARRAY}"
 
 
+@pytest.mark.more
 def test_nulls_stay_null_through_copies_and_linear_functions(tmp_path: Path) -> None:
     old = chain(tmp_path, FIRST, SECOND)
     assert pb.read_arrow(tmp_path, readerFormat=old, onUnfilled="ignore").to_pylist() == [
@@ -147,6 +149,7 @@ def test_nulls_stay_null_through_copies_and_linear_functions(tmp_path: Path) -> 
     ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("nulls", ["mask", "pointer"])
 def test_the_programs_of_the_short_form_need_not_run(tmp_path: Path, nulls: str) -> None:
     def typed(name: str, unit: str) -> Record:
@@ -166,6 +169,7 @@ def test_the_programs_of_the_short_form_need_not_run(tmp_path: Path, nulls: str)
     assert [str(effects[path]) for path in (("v",), ("p", "metres"))] == ["a copy of v", "1000 * p.km"]
 
 
+@pytest.mark.more
 def test_later_programs_see_these_nulls(tmp_path: Path) -> None:
     second = SECOND.replace("old.o = new.m;", "old.o = present(new.t) + 10 * present(new.m) + 100 * new.t;")
     old = chain(tmp_path, FIRST, second)
@@ -184,6 +188,7 @@ def test_a_null_that_a_transform_writes_stays_null(tmp_path: Path) -> None:
     assert pb.read_arrow(tmp_path, readerFormat=old.record).to_pylist() == [{"id": 1, "f": 33}, {"id": 2, "f": None}]
 
 
+@pytest.mark.more
 def test_a_query_meets_only_the_traps_that_it_needs(tmp_path: Path) -> None:
     old = pb.Format.of(pb.parse_record({"r": {"id": "int", "twice": "int", "share": "int", "square": "int"}}))
     text = "old.id = new.id; old.share = 6 / new.n; old.twice = 2 * new.n; old.square = new.n * new.n;"

@@ -57,6 +57,7 @@ def transformed(folder: Path, program: str, rows: list[dict[str, Any]] = ROWS) -
     return found.to_pylist()[: len(rows)]
 
 
+@pytest.mark.more
 def test_a_transform_passes_nulls_on(tmp_path: Path) -> None:
     assert transformed(tmp_path, COPY) == EXPECTED
 
@@ -73,6 +74,7 @@ def test_the_interpreter_gives_the_same() -> None:
         assert {"a": made["a"], "celsius": made["celsius"], "name": name, "v": made["v"]} == expected
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("body", "celsius"),
     [
@@ -89,6 +91,7 @@ def test_the_last_of_unset_and_assignment_counts(tmp_path: Path, body: str, cels
     assert row["celsius"] == celsius
 
 
+@pytest.mark.more
 def test_the_next_transform_sees_the_null(tmp_path: Path) -> None:
     """Two transforms in a row, as one kernel."""
     oldest = masked(pa.schema([("a", pa.int32()), ("warm", pa.int32())]))
@@ -107,6 +110,7 @@ def test_the_next_transform_sees_the_null(tmp_path: Path) -> None:
     assert found == [1, None, 0, 1, None, 0, 1]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("engine", ["kernel", "plain"])
 def test_a_derived_channel_makes_nulls(tmp_path: Path, engine: str) -> None:
     space = ChannelSpace.create(str(tmp_path / "space"))
@@ -127,6 +131,7 @@ def test_a_derived_channel_makes_nulls(tmp_path: Path, engine: str) -> None:
         assert [event.values["celsius"] for event in subscription.events()] == [1.0, None, 0.0]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("engine", ["kernel", "plain"])
 def test_what_is_assigned_after_a_copy_of_nulls_is_there(tmp_path: Path, engine: str) -> None:
     space = ChannelSpace.create(str(tmp_path / "space"))
@@ -156,6 +161,7 @@ def test_what_is_assigned_after_a_copy_of_nulls_is_there(tmp_path: Path, engine:
             assert [event.values for event in subscription.events()] == expected
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("program", ["output.x = input.x + 1;", "double a[2]; output.x = &a[1] + 1;"])
 def test_a_pointer_past_the_end_is_not_followed(tmp_path: Path, program: str) -> None:
     """Beyond it would be memory of the process."""
@@ -190,6 +196,7 @@ def test_what_cannot_be_unset(program: str, reason: str) -> None:
         ecode.compile(program, [ecode.Param("input", type_), ecode.Param("output", type_, ecode.Mode.OUT)])
 
 
+@pytest.mark.more
 def test_a_star_before_a_pointer_to_a_string_is_the_string(tmp_path: Path) -> None:
     type_ = record("r", [Field("n", INT32), Field("q", Pointer(STRING)), Field("s", STRING)])
     with pbio.open_writer(tmp_path / "r.ffs", type_) as writer:

@@ -115,6 +115,7 @@ def made_of(
     return batch, result.passed.astype(bool), bad
 
 
+@pytest.mark.more
 @given(st.data(), st.booleans())
 @MANY
 def test_what_is_passed_on_is_what_the_decoder_gives(data: st.DataObject, noted: bool) -> None:
@@ -139,6 +140,7 @@ def test_what_is_passed_on_is_what_the_decoder_gives(data: st.DataObject, noted:
         assert same(found, wanted), (found, wanted)
 
 
+@pytest.mark.more
 @given(st.data())
 @MANY
 def test_sparks_types_pass_through_programs(data: st.DataObject) -> None:

@@ -77,6 +77,7 @@ def reading(target: Record, formats: tuple[Format, ...], **request: Any) -> Read
     return plan_of(record_to_arrow(target), store=MemoryStore(formats), request=request_of(**request))
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("machine", ["le64", "be64", "be32", "le32"])
 def test_nine_pairs(machine: str) -> None:
     formats = generations(machine)
@@ -108,6 +109,7 @@ def test_metadata_names_the_route() -> None:
     assert {row["_pbio"]["target"] for row in found} == {"mine"}
 
 
+@pytest.mark.more
 def test_a_filter_is_typed_against_the_target() -> None:
     formats = generations("be64")
     plan = reading(REV0, formats, filter="{ return input.total > 3.5; }")
@@ -131,6 +133,7 @@ def test_formats_of_one_request_have_one_filter() -> None:
         filters(replace(many, filter="{ static int n = 0; n++; return n > 5; }"), first)
 
 
+@pytest.mark.more
 def test_a_transform_makes_the_columns() -> None:
     formats = generations("le32")
     made = record("Made", [Field("twice", INT64), Field("who", STRING)])
@@ -139,6 +142,7 @@ def test_a_transform_makes_the_columns() -> None:
     assert rows(plan, content(formats)) == [{"twice": 8, "who": "a"}, {"twice": 6, "who": "b"}]
 
 
+@pytest.mark.more
 def test_a_transform_need_not_return_anything() -> None:
     formats = generations("be64")
     made = record("Made", [Field("twice", INT64)])
@@ -172,6 +176,7 @@ def test_a_schema_alone_takes_what_it_can_and_loses_no_row() -> None:
     assert found[2] == {"total": 9.0, "at": 99}
 
 
+@pytest.mark.more
 def test_without_a_target_programs_see_the_record_as_it_came() -> None:
     formats = generations("be32")
     union = merge([form.record for form in formats])
@@ -230,6 +235,7 @@ def test_a_trap_makes_a_bad_record() -> None:
     assert rows(changed(plan, mode="DROPMALFORMED"), data) == [{"mean": 3}, {"mean": 4}]
 
 
+@pytest.mark.more
 def test_elements_before_their_count_get_the_order_that_works() -> None:
     fields = [Field("n", INT32), Field("v", Array(INT32, ("n",)))]
     old, newer = record_to_format(record("Msg", fields)), record("Msg", [*fields, Field("x", INT32)])
@@ -244,6 +250,7 @@ def test_elements_before_their_count_get_the_order_that_works() -> None:
                 rows(reading(old.record, (old, new)), data)
 
 
+@pytest.mark.more
 def test_defaults_of_the_target_fill_what_is_missing() -> None:
     target = record(
         "Load", [Field("host", STRING), Field("unit", STRING, Notes(default="kPa")), Field("total", FLOAT64)]
@@ -270,6 +277,7 @@ def test_programs_that_keep_state_or_are_wrong_are_refused() -> None:
         rows(reading(REV0, formats, filter="{ return input.totl > 1; }"), content(formats))
 
 
+@pytest.mark.more
 def test_records_that_become_much_larger_come_in_smaller_batches(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runs_of_programs, "_MOST_BYTES", 1 << 16)
     old_type = record("Msg", [Field("n", INT32), Field("v", Array(FLOAT64, ("n",)))])

@@ -112,6 +112,7 @@ def _numbers(
             yield from _numbers(element, path + "[0]" * len(dims), [*needs, *asked], structs, depth + 1)
 
 
+@pytest.mark.more
 @given(st.data())
 @MANY
 def test_random_filters_are_those_of_plain_python_over_the_rows(data: st.DataObject) -> None:
@@ -156,6 +157,7 @@ def is_null(value: dict[str, Any], field: Field) -> bool:
 # One value of each kind
 
 
+@pytest.mark.more
 def test_elements_of_arrays_in_arrays() -> None:
     point = Struct("pt", (Field("a", INT32),))
     fields = [
@@ -234,6 +236,7 @@ def test_null_reads_as_zero_and_present_tells(machine: str) -> None:
         assert [row["x"] for row in rows(plan_of(columns, formats=(form,), request=request), data)] == kept, keep
 
 
+@pytest.mark.more
 def test_versions_may_differ_in_the_extents_of_their_arrays() -> None:
     three, five = (record_to_format(record("r", [Field("v", Array(INT32, (k,)))])) for k in (3, 5))
     open_ = record_to_format(record("r", [Field("n", INT32), Field("v", Array(INT32, ("n",)))]), "be32")

@@ -102,6 +102,7 @@ def expected(request: BoundRequest, events: list[dict[str, Any]]) -> list[tuple[
     return found
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("request_", [FILTER, BOTH], ids=["filter", "both"])
 @pytest.mark.parametrize("most_bytes", [1 << 20, 2000, 300])
 @pytest.mark.parametrize("count", [1, 2])
@@ -159,6 +160,7 @@ def test_a_filter_does_not_run_ahead_of_what_follows_it(monkeypatch: pytest.Monk
     assert statics == known[-1][1]
 
 
+@pytest.mark.more
 def test_each_program_has_static_variables_of_its_own_and_the_state_is_one() -> None:
     for request, names in ((FILTER, {"state"}), (BOTH, {"state", "filter.n", "transform.n"})):
         (converter,) = plan(request).converters.values()
@@ -215,6 +217,7 @@ INSIDE = """{ int i; long sum = 0;
     return (input.x >= param.box.lo && input.x < param.box.hi) || sum + param.grid[1][0] > 9; }"""
 
 
+@pytest.mark.more
 def test_a_parameter_block_may_be_any_record_and_change_without_compiling(monkeypatch: pytest.MonkeyPatch) -> None:
     request = request_of((("event", EVENT),), filter=INSIDE, context=ProgramContext(parameters=BLOCK))
     events = [{"x": n, "s": s} for n in range(6) for s in (None, "a", "abc")]
@@ -240,6 +243,7 @@ def test_a_parameter_block_may_be_any_record_and_change_without_compiling(monkey
         assert found == [n for n, e in enumerate(events) if program.run({"input": e, "param": block}).returned], block
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "block",
     [{"bounds": 1.0}, {"bounds": [1], "count": 2}, {"nme": "x"}, {"box": {"lo": 0.5}}, {"name": 5}, {"grid": [[1, 2]]}],
@@ -252,6 +256,7 @@ def test_a_parameter_of_another_type_is_an_error(block: dict[str, Any]) -> None:
         with_parameters(converter, block)  # type: ignore[arg-type]
 
 
+@pytest.mark.more
 def test_a_transform_may_begin_with_a_copy_of_the_whole_record() -> None:
     deep = Struct("deep", (Field("n", INT32), Field("xs", Array(FLOAT64, ("n",))), Field("name", STRING)))
     symbols = Notes(symbols=(("A", 0), ("B", 1)))

@@ -34,6 +34,7 @@ FILTERS = [
 ]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("count", [0, 1, TILE, 2 * TILE + 17])
 def test_filters_in_turn_are_as_each_alone(count: int) -> None:
     form = record_to_format(EVENT)

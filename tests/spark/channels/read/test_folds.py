@@ -15,6 +15,8 @@ from tests.channels.spaces import COUNT
 from tests.spark.channels.query import Query
 from tests.spark.local import load
 
+pytestmark = pytest.mark.more
+
 NOW = timedelta(0)
 
 

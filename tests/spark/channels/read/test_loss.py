@@ -66,6 +66,7 @@ def space(space: ChannelSpace) -> ChannelSpace:
     return space
 
 
+@pytest.mark.more
 @readers
 @pytest.mark.parametrize("linger", [NOW, timedelta(days=1)])
 def test_removed_events_are_gone_even_while_their_files_linger(

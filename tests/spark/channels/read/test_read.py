@@ -93,6 +93,7 @@ def test_options_of_files_and_of_channels_do_not_mix(space: ChannelSpace) -> Non
     assert "'failOnDataLoss' does not apply to files" in refusal(space, failOnDataLoss=False)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
@@ -196,6 +197,7 @@ def test_old_and_new_readers_of_one_channel_each_get_their_own_version(space: Ch
     assert ways == ["direct", f"via {OLD.id.hex()}"]
 
 
+@pytest.mark.more
 def test_a_filter_is_written_for_the_type_of_the_channel_or_the_one_that_is_wanted(space: ChannelSpace) -> None:
     loads = space.create_channel("loads", OLD)
     loads.submit([{"average": float(n)} for n in range(4)])
@@ -261,6 +263,7 @@ STEPS = st.lists(
 )
 
 
+@pytest.mark.more
 @given(steps=STEPS, cut=st.tuples(st.integers(0, 20), st.integers(0, 6)), most=st.sampled_from([60, 1 << 20]))
 @settings(max_examples=25)
 def test_spark_and_python_see_the_same(

@@ -78,6 +78,7 @@ def test_a_batch(spark: SparkSession, space: ChannelSpace) -> None:
         spark.read.format("pbio").load(space.root)
 
 
+@pytest.mark.more
 @pytest.mark.triggers
 def test_a_stream_resumes_where_it_ended(run: Run, space: ChannelSpace, sink: Sink, tmp_path: Path) -> None:
     publish(space, 0, 1, 2)
@@ -101,6 +102,7 @@ def test_a_stream_resumes_where_it_ended(run: Run, space: ChannelSpace, sink: Si
     assert json.loads(last.read_text().splitlines()[2]) == kept
 
 
+@pytest.mark.more
 def test_a_checkpoint_of_another_space(run: Run, space: ChannelSpace, tmp_path: Path) -> None:
     publish(space, 0)
     run(startingOffsets="earliest")
@@ -110,6 +112,7 @@ def test_a_checkpoint_of_another_space(run: Run, space: ChannelSpace, tmp_path: 
         run(root=other.root)
 
 
+@pytest.mark.more
 @pytest.mark.triggers
 def test_a_subscriber_resumes_in_another_query(run: Run, space: ChannelSpace, sink: Sink) -> None:
     publish(space, 0)
@@ -120,6 +123,7 @@ def test_a_subscriber_resumes_in_another_query(run: Run, space: ChannelSpace, si
             publish(space, 1)
 
 
+@pytest.mark.more
 def test_a_running_query_sees_what_comes(spark: SparkSession, space: ChannelSpace) -> None:
     frame = spark.readStream.format("pbio").option("channelPattern", "c.*").load(space.root)
     query: StreamingQuery = frame.writeStream.format("memory").queryName("seen").start()

@@ -130,6 +130,7 @@ def compare(space: ChannelSpace, chance: random.Random) -> bool:
     return len(found) > 1
 
 
+@pytest.mark.more
 def test_skipped_and_not_skipped_agree(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -41,6 +41,7 @@ def test_what_is_skipped_takes_no_task(counts: ChannelSpace, caplog: pytest.LogC
     assert rows(counts) == rows(counts, skipBlocks=False) == list(range(991, 1000))
 
 
+@pytest.mark.more
 @pytest.mark.spark
 def test_through_spark(spark: SparkSession, counts: ChannelSpace) -> None:
     """What Spark's tasks publish says what it holds, and what a batch and a stream read is the same."""

@@ -106,6 +106,7 @@ def test_inferred_columns_are_refused_until_a_version_is_named(space, sensors):
     assert Query(space, changed.offset, **SENSORS).batch() == [row(3, 3)]  # a rename changes no meaning
 
 
+@pytest.mark.more
 def test_spark_restarts_with_one_unit(spark, space, sensors, tmp_path):
     def run(reader):
         events = (

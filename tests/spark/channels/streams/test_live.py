@@ -10,6 +10,8 @@ from datetime import timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+import pytest
+
 from ecode.types import FLOAT64, INT32, Field, record
 from pbio_spark.channels import ChannelSpace, Event
 from pbio_spark.channels.upkeep.check import problems
@@ -33,6 +35,7 @@ NEW_PRODUCERS = ("new 0", "new 1")
 PRODUCERS = ("old 0", "old 1", *NEW_PRODUCERS)
 
 
+@pytest.mark.more
 def test_old_and_new_live_on_one_channel_while_it_is_compacted(spark: SparkSession, tmp_path: Path) -> None:
     root = str(tmp_path / "space")
     ChannelSpace.create(root).create_channel("loads", record_to_format(OLD))

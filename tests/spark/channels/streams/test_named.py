@@ -13,6 +13,7 @@ from tests.spark.channels.query import Query
 from tests.spark.channels.streams.published import EARLIEST, NOW, publish
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("limit", [{}, pytest.param({"maxRecordsPerTrigger": 1}, marks=pytest.mark.triggers)])
 def test_a_subscriber_resumes_where_a_query_left_off(space: ChannelSpace, limit: dict[str, int]) -> None:
     space.create_channel("others", COUNT)

@@ -254,6 +254,7 @@ def test_a_task_that_finds_its_file_gone(space: ChannelSpace, caplog: pytest.Log
     assert "are no longer kept" in caplog.text
 
 
+@pytest.mark.more
 @given(
     commits=st.lists(st.lists(st.tuples(st.integers(0, 2), st.integers(1, 4)), min_size=1, max_size=3), max_size=8),
     most=st.integers(1, 7),
@@ -293,6 +294,7 @@ def test_batches_of_any_size_are_the_events_of_the_log_in_order(
     assert all(size == most for size in sizes[:-1])
 
 
+@pytest.mark.more
 @pytest.mark.triggers
 def test_spaces_elsewhere_are_read_ahead_and_left_alone_when_idle(monkeypatch: pytest.MonkeyPatch) -> None:
     space = ChannelSpace.create(f"memory://{uuid.uuid4().hex}")
@@ -321,6 +323,7 @@ def test_spaces_elsewhere_are_read_ahead_and_left_alone_when_idle(monkeypatch: p
     assert [row["n"] for row in load(space.root, channel="counts", startingOffsets="40.0.0")] == [38, 39, 40]
 
 
+@pytest.mark.more
 @pytest.mark.triggers
 def test_a_space_in_a_bucket(bucket: str) -> None:
     space = ChannelSpace.create(bucket)

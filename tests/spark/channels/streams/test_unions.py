@@ -54,6 +54,7 @@ def checkpoint(space):
     return unbound(Query(space, **BOTH).end())
 
 
+@pytest.mark.more
 @either_kind
 def test_an_idle_channel_of_another_meaning_is_a_new_doubt_whose_hint_gives_each(space, caplog, versions):
     send(create(space, versions)[1])
@@ -73,6 +74,7 @@ def test_a_stated_unit_or_a_tag_settles_the_doubt(space):
     assert read(space, schema=pbio.read_arrow(space.root, channel="new").schema, strict="all") == [50.0, 50.0]
 
 
+@pytest.mark.more
 @either_kind
 @either_order
 def test_a_filter_works_unless_the_query_uses_the_field(space, versions, channels):
@@ -107,6 +109,7 @@ def test_an_unbound_stream_goes_on_if_its_scale_stays(space, channels):
     assert loads(Query(space, offset, channels=channels, strict="all")) == [0.5, 0.5]
 
 
+@pytest.mark.more
 @either_order
 def test_an_unbound_stream_keeps_its_scale_or_stops_with_a_hint_that_does(space, channels):
     old, new = create(space)
@@ -158,6 +161,7 @@ def test_an_unbound_stream_that_has_mixed_scales_goes_on_with_a_doubt(space, cap
     assert "PBIO_TWO_MEANINGS" in caplog.text
 
 
+@pytest.mark.more
 @either_kind
 @either_order
 def test_an_unbound_stream_with_a_filter_goes_on_until_another_scale_comes(space, versions, channels):

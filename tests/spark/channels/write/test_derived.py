@@ -34,6 +34,7 @@ def changed(space: ChannelSpace, stocks: Channel) -> Channel:
     return space.derive_channel("changed", "stocks", filter=CHANGED, state={"last": 0.0, "seen": 0})
 
 
+@pytest.mark.more
 def test_a_service_is_granted_to_the_tasks_by_name(space: ChannelSpace, stocks: Channel) -> None:
     stamped = space.derive_channel("stamped", "stocks", transform=STAMPED, type=STAMP, services=["clock"])
     write(space, rows("a", 0, 1.0), **ORDER)

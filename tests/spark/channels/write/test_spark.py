@@ -78,6 +78,7 @@ def test_a_batch(spark: SparkSession, space: ChannelSpace, readings: Channel) ->
     assert is_sound(space)
 
 
+@pytest.mark.more
 def test_what_is_refused_is_refused_while_planning(spark: SparkSession, space: ChannelSpace, readings: Channel) -> None:
     write = numbered(spark, 0, 3).write.format("pbio").option("channel", "readings")
     with pytest.raises(PySparkException, match=r"PBIO_BAD_OPTION.*only grows"):
@@ -88,6 +89,7 @@ def test_what_is_refused_is_refused_while_planning(spark: SparkSession, space: C
         write.mode("append").option("channel", "reading").save(space.root)
 
 
+@pytest.mark.more
 def test_a_stream_that_dies_between_the_two_commits(
     spark: SparkSession, space: ChannelSpace, readings: Channel, tmp_path: Path
 ) -> None:
@@ -110,6 +112,7 @@ def test_a_stream_that_dies_between_the_two_commits(
     assert numbers(readings) == [*range(20), *range(20)]
 
 
+@pytest.mark.more
 def test_two_queries_publish_the_same_events_once(
     spark: SparkSession, space: ChannelSpace, readings: Channel, tmp_path: Path
 ) -> None:
@@ -126,6 +129,7 @@ def test_two_queries_publish_the_same_events_once(
     assert is_sound(space)
 
 
+@pytest.mark.more
 def test_for_each_batch(spark: SparkSession, space: ChannelSpace, readings: Channel, tmp_path: Path) -> None:
     source, checkpoint = Source(spark, tmp_path / "in"), tmp_path / "checkpoint"
 
@@ -141,6 +145,7 @@ def test_for_each_batch(spark: SparkSession, space: ChannelSpace, readings: Chan
     assert numbers(readings) == list(range(10))
 
 
+@pytest.mark.more
 def test_a_stream_of_a_channel_into_another(
     spark: SparkSession, space: ChannelSpace, readings: Channel, tmp_path: Path
 ) -> None:
@@ -154,6 +159,7 @@ def test_a_stream_of_a_channel_into_another(
     assert is_sound(space)
 
 
+@pytest.mark.more
 def test_code_with_state_and_a_service_runs_where_spark_writes(
     spark: SparkSession, space: ChannelSpace, readings: Channel, tmp_path: Path
 ) -> None:

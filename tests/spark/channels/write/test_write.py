@@ -97,6 +97,7 @@ def test_a_column_is_a_field_as_well_if_the_type_has_it(space: ChannelSpace, sto
     ]
 
 
+@pytest.mark.more
 def test_rows_for_hundreds_of_channels_are_one_commit(space: ChannelSpace) -> None:
     channels = [space.create_channel(f"c{n}", STOCK if n % 2 else pa.schema([("n", pa.int64())])) for n in range(300)]
     numbers = [[n for n in range(1200) if n % 2] for _ in range(2)]
@@ -140,6 +141,7 @@ def test_an_event_may_have_more_than_the_channel(space: ChannelSpace, stocks: Ch
     assert seen == [{"name": "Bolt", "price": 1.0, "volume": 10}]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("told", [{"machine": "sparc"}, {"byteOrder": "big", "pointerSize": 4}])
 def test_events_are_laid_out_for_a_machine(space: ChannelSpace, stocks: Channel, told: dict[str, Any]) -> None:
     write(space, rows(1, 2), channel="stocks", **told)
@@ -173,6 +175,7 @@ def test_nulls_become_what_the_option_says(space: ChannelSpace, stocks: Channel)
     assert prices(stocks) == [-1.0]
 
 
+@pytest.mark.more
 def test_a_space_may_be_in_a_bucket(bucket: str) -> None:
     space = ChannelSpace.create(bucket)
     stocks = space.create_channel("stocks", STOCK)
@@ -266,6 +269,7 @@ def test_a_writer_waits_for_subscribers(space: ChannelSpace, stocks: Channel) ->
     assert prices(stocks) == [0.0]
 
 
+@pytest.mark.more
 def test_tasks_do_not_compile(
     space: ChannelSpace, stocks: Channel, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -84,6 +84,7 @@ def truncated(path: Path) -> None:
     os.truncate(path, items[390].offset)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("change", [replaced, replaced_by_another, appended, truncated])
 def test_a_file_that_changes_is_read_whole(ordered: Path, change: Callable[[Path], None]) -> None:
     change(ordered)

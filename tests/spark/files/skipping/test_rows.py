@@ -84,6 +84,8 @@ def outcome(paths: list[str], **options: Any) -> tuple[Any, str]:
         return None, error.code
 
 
+@pytest.mark.more
+@pytest.mark.machine_code
 def test_skipped_and_not_skipped_agree(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     chance = random.Random(None if LONG else 7)
     caplog.set_level(logging.INFO, "pbio_spark.source")
@@ -218,6 +220,7 @@ def test_a_size_that_the_filter_cannot_read_is_met(tmp_path: Path) -> None:
         assert (code == "PBIO_VALUE_BEYOND_TYPE") == (size > 127), code
 
 
+@pytest.mark.more
 def test_a_writer_finds_the_same_ranges(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(output, "STEP", 400)
     schema = pa.schema([("a", pa.int32()), ("x", pa.float64()), ("s", pa.string())])

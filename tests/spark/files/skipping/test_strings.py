@@ -36,7 +36,9 @@ def write(path, texts, **options):
     index(path)
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("options", [{}, {"byteOrder": "big", "pointerSize": 4}])
+@pytest.mark.machine_code
 def test_no_predicate_loses_a_row(tmp_path, options):
     chance = random.Random(3)
     texts = [text for word in WORDS for text in [word] * 60] + chance.choices([*WORDS, None], k=40)

@@ -163,6 +163,7 @@ def test_a_peer_that_sends_nothing_is_a_consumer_from_when_it_asked(tmp_path: Pa
     asyncio.run(main())
 
 
+@pytest.mark.more
 def test_a_producer_that_takes_its_time_is_one_all_the_same(tmp_path: Path) -> None:
     """It may get events of others meanwhile, which it has not asked for."""
     space = new_space(tmp_path)

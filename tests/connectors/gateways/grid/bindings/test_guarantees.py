@@ -43,6 +43,7 @@ def test_events_are_stored_or_their_producer_is_refused(tmp_path, parameters):
     assert loads_in(space) == [1.5]
 
 
+@pytest.mark.more
 def test_a_missing_channel_is_made_for_a_producer_and_refused_to_a_consumer(tmp_path):
     space, settings = new_space(tmp_path), {"archive": "*", "create": True}
     with pytest.raises(PbioError, match=r"PBIO_REFUSED.*'new'"):

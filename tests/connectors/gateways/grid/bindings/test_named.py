@@ -92,6 +92,7 @@ def test_a_filter_of_a_named_consumer_may_be_another_one_when_it_comes_back(tmp_
     asyncio.run(main())
 
 
+@pytest.mark.more
 def test_what_has_not_reached_the_consumers_machine_comes_again(tmp_path: Path) -> None:
     """Events that are held back, or wait for a peer that reads nothing, are not taken for delivered."""
     space = new_space(tmp_path)

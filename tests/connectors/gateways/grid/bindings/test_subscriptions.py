@@ -101,6 +101,7 @@ def test_fields_count_and_period(tmp_path: Path) -> None:
 SLOW = "{ int i, s = 0; for (i = 0; i < 900000; i++) s = s * 3 + i; return s; }"
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     ("name", "asked", "reason"),
     [

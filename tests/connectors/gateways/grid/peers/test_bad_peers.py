@@ -108,6 +108,7 @@ ENDS = {
 }
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("what", ENDS)
 def test_what_is_not_the_protocol_ends_the_connection(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, what: str
@@ -175,6 +176,7 @@ def test_ids_that_are_in_use_are_refused(tmp_path: Path) -> None:
     asyncio.run(main())
 
 
+@pytest.mark.more
 @pytest.mark.parametrize(
     "stray",
     [
@@ -200,6 +202,7 @@ def test_too_many_unrequested_messages_end_the_connection(tmp_path: Path, stray:
     asyncio.run(main())
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("name", MESSAGES)
 def test_a_peer_that_dies_in_the_middle_of_a_message(tmp_path: Path, name: str) -> None:
     frame = to_frame(encode(MESSAGES[name]))
@@ -214,6 +217,7 @@ def test_a_peer_that_dies_in_the_middle_of_a_message(tmp_path: Path, name: str) 
     asyncio.run(main())
 
 
+@pytest.mark.more
 def test_a_producer_that_dies_leaves_what_it_sent(tmp_path: Path) -> None:
     space = new_space(tmp_path)
 
@@ -264,6 +268,7 @@ def test_bad_events_of_a_producer_are_said_at_the_end(tmp_path: Path) -> None:
     assert loads_in(space) == [1.5, 1.5, 77]
 
 
+@pytest.mark.more
 def test_a_silent_peer_is_dismissed_and_a_subscriber_is_not(tmp_path: Path) -> None:
     async def main() -> None:
         limits = GatewayLimits(idle=0.3, grace=5)
@@ -282,6 +287,7 @@ def test_a_silent_peer_is_dismissed_and_a_subscriber_is_not(tmp_path: Path) -> N
     asyncio.run(main())
 
 
+@pytest.mark.more
 def test_a_peer_that_does_not_read_is_dismissed(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     space = new_space(tmp_path)
     submit(space, range(5_000))
@@ -301,6 +307,7 @@ def test_a_peer_that_does_not_read_is_dismissed(tmp_path: Path, caplog: pytest.L
     asyncio.run(main())
 
 
+@pytest.mark.more
 def test_a_thousand_idle_connections(tmp_path: Path) -> None:
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(max(soft, 4096), hard), hard))
@@ -324,6 +331,7 @@ def test_a_thousand_idle_connections(tmp_path: Path) -> None:
     asyncio.run(main())
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("kind", ["known", "to be made"])
 @pytest.mark.parametrize("odd", [{"name": "Other"}, {"namespace": "urn:others"}])
 def test_events_of_another_name_are_never_taken_for_those_of_the_subscription(

@@ -90,6 +90,7 @@ def with_gateway(space: ChannelSpace, work: Callable[[str], None], **settings: o
     asyncio.run(main())
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("encoding", ["utf-8", "iso-8859-1", "utf-16"])
 def test_a_consumer(tmp_path: Path, encoding: str) -> None:
     space = new_space(tmp_path)

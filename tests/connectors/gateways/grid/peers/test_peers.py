@@ -48,6 +48,7 @@ def say(started: subprocess.Popen[str], text: str) -> None:
     started.stdin.flush()
 
 
+@pytest.mark.more
 def test_the_papers_interactions_with_a_producer_in_another_process() -> None:
     with process("produce", "127.0.0.1:0") as producer:
         with pbio.GridConsumer.open(line(producer), TYPES) as consumer:
@@ -68,6 +69,7 @@ def test_the_papers_interactions_with_a_producer_in_another_process() -> None:
         assert producer.wait(60) == 0
 
 
+@pytest.mark.more
 def test_the_papers_interactions_with_a_consumer_in_another_process() -> None:
     with pbio.GridProducer.open(TYPES) as producer:
         producer.publish(NAME, VALUES)
@@ -81,6 +83,7 @@ def test_the_papers_interactions_with_a_consumer_in_another_process() -> None:
             assert line(consumer) == "ended"
 
 
+@pytest.mark.more
 def test_a_producer_initiates_a_subscription() -> None:
     async def main() -> list[Any]:
         async with GridConsumer.listen("127.0.0.1:0", TYPES, accept=[NAME]) as archive:
@@ -205,6 +208,7 @@ def test_a_peer_that_does_not_answer() -> None:
     asyncio.run(main())
 
 
+@pytest.mark.more
 def test_a_slow_consumer_holds_up_the_connection_and_not_the_memory() -> None:
     """Its events wait in the network until it takes them, and none is lost."""
 

@@ -93,6 +93,7 @@ def mutated(frame: bytes, chance: random.Random) -> bytes:
     return made
 
 
+@pytest.mark.more
 def test_mutated_frames_are_messages_or_errors() -> None:
     chance, seen = random.Random(SEED), Counter[str]()
     reader = ShapeReader({"12": PLAN})

@@ -346,6 +346,7 @@ def test_times() -> None:
             text_to_time(text)
 
 
+@pytest.mark.more
 def test_a_producer_whose_tags_always_differ_is_read_all_the_same() -> None:
     reader = ShapeReader({"12": PLAN})
     text = EventWriter(PLAN).write(VALUES)

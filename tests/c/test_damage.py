@@ -55,6 +55,7 @@ def test_with_a_crc_exactly_the_untouched_records_are_read_in_any_parts(read, se
         read(b"".join(parts), **options)
 
 
+@pytest.mark.more
 def test_long_junk_and_a_torn_end_with_a_checksum(read):
     options = FRAMED | {"cChecksum": "ccsds"}
     data = record(1) + random.Random(1).randbytes(5 << 20) + record(2) * 200_000

@@ -112,6 +112,7 @@ def test_mavlink_in_a_stream_that_restarts(flight, tmp_path):
     assert [row["gps"] for row in rows] == messages
 
 
+@pytest.mark.more
 def test_mavlink_resumes_after_noise(flight, read):
     path, options, messages = flight
     log = path.read_bytes()

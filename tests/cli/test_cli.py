@@ -151,6 +151,7 @@ def test_schema_of_a_name_that_is_not_there(pbio: Pbio, readings: Path) -> None:
     assert ran.err == "[PBIO_UNKNOWN_FORMAT] unknown format 'readin'\n  hint: did you mean 'reading'?\n"
 
 
+@pytest.mark.more
 def test_index_writes_what_spark_splits_by(pbio: Pbio, readings: Path) -> None:
     ran = pbio("index", readings.parent)
     assert (ran.code, ran.err) == (0, "")

@@ -82,7 +82,7 @@ def draw_changes(chance):
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("seed", sample(range(60) if LONG else range(40, 44), in_ci=1))
+@pytest.mark.parametrize("seed", sample(range(60) if LONG else range(40, 44), in_ci=4))
 def test_changes_follow_each_other(tmp_path, seed):
     """Each version holds the same record, so a read as a version gives that version's record every time."""
     drawn, rows, form = draw_changes(chance := Random(seed)), [], None

@@ -38,5 +38,6 @@ def test_spark_gives_what_the_steps_give(tmp_path, spark, seed):
 
 @pytest.mark.release
 def test_few_reads_that_name_their_version_are_in_doubt(tmp_path):
-    reads = [read for seed in range(2000) for read in HardJobs(tmp_path / str(seed), seed).read_versions()]
+    seeds = range(2000 if LONG else 100)
+    reads = [read for seed in seeds for read in HardJobs(tmp_path / str(seed), seed).read_versions()]
     assert sum(read.is_doubted for read in reads) < 0.02 * len(reads)

@@ -64,6 +64,7 @@ def test_no_hint_names_an_option_in_plain_text():
     assert plain == set()
 
 
+@pytest.mark.more
 def test_each_template_is_a_literal_with_known_options_and_all_its_values():
     named = set()
     for path, node in list_nodes():

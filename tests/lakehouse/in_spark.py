@@ -34,6 +34,7 @@ def test_the_page(spark, tmp_path):
     assert list_rows(names["table"]) == list_rows(spark.table("lake.db.sensor")) == ROWS
 
 
+@pytest.mark.release
 def test_the_page_repairs_a_split_table(spark, tmp_path):
     land, ingest = page.define_job(spark, tmp_path)
     days, unlinked = land.__globals__["days"], land.__globals__["new"]
@@ -91,6 +92,7 @@ STATEMENTS = {
 
 @pytest.mark.parametrize("table", TABLES)
 @pytest.mark.parametrize("statement", STATEMENTS)
+@pytest.mark.release_cases("*-lake.db.iceberg_f")
 def test_a_statement_stores_no_other_unit(spark, lake, table, statement):
     with conflict(STATEMENTS[statement]):
         spark.sql(statement.format(table))
@@ -107,6 +109,7 @@ def test_an_append_stores_no_other_unit(spark, lake, table):
 
 
 @pytest.mark.parametrize("sink", ["delta", "iceberg", "foreachBatch"])
+@pytest.mark.release_cases("iceberg", "foreachBatch")
 def test_a_stream_stores_no_other_unit(spark, lake, tmp_path, sink):
     def merge(batch, _):
         batch.createOrReplaceTempView("metric")
@@ -124,6 +127,7 @@ def test_a_stream_stores_no_other_unit(spark, lake, tmp_path, sink):
 
 
 @pytest.mark.parametrize("table", TABLES)
+@pytest.mark.release_cases("lake.*")
 def test_the_read_in_the_hint_converts_the_values(spark, lake, table):
     def append(rows):
         rows.write.save(lake.delta, "delta", "append") if table == "delta_f" else rows.writeTo(table).append()
@@ -149,6 +153,7 @@ def test_other_writes_go_through(spark, lake, tmp_path):
 
 
 @pytest.mark.parametrize("target", ["folder", "delta", "iceberg"])
+@pytest.mark.release_cases("folder", "iceberg")
 def test_a_new_table_takes_a_union_only_in_one_unit(spark, lake, tmp_path, target):
     def create(*versions):
         first, second = (lake.load(spark.read, version) for version in versions)
@@ -189,6 +194,7 @@ def test_a_source_that_is_idle_in_the_first_batch_stores_no_other_unit(spark, tm
 
 
 @pytest.mark.parametrize("table", TABLES)
+@pytest.mark.release_cases("lake.*")
 def test_the_fields_of_from_pbio_store_no_other_unit(spark, lake, table):
     form = pbio.evolve(in_unit("degF"), in_unit("degC"), changes={})
     message = bytes(pbio.encode(form, {"id": 7, "temp": 100.0, "probes": [{"temp": 0.0}]}))

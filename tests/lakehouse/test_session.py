@@ -20,8 +20,8 @@ def test_a_session_with_delta_and_iceberg(tmp_path):
 @pytest.mark.more
 @pytest.mark.spark
 @pytest.mark.timeout(3600)  # it installs Spark
-def test_the_manual_ingests_into_delta_and_iceberg(tmp_path):
-    check_tests(SPARK, f"{SHORT}::test_the_page", scratch=tmp_path, deployment="lakehouse")
+def test_a_sample_with_delta_and_iceberg(tmp_path):
+    check_tests(SPARK, SHORT, "--tier=test", "--tier=more", scratch=tmp_path, deployment="lakehouse")
 
 
 if __name__ == "__main__":

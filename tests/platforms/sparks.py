@@ -63,9 +63,9 @@ def run_tests(version, *arguments, deployment="", **how):
     return subprocess.run(command, env=environment, cwd=ROOT, check=False, **how)
 
 
-def check_tests(version, *tests, scratch, deployment=""):
+def check_tests(version, *arguments, scratch, deployment=""):
     """Run tests from within a test, which fails with their output if one of them does."""
-    arguments = *tests, f"--basetemp={scratch}/t", "--no-showlocals"
+    arguments = *arguments, f"--basetemp={scratch}/t", "--no-showlocals"
     ran = run_tests(version, *arguments, deployment=deployment, capture_output=True, text=True)
     assert ran.returncode == 0, ran.stdout[-20_000:] + ran.stderr[-2000:]
 

@@ -1,4 +1,4 @@
-"""What differs between the versions of Spark, in few queries: `make test-release` runs this on the oldest too."""
+"""What differs between the versions of Spark, in few queries: CI runs two of them on the oldest too."""
 
 import json
 import os
@@ -57,6 +57,7 @@ def test_rows_without_columns_are_counted_or_refused(spark, tmp_path, is_on):
                 frame.count()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_on", [True, False])
 def test_a_stream_without_columns_is_counted_or_refused(spark, tmp_path, is_on):
     (folder := tmp_path / "in").mkdir()
@@ -113,6 +114,7 @@ def test_a_stream_is_exactly_once_when_a_batch_is_repeated(spark, tmp_path, sour
     assert [event.values["n"] for event in space.channel("made").subscribe(start="earliest").events()] == [0, 1, 2]
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("is_on", [True, False])
 def test_a_stream_into_a_folder_is_exactly_once_when_a_batch_is_repeated(spark, tmp_path, is_on):
     (folder := tmp_path / "in").mkdir()
@@ -133,6 +135,7 @@ def test_a_stream_into_a_folder_is_exactly_once_when_a_batch_is_repeated(spark, 
     assert (query.lastProgress.sources[0].description == f"pbio[{folder}]") == is_on
 
 
+@pytest.mark.more
 def test_a_limit_shows_the_lag_or_is_refused(on, tmp_path):
     space = pb.ChannelSpace.create(str(tmp_path / "space"))
     space.create_channel("c", pb.parse_record({"r": {"n": "long"}})).submit([{"n": 0}, {"n": 1}])
@@ -152,6 +155,7 @@ def test_a_limit_shows_the_lag_or_is_refused(on, tmp_path):
     assert last["description"] == f"pbio[{space.root}, channel=c]"
 
 
+@pytest.mark.more
 def test_updated_rows_are_published_once_across_a_restart(on, tmp_path):
     space = pb.ChannelSpace.create(str(tmp_path / "space"))
     space.create_channel("counts", {"r": {"n": "*int64", "count": "int64"}})

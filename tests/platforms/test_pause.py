@@ -11,7 +11,7 @@ from tests.spark.test_session import on_free_port
 
 
 @pytest.mark.spark
-@pytest.mark.release
+@pytest.mark.more
 @pytest.mark.timeout(600)
 def test_workers_are_kept_by_default_and_for_a_stream_but_not_if_switched_off_or_closed(tmp_path):
     known = {name: value for name, value in os.environ.items() if not name.startswith(("PYSPARK_", "SPARK_CONF"))}

@@ -1,5 +1,6 @@
 """`make check` finds the tests of a change."""
 
+import shutil
 import subprocess
 import sys
 
@@ -7,6 +8,7 @@ import pytest
 
 from tests.runs import changed
 from tests.runs.changed import ALWAYS, ROOT, TESTS_OF
+from tests.selection import missing
 
 
 @pytest.fixture
@@ -17,6 +19,8 @@ def checkout(tmp_path, monkeypatch):
         identity = ["-c", "user.name=tests", "-c", "user.email=tests@localhost", "-c", "commit.gpgsign=false"]
         subprocess.run(["git", *identity, *arguments], cwd=tmp_path, check=True, capture_output=True)
 
+    if shutil.which("git") is None:
+        missing("they need git")
     git("init")
     for name in ("pbio_spark/wire/encode.py", "tests/cli/test_cat.py", "tests/test_paths.py", "morph/units.py"):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)

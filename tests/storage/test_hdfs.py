@@ -65,8 +65,9 @@ def site(tmp_path, monkeypatch):
     return lambda settings: configure(tmp_path / "conf", settings)
 
 
-@pytest.mark.release
+@pytest.mark.more
 @both_clients
+@pytest.mark.release_cases("webhdfs")
 def test_question_marks_and_hashes_are_ordinary_characters(hdfs, protocol):
     root = unused_url(hdfs, protocol)
     for number, name in enumerate(("orders", "orders?draft", "orders#2", "orders1", "orders%31", "orders?")):
@@ -187,7 +188,7 @@ def test_viewfs_follows_an_included_mount_table(hdfs, site, tmp_path):
         write("viewfs://co/none/t", 1)
 
 
-@pytest.mark.release
+@pytest.mark.more
 @both_clients
 @pytest.mark.parametrize(
     ("options", "environment", "owner"),
@@ -197,12 +198,13 @@ def test_viewfs_follows_an_included_mount_table(hdfs, site, tmp_path):
         ({"storage.user": "eve"}, {"HADOOP_USER_NAME": "bob"}, "eve"),
     ],
 )
+@pytest.mark.release_cases("*-webhdfs")
 def test_the_user_is_the_given_one_or_else_that_of_the_job(hdfs, protocol, options, environment, owner):
     run_python(f"pbio.write(rows, sys.argv[1], **{options})", url := unused_url(hdfs, protocol), **environment)
     assert {status.owner for status in statuses(hdfs, url)} == {owner}
 
 
-@pytest.mark.release
+@pytest.mark.more
 @pytest.mark.parametrize("environment", [{}, {"HADOOP_USER_NAME": "bob"}])
 def test_the_user_of_a_url_reaches_neither_children_nor_other_clients(hdfs, environment):
     program = """

@@ -174,8 +174,9 @@ def test_bp5_and_functions(spark, azure, tmp_path):
     assert store.secret not in back._jdf.queryExecution().toString() + all_text(tmp_path / "checkpoint")
 
 
-@pytest.mark.release
+@pytest.mark.more
 @pytest.mark.parametrize("adapter", [True, False])
+@pytest.mark.release_cases("False")
 def test_hadoop_settings_and_the_default_file_system(spark, endpoint, azure, adapter, caplog):
     s3, blobs = on_s3(endpoint), on_azure(azure)
     save(blobs, "a.ffs", 1, 2)

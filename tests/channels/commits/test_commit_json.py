@@ -158,6 +158,7 @@ JSON = st.recursive(
 )
 
 
+@pytest.mark.more
 @given(entries, st.data())
 def test_whatever_is_changed_in_a_commit_is_refused_or_makes_another_sound_one(
     entry: Commit, data: st.DataObject

@@ -177,6 +177,7 @@ def test_a_time_that_none_can_keep_is_refused(counts: Channel, timeout: Any) -> 
     assert caught.value.code == "PBIO_BAD_OPTION"
 
 
+@pytest.mark.more
 def test_it_is_unknown_only_where_the_log_cannot_be_read(
     counts: Channel, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

@@ -51,6 +51,7 @@ def test_a_query_of_a_live_channel_is_told_to_record_it(space, live, options):
     assert len(space.channels()) == 1
 
 
+@pytest.mark.more
 @pytest.mark.spark
 def test_spark_reads_the_recording_and_writes_no_live_channel(spark, space, live):
     with space.record(live, "kept"):

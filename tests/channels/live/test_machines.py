@@ -234,6 +234,7 @@ def test_the_old_entries_of_a_dead_process_cost_neither_a_gap_nor_sync(space, ma
     assert not list(entry.parent.glob("*-000000000000.*"))
 
 
+@pytest.mark.more
 def test_events_go_on_with_one_warning_for_each_peer_while_the_space_hangs(machine, tmp_path, monkeypatch, caplog):
     root = f"memory://{tmp_path.name}"
     ChannelSpace.create(root).create_channel("live", SAMPLE, live=True)

@@ -340,7 +340,7 @@ def test_damage_is_noticed(space: ChannelSpace, ending: str, is_lost: bool) -> N
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("seed", sample(range(30 if LONG else 2), in_ci=1))
+@pytest.mark.parametrize("seed", sample(range(30 if LONG else 2), in_ci=2))
 def test_programs_of_any_age_see_the_kept_events(
     clock: Clock, space: ChannelSpace, monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:

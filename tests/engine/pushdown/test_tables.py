@@ -78,6 +78,7 @@ def test_a_table_like_another_has_its_options(sql, tmp_path):
     assert [form.byte_order for form in pbio.read_formats(tmp_path / "u")] == ["big"]
 
 
+@pytest.mark.more
 def test_a_table_is_not_replaced_while_the_adapter_is_switched_off(on, sql):
     sql("CREATE TABLE t USING pbio AS SELECT 1")
     with setting(on, ADAPTER, "false"), pytest.raises(AnalysisException, match="PBIO_NO_PATH"):

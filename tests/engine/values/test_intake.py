@@ -258,6 +258,7 @@ def test_objects_of_one_kind_are_stored_in_any_order(intake, to_frame):
     assert check_objects(intake, to_frame, [*chosen, (NOON.date(), NOON)]) == set()
 
 
+@pytest.mark.more
 @pytest.mark.parametrize("to_frame", [objects_to_pandas, objects_to_polars])
 def test_any_two_objects_are_stored_exactly_or_named(intake, to_frame):
     values = [*(value for kind in KINDS for value in kind), *ODD]

@@ -56,6 +56,7 @@ def in_order(value: Any) -> Any:
     return type(value)(map(in_order, value)) if isinstance(value, list | tuple) else value
 
 
+@pytest.mark.more
 @MANY
 @given(st.data())
 def test_encoders_and_decoders_agree_on_random_events_of_random_types(data: st.DataObject) -> None:

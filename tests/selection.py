@@ -6,7 +6,7 @@ A test shows its tier by a marker on its module, its function or its case. If it
     more         make test-more       It takes longer, or needs more than Python, Java and gcc.
     release      make test-release    It repeats a check of CI with another seed, input, system or deployment.
 
-`release_cases("*-be32")` on a function counts as `release` for the cases whose ID matches one of its patterns.
+`release_cases("*-be32")` on a function gives the marker `release` to the cases whose ID matches one of its patterns.
 It names what CI leaves out, so a case that is added later runs in CI unless it matches too.
 """
 
@@ -63,9 +63,14 @@ def missing(reason):
     pytest.skip(reason)
 
 
-def tier_of(item):
+def mark_release_case(item):
     patterns = [pattern for marker in item.iter_markers("release_cases") for pattern in marker.args]
-    if item.get_closest_marker("release") or any(fnmatchcase(item.callspec.id, pattern) for pattern in patterns):
+    if any(fnmatchcase(item.callspec.id, pattern) for pattern in patterns):
+        item.add_marker("release")
+
+
+def tier_of(item):
+    if item.get_closest_marker("release"):
         # Whoever asks `make test test-more` for the long forms wants all of their seeds.
         return "more" if LONG else "release"
     return "more" if item.get_closest_marker("more") else "test"
@@ -83,6 +88,8 @@ def pytest_configure(config):
 def pytest_collection_modifyitems(config, items):
     from pbio_spark.spark.compat import VERSION
 
+    for item in items:
+        mark_release_case(item)
     config.hook.pytest_deselected(items=[item for item in items if tier_of(item) not in _chosen_tiers])
     items[:] = [item for item in items if tier_of(item) in _chosen_tiers]
     for item in items:

@@ -71,6 +71,7 @@ def test_tiers_follow_markers_and_leave_no_test_out(run, pytester):
         ["model[2]", "slow_model[1]", "pair[big-old]", "pair[big-new]", "pair[little-old]"],
     ]
     assert "mark this test `more`" in str(results[0].stdout)
+    assert list_passed(run("test_marked.py", "-v", "-m", "release")) == list_passed(results[2])
 
 
 def test_the_long_forms_leave_no_seed_to_a_release(run, pytester, monkeypatch):

@@ -159,7 +159,7 @@ def main(arguments):
         elif name in all_parts:
             parts.append(all_parts[name])
         else:
-            parser.error(f"{name} is no suite and no part; the parts are {', '.join(all_parts)}")
+            parser.error(f"{name} is unknown; the suites are {', '.join(SUITES)}; the parts are {', '.join(all_parts)}")
 
     failed = [part.name for part in parts if not run_part(part)]
     if failed:

@@ -140,3 +140,20 @@ def test_an_unfilled_field_in_a_map_fails_only_the_strictest_job(folder, caplog)
     assert "x.value.cuont" in caplog.text
     with pytest.raises(pbio.PbioError, match="PBIO_UNFILLED"):
         read_x(folder, None, strict="all", **options)
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("nulls", ["mask", "pointer"])
+@pytest.mark.parametrize(
+    "lacking", [pa.map_(pa.string(), pa.int32()), pa.list_(pa.struct({"n": pa.int32()}))], ids=["map", "structures"]
+)
+def test_a_container_that_a_step_lacks_inside_a_structure_is_null_and_not_empty(tmp_path, lacking, nulls):
+    def format_of(name, **fields):
+        with pbio.open_writer(tmp_path / name, pa.schema({"x": pa.struct(fields)}), nulls=nulls) as writer:
+            return writer.format
+
+    old = format_of("old", a=pa.int32(), more=lacking)
+    new = pbio.evolve(old, format_of("unlinked", b=pa.int32()), changes={"x.a": "x.b", "x.more": None})
+    with pbio.open_writer(tmp_path / "new", new) as writer:
+        writer.write({"x": {"b": 1}})
+    assert pbio.read_arrow(tmp_path / "new", readerFormat=old).to_pylist() == [{"x": {"a": 1, "more": None}}]

@@ -69,7 +69,9 @@ def short_lived_processes(tmp_path_factory: pytest.TempPathFactory) -> None:
     """Tests start hundreds of processes that end before they are warm, so these are tuned for their start."""
     import pyspark
 
-    os.environ.setdefault("SPARK_SUBMIT_OPTS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xms512m")
+    # The quick compiler alone gets only 48 MB for its code, so the JVM would evict methods and compile them again.
+    quick_jvm = "-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=240m -XX:+UseSerialGC -Xms512m"
+    os.environ.setdefault("SPARK_SUBMIT_OPTS", quick_jvm)
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     # Without pyspark.zip, which each process compiles anew, Spark's workers import the installed copy.
     home = tmp_path_factory.mktemp("spark-home")
@@ -126,7 +128,7 @@ def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SparkSession]:
         .config("spark.ui.showConsoleProgress", "false")
         .config("spark.driver.host", "localhost")
         .config("spark.driver.bindAddress", "127.0.0.1")
-        .config("spark.driver.memory", "1g")
+        .config("spark.driver.memory", "2g")
         .config("spark.sql.shuffle.partitions", "2")
         .config("spark.sql.session.timeZone", "UTC")
         .config("spark.pbio.adapter.enabled", bool(os.environ.get("PBIO_ADAPTER")))

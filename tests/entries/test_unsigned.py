@@ -84,10 +84,11 @@ def test_a_value_beyond_the_type_is_a_new_doubt(
 
 
 @pytest.mark.more
+@pytest.mark.usefixtures("spark")  # so that the worker that has the session runs them
 @pytest.mark.parametrize(
     "entry",
     [
-        *(pytest.param(entry, marks=pytest.mark.spark) for entry in entries.IN_SPARK),
+        *entries.IN_SPARK,
         *(entries.read_batches, entries.scan_by_polars, entries.write, entries.pbio_cat, entries.pbio_convert),
     ],
 )

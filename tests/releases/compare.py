@@ -21,6 +21,8 @@ from dataclasses import replace
 from itertools import product
 from pathlib import Path
 
+from packaging.version import Version
+
 ROOT = Path(__file__).parents[2]
 STEPS = 10
 CORRECTED = "|".join(
@@ -56,8 +58,10 @@ def print_runs(seeds):
 
 def describe_typed_change(seed):
     """Return the IDs and the values of a drawn change, each with whether it counts as right."""
+    import pbio_spark
     from tests.evolution.laws.runs import BAD, Run, without_compiler
 
+    is_before_corrections = Version(pbio_spark.__version__) < Version("1.7.0")
     run = Run.draw(seed)
     with without_compiler():
         results = run.observe(strict=True)
@@ -68,7 +72,8 @@ def describe_typed_change(seed):
     for key, value in results.items():
         if key[-1].isdigit():
             is_usual = value != BAD and value == plain.get(key, "None")
-            values[key] = value, is_usual and not re.match(CORRECTED, f"{run.change}; {key} = {value}")
+            is_wrong = is_before_corrections and re.match(CORRECTED, f"{run.change}; {key} = {value}")
+            values[key] = value, is_usual and not is_wrong
     return values
 
 

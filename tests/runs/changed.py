@@ -37,9 +37,14 @@ TESTS_OF = {
     "pbio_spark/tables/stored_schema": ["spark/ingest"],
     "pbio_spark/tables/write": ["spark/write"],
     "pbio_spark/wire": ["wire", "ffs"],
+    "pyspark_pbio.py": ["spark/files"],
     "tests/golden": ["wire", "ffs", "connectors/bp5", "engine/columns/test_golden.py"],
     "docs": ["pages"],
     "README.md": ["pages"],
+    "mkdocs.yml": ["pages"],
+    "benchmarks": ["pages/test_performance.py"],
+    "conf": ["packaging"],
+    "demo": ["test_demo.py"],
     "notebooks": ["test_notebooks.py"],
     "scripts": ["packaging", "runs"],
     "Makefile": ["packaging", "runs"],
@@ -56,7 +61,8 @@ def git(*arguments):
 
 def list_changed_files():
     modified = git("diff", "--name-only", "--no-renames", "--relative", "HEAD")
-    added = git("ls-files", "--others", "--exclude-standard")
+    # A stray file, such as a note, must not hide the last commit.
+    added = [name for name in git("ls-files", "--others", "--exclude-standard") if find_tests(name)]
     return modified + added or git("show", "--name-only", "--no-renames", "--relative", "--first-parent", "--format=")
 
 

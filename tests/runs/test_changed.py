@@ -42,6 +42,11 @@ def test_a_clean_checkout_tests_its_last_commit(checkout, capfd):
     assert list_tested(capfd) == ["tests/evolution", "tests/morph"]
 
 
+def test_a_stray_file_does_not_hide_the_last_commit(checkout, capfd):
+    (checkout / "notes.txt").touch()
+    assert list_tested(capfd) == ["tests/evolution", "tests/morph"]
+
+
 def test_a_deleted_module_and_a_new_data_file_choose_their_folders(checkout, capfd):
     (checkout / "pbio_spark/wire/encode.py").unlink()
     (inputs := checkout / "tests/cli" / "inputs").mkdir()

@@ -57,7 +57,7 @@ test-release: $(READY)  ## Before a release: all that CI leaves out, in parts; O
 
 # `make test-sparks` is short for `make test-release ONLY=sparks`, and so on. Here ONLY picks within that suite.
 $(SHORT_FORMS): $(READY)
-	@$(SPARK) JOBS=$(JOBS) $(BIN)/python -m tests.runs.release $(@:test-%=%) --pick "$(ONLY)"
+	@$(SPARK) JOBS=$(JOBS) $(BIN)/python -m tests.runs.release $(@:test-%=%) --pick="$(ONLY)"
 
 coverage: tools  ## Run the tests of CI, and report their line and branch coverage
 	@$(SPARK) $(PYTEST) --tier test --tier more --cov=ecode --cov=morph --cov=pbio_spark --cov-branch

@@ -98,7 +98,9 @@ SUITES = {
     "against": Suite(
         [PYTHON, "-m", "tests.releases.compare", setting("RELEASE", LAST_RELEASE), setting("SEEDS", "100")]
     ),
-    "sparks": Suite([PYTHON, "-m", "tests.platforms.sparks"], {version: [version] for version in VERSIONS}),
+    "sparks": Suite(
+        [PYTHON, "-m", "tests.platforms.sparks"], {version: [version] for version in VERSIONS}, tools=["mvn"]
+    ),
     "lakehouse": Suite([PYTHON, "-m", "tests.lakehouse.test_session"], tools=["mvn"], picks_by_name=True),
     "cluster": Suite([PYTHON, *PYTEST, "tests/hadoop/cluster.py"], tools=["mvn", "kinit"], picks_by_name=True),
     "hosts": Suite(
@@ -112,8 +114,9 @@ SUITES = {
         [PYTHON, *PYTEST, "-s", "-m", "kills"],
         {name: [f"tests/{name}"] for name in ("channels", "spark", "connectors")},
         {"PBIO_KILLS": setting("KILLS", "100")},
+        tools=["mvn"],
     ),
-    "soak": Suite([PYTHON, *PYTEST], SOAK_TESTS, {"PBIO_LONG": "1"}),
+    "soak": Suite([PYTHON, *PYTEST], SOAK_TESTS, {"PBIO_LONG": "1"}, tools=["mvn"]),
 }
 
 

@@ -47,6 +47,7 @@ def test_a_failure_stops_no_other_part_and_is_named_last(run):
         (["sparks"], ["sparks|4.0", "sparks|4.3"]),
         (["hosts", "sparks-new"], ["hosts", "sparks|4.3"]),
         (["sparks", "--pick", "4.1 4.2"], ["sparks|4.1|4.2"]),
+        (["sparks", "--pick=--lf"], ["sparks|--lf"]),
         (["hosts", "--pick", "not drawn"], ["hosts|-k|not drawn"]),
     ],
 )
@@ -82,7 +83,7 @@ def make(*arguments):
     ],
 )
 def test_a_short_form_runs_its_suite_and_is_not_in_the_help(target):
-    (suite,) = re.findall(r'tests\.runs\.release (\S+) --pick "a b"', make("--dry-run", target, "ONLY=a b"))
+    (suite,) = re.findall(r'tests\.runs\.release (\S+) --pick="a b"', make("--dry-run", target, "ONLY=a b"))
     assert suite in release.SUITES
     assert target.endswith(suite)
     assert f"make {target} " not in make("help")

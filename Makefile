@@ -28,12 +28,13 @@ endif
 # The minutes that a run should take on two cores. The long forms have no goal.
 goal = $(if $(LONG),none,$(1))
 
-# Runs a command while the linters run, and shows their findings after its output. It fails if either fails.
+# Runs a command while the linters run, and shows their findings, if any, after its output. It fails if either fails.
 beside_lint = mkdir -p build; $(MAKE) lint >build/lint.log 2>&1 & lint=$$!; status=0; \
-	$(1) || status=1; wait $$lint || status=1; cat build/lint.log; exit $$status
+	$(1) || status=1; if wait $$lint; then echo "Lint passed."; else cat build/lint.log; status=1; fi; exit $$status
 
 help:  ## Show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@printf '\n  %s\n' 'Before a landing, run .ci/run. "Tests" in CONTRIBUTING.md has the suites that ONLY picks.'
 	@printf '\n  %s\n  %s\n' 'Missing system packages (Python, Java, the tools of tests) are named, and then installed.' \
 		'PBIO_NO_INSTALL=1 installs none, and prints the commands instead.'
 
@@ -44,7 +45,7 @@ check: $(READY)  ## Before a commit: lint, and the quick tests of the folders th
 	@$(SPARK) scripts/timed.sh 2 'make check' sh -c '$(call beside_lint,$(BIN)/python -m tests.runs.changed $(PYTEST) --tier test)'
 
 # Tests whose tool is missing are skipped. Without Python or Java, a later step fails.
-test:  ## Lint, and test each feature, in Spark too; JOBS=2 files at a time, LONG=1 for the thorough forms
+test:  ## Before a push: lint, and each feature, in Spark too; JOBS=2 files at a time, LONG=1 for the thorough forms
 	@scripts/install-for-tests.sh $(BIN)/python g++ || true
 	@$(MAKE) --silent $(READY)
 	@$(SPARK) scripts/timed.sh $(call goal,7) 'make test' sh -c '$(call beside_lint,$(PYTEST) --tier test)'

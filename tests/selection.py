@@ -109,12 +109,13 @@ def pytest_collection_modifyitems(config, items):
 def pytest_terminal_summary(terminalreporter):
     yield
     skipped = Counter(report.longrepr[2].removeprefix("Skipped: ") for report in terminalreporter.getreports("skipped"))
-    terminalreporter.section("left out")
-    for reason, count in skipped.most_common():
-        terminalreporter.line(f"{count:5} tests: {reason}")
+    lines = [f"{count:5} tests: {reason}" for reason, count in skipped.most_common()]
     if others := [command for tier, command in COMMANDS.items() if tier not in _chosen_tiers]:
-        terminalreporter.line(f"The other tiers are those of {' and '.join(others)}.")
+        lines.append(f"The other tiers are those of {' and '.join(others)}.")
     if not CORPUS.is_dir():
-        terminalreporter.line("With the corpus, its tests become about 1,000, and mutation tests get more inputs.")
+        lines.append("With the corpus, its tests become about 1,000, and mutation tests get more inputs.")
     if not LONG:
-        terminalreporter.line("Property, mutation and kill tests ran in their short form; LONG=1 runs the long one.")
+        lines.append("Property, mutation and kill tests ran in their short form; LONG=1 runs the long one.")
+    if lines:
+        terminalreporter.section("left out")
+        terminalreporter.line("\n".join(lines))

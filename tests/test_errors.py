@@ -57,6 +57,8 @@ def test_every_code_in_the_sources_is_declared_and_every_declared_code_is_used()
         if path != table
         for code in re.findall(r"""["'](PBIO_[A-Z0-9_]+)["']""", path.read_text(encoding="utf-8"))
     }
+    for path in table.parents[1].rglob("*.java"):
+        used.update(re.findall(r'"\[(PBIO_[A-Z0-9_]+)\]', path.read_text(encoding="utf-8")))
     assert used - {FOLDER, STRICT_VARIABLE} == set(CODES)
 
 

@@ -53,7 +53,7 @@ from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.formats.versioning.history import KnownVersions
-from pbio_spark.spark.adapter.metrics import report_written
+from pbio_spark.spark.adapter.metrics import format_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
@@ -86,11 +86,13 @@ class TaskEvents(WriterCommitMessage):
         space: the ID of the channel space that it wrote to.
         query: the ID of the stream; None in batches.
         packed: its data files.
+        written: its counts for the adapter.
     """
 
     space: str
     query: str | None
     packed: tuple[Packed, ...]
+    written: str = ""
 
 
 class _Writer:
@@ -140,8 +142,8 @@ class _Writer:
         batches = (receive_batch(batch, self.schema) for batch in iterator)
         packed = self._tasks.write(batches, self._state, context.partitionId(), is_numbered=self._has_number)
         sizes = (file.bytes for part in packed for file in part.files)
-        report_written((int(part.own.rows["count"].sum()) for part in packed), sizes)
-        return TaskEvents(self._space, context.getLocalProperty("sql.streaming.queryId"), tuple(packed))
+        written = format_written((int(part.own.rows["count"].sum()) for part in packed), sizes)
+        return TaskEvents(self._space, context.getLocalProperty("sql.streaming.queryId"), tuple(packed), written)
 
     def _publish(self, messages: Sequence[WriterCommitMessage | None], transaction: tuple[str, int] | None) -> None:
         """Publish what tasks wrote, if anything.

@@ -42,4 +42,4 @@ class BatchReader(DataSourceReader):
         work, paths = partition.value
         if paths:
             note_files(paths)
-        return with_counts(partial(self.scan.read, work))
+        return with_counts(partition, partial(self.scan.read, work))

@@ -116,7 +116,7 @@ class StreamReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         return [InputPartition(task) for task in tasks]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
-        yield from with_counts(partition.value)
+        yield from with_counts(partition, partition.value)
 
     def stop(self) -> None:
         self._follower.close(lambda: not in_worker() or _is_ended())

@@ -11,7 +11,7 @@ from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
 from pbio_spark.formats.arrow.tags import mark_as_untouched
 from pbio_spark.spark.adapter.guards import refusal
-from pbio_spark.spark.adapter.metrics import report_written
+from pbio_spark.spark.adapter.metrics import format_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
@@ -22,7 +22,9 @@ from pbio_spark.tables.write.sink import StagedBatch, commit_batch, discard_batc
 
 @dataclass(frozen=True)
 class BatchMessage(StagedBatch, WriterCommitMessage):
-    """The result of one task, in the class that Spark demands."""
+    """The result of one task, in the class that Spark demands. `written` has its counts for the adapter."""
+
+    written: str = ""
 
 
 class _Writer:
@@ -44,8 +46,8 @@ class _Writer:
         batches = (receive_batch(batch, self._schema) for batch in iterator)
         staged = stage_batch(self._job, batches, query, int(number), context.partitionId(), context.taskAttemptId())
         files = staged.receipt.files
-        report_written((file.records for file in files), (file.size for file in files))
-        return BatchMessage(staged.query, staged.number, staged.receipt)
+        written = format_written((file.records for file in files), (file.size for file in files))
+        return BatchMessage(staged.query, staged.number, staged.receipt, written)
 
     def commit(self, messages: Sequence[WriterCommitMessage | None], batch_id: int | None = None) -> None:
         if staged := [message for message in messages if isinstance(message, BatchMessage)]:

@@ -11,7 +11,7 @@ from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
 from pbio_spark.engine.pushdown.predicates import Predicate
 from pbio_spark.formats.arrow.tags import mark_as_untouched
-from pbio_spark.spark.adapter.metrics import report_written
+from pbio_spark.spark.adapter.metrics import format_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.overwrite_guard import files_read
@@ -25,7 +25,9 @@ OVERWRITES = "spark.sql.sources.partitionOverwriteMode"
 
 @dataclass(frozen=True)
 class TaskMessage(TaskOutput, WriterCommitMessage):
-    """The result of one task, in the class that Spark demands."""
+    """The result of one task, in the class that Spark demands. `written` has its counts for the adapter."""
+
+    written: str = ""
 
 
 @says_reason_first
@@ -52,9 +54,9 @@ class PbioWriter(DataSourceArrowWriter):
         refuse_unless_restarted(self.job.placement.unless_restarted, self.job.path)
         batches = (receive_batch(batch, self._schema) for batch in iterator)
         files = self.job.write(batches, context.partitionId(), context.taskAttemptId())
-        report_written((file.records for file in files), (file.size for file in files))
+        written = format_written((file.records for file in files), (file.size for file in files))
         read = files_read(self.job.path) if self.job.overwrite else ()
-        return TaskMessage(files, context.getLocalProperty(OVERWRITES), read)
+        return TaskMessage(files, context.getLocalProperty(OVERWRITES), read, written)
 
     def commit(self, messages: Sequence[WriterCommitMessage | None]) -> None:
         self.job.commit([message for message in messages if isinstance(message, TaskMessage)])

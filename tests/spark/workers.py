@@ -7,6 +7,13 @@ import psutil
 OF_TASKS = "pyspark.worker"
 
 
+def find_scan_files(process):
+    """The files that a JVM or a worker has open for its scans."""
+    with suppress(psutil.Error):
+        return [file.path for file in process.open_files() if "/pbio-scan-" in file.path]
+    return []
+
+
 def find_workers(kind=None):
     """The workers below this process, without the daemons that fork them. `kind` is the module that they run."""
     found = set()

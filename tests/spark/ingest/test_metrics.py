@@ -5,8 +5,10 @@ import re
 import subprocess
 import sys
 from collections import Counter
+from functools import reduce
 
 import pytest
+from pyspark.sql import DataFrame
 
 import pbio_spark as pbio
 from tests.spark.ingest.job import Job, typed
@@ -50,6 +52,24 @@ def test_tasks_report_their_input_and_output(on, tmp_path):
         (written,) = tmp_path.glob(target)
         sizes = {"inputBytes": path.stat().st_size, "outputBytes": written.stat().st_size}
         assert sum_metrics(on, group) == {"inputRecords": 5, "outputRecords": 5, **sizes}
+
+
+@pytest.mark.spark
+@pytest.mark.parametrize("tasks", [1, 4])
+def test_each_scan_and_each_task_has_its_own_counts(on, tmp_path, tasks):
+    paths = [Job(tmp_path / str(rows)).land(NUMBER, *({"n": n} for n in range(rows))) for rows in (1, 10, 100, 1000)]
+    frame = reduce(DataFrame.union, (on.read.load(str(path), "pbio") for path in paths)).coalesce(tasks)
+    on.sparkContext.setJobGroup(str(tmp_path), "copy")
+    try:
+        frame.write.save(f"{tmp_path}/out", "pbio")
+    finally:
+        on.sparkContext._jsc.clearJobGroup()
+    assert sum_metrics(on, str(tmp_path)) == {
+        "inputRecords": 1111,
+        "outputRecords": 1111,
+        "inputBytes": sum(path.stat().st_size for path in paths),
+        "outputBytes": sum(path.stat().st_size for path in tmp_path.glob("out/part-*")),
+    }
 
 
 @pytest.mark.spark

@@ -5,7 +5,7 @@ import org.apache.spark.sql.connector.read.PartitionReader;
 import org.apache.spark.sql.connector.read.PartitionReaderFactory;
 import org.apache.spark.util.CollectionAccumulator;
 
-/** Readers whose tasks report what they have read; see `TaskCounts`. Their workers are kept for the next task. */
+/** Readers whose tasks report what they have read; see `CountedReader`. Their workers are kept for the next task. */
 public final class CountedRead implements PartitionReaderFactory {
     private final PartitionReaderFactory readers;
     private final CollectionAccumulator leftOut;
@@ -19,19 +19,21 @@ public final class CountedRead implements PartitionReaderFactory {
 
     public boolean supportColumnarReads(InputPartition partition) { return readers.supportColumnarReads(partition); }
 
-    public PartitionReader createReader(InputPartition partition) {
-        TaskCounts counts = begin(partition);
-        return EarlyEnd.watch(readers.createReader(partition), counts);
-    }
+    public PartitionReader createReader(InputPartition partition) { return begin(partition, false); }
 
-    public PartitionReader createColumnarReader(InputPartition partition) {
-        TaskCounts counts = begin(partition);
-        return EarlyEnd.watch(readers.createColumnarReader(partition), counts);
-    }
+    public PartitionReader createColumnarReader(InputPartition partition) { return begin(partition, true); }
 
-    private TaskCounts begin(InputPartition partition) {
+    private PartitionReader begin(InputPartition partition, boolean isColumnar) {
         Workers.keepOnExecutor(keeper);
-        return TaskCounts.expect("read", leftOut, indexOf(partition));
+        ScanFile file = ScanFile.create();
+        if (file == null) return create(partition, isColumnar);
+        CountedReader counted = new CountedReader(file, leftOut, indexOf(partition));
+        counted.read(create(file.nameIn(partition), isColumnar));
+        return counted;
+    }
+
+    private PartitionReader create(InputPartition partition, boolean isColumnar) {
+        return isColumnar ? readers.createColumnarReader(partition) : readers.createReader(partition);
     }
 
     /** The partitions of batches and of streams are case classes that begin with their index. */

@@ -1,12 +1,23 @@
 package pbio_spark;
 
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.util.Iterator;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import org.apache.spark.TaskContext;
+import org.apache.spark.executor.OutputMetrics;
 import org.apache.spark.sql.connector.metric.CustomMetric;
+import org.apache.spark.sql.connector.metric.CustomTaskMetric;
 import org.apache.spark.sql.connector.write.*;
 import org.apache.spark.sql.connector.write.streaming.StreamingDataWriterFactory;
 import org.apache.spark.sql.connector.write.streaming.StreamingWrite;
+import scala.Product;
 
-/** A write whose tasks report what they have written; see `TaskCounts`. */
+/** A write whose tasks report what they have written. `metrics.py` puts the counts into each task's commit message. */
 final class CountedWrite implements Write {
+    private static final Pattern COUNTS = Pattern.compile("recordsWritten=(\\d{1,18});bytesWritten=(\\d{1,18});");
+
     private final Write write;
 
     CountedWrite(Write write) { this.write = write; }
@@ -52,18 +63,41 @@ final class CountedWrite implements Write {
         }
 
         public DataWriter createWriter(int partition, long task) {
-            begin(partition);
-            return ((DataWriterFactory) factory).createWriter(partition, task);
+            Workers.keepOnExecutor(keeper);
+            return new Writer(((DataWriterFactory) factory).createWriter(partition, task));
         }
 
         public DataWriter createWriter(int partition, long task, long epoch) {
-            begin(partition);
-            return ((StreamingDataWriterFactory) factory).createWriter(partition, task, epoch);
+            Workers.keepOnExecutor(keeper);
+            return new Writer(((StreamingDataWriterFactory) factory).createWriter(partition, task, epoch));
+        }
+    }
+
+    static final class Writer implements DataWriter {
+        private final DataWriter writer;
+
+        Writer(DataWriter writer) { this.writer = writer; }
+
+        public void write(Object row) throws IOException { writer.write(row); }
+
+        public void writeAll(Iterator rows) throws IOException { writer.writeAll(rows); }
+
+        public WriterCommitMessage commit() throws IOException {
+            WriterCommitMessage message = writer.commit();
+            byte[] pickled = (byte[]) ((Product) message).productElement(0);
+            Matcher counts = COUNTS.matcher(new String(pickled, StandardCharsets.ISO_8859_1));
+            OutputMetrics metrics = TaskContext.get().taskMetrics().outputMetrics();
+            while (counts.find()) {  // the last match counts, since a file's name may look the same
+                metrics.setRecordsWritten(Long.parseLong(counts.group(1)));
+                metrics.setBytesWritten(Long.parseLong(counts.group(2)));
+            }
+            return message;
         }
 
-        private void begin(int partition) {
-            Workers.keepOnExecutor(keeper);
-            TaskCounts.expect("write", null, partition);
-        }
+        public void abort() throws IOException { writer.abort(); }
+
+        public void close() throws IOException { writer.close(); }
+
+        public CustomTaskMetric[] currentMetricsValues() { return writer.currentMetricsValues(); }
     }
 }

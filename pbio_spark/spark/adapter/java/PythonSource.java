@@ -115,6 +115,18 @@ final class PythonSource {
         return pickle.put("tR.".getBytes(StandardCharsets.US_ASCII)).array();
     }
 
+    /** Returns a pickle of the same object with one more attribute, a string. It names no function of ours. */
+    static byte[] withAttribute(byte[] pickled, String name, String value) {
+        byte[] head = "cpickle\nloads\n(B".getBytes(StandardCharsets.US_ASCII);
+        byte[] key = ("tR}V" + name + "\nX").getBytes(StandardCharsets.US_ASCII);
+        byte[] text = value.getBytes(StandardCharsets.UTF_8);
+        byte[] tail = "sb.".getBytes(StandardCharsets.US_ASCII);
+        int length = head.length + 4 + pickled.length + key.length + 4 + text.length + tail.length;
+        ByteBuffer pickle = ByteBuffer.allocate(length).order(ByteOrder.LITTLE_ENDIAN);
+        pickle.put(head).putInt(pickled.length).put(pickled);
+        return pickle.put(key).putInt(text.length).put(text).put(tail).array();
+    }
+
     /** A provider whose source is already created. Each call needs its own, since it keeps the plan of its first. */
     static class Created extends PythonDataSourceV2 {
         private final PythonDataSourceCreationResult source;

@@ -22,7 +22,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Literal, TypeAlias
+from typing import Literal, NamedTuple, TypeAlias
 
 from ecode.escaping import printable
 from pbio_spark.base.errors import PbioError, path_to_text
@@ -36,6 +36,7 @@ Strict: TypeAlias = bool | Literal["all"]
 
 _log = logging.getLogger("pbio_spark.source")
 _collected: ContextVar[dict[Strict, PbioError] | None] = ContextVar("collected", default=None)
+_held: ContextVar[list[HeldDoubt] | None] = ContextVar("held", default=None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,6 +74,17 @@ class Doubt:
         return PbioError(self.code, self.reason, file=place, format=versions, field=field, hint=self.hint)
 
 
+class HeldDoubt(NamedTuple):
+    """A doubt whose warning is left to the process that knows whether it is due."""
+
+    doubt: Doubt
+    place: str | None
+    log: logging.Logger
+
+    def warn(self) -> None:
+        report_doubt(self.doubt, strict=False, place=self.place, log=self.log)
+
+
 def resolve_strict(strict: Strict | None) -> Strict:
     """Which doubts are errors. An option or argument decides if it is given, and otherwise the environment does.
 
@@ -101,13 +113,17 @@ def report_doubt(
     """
     if doubt.is_error(strict):
         raise doubt.to_error(place)
-    if (errors := _collected.get()) is not None:
+    held = _held.get()
+    if held is None and (errors := _collected.get()) is not None:
         for level in filter(doubt.is_error, _LEVELS):
             errors.setdefault(level, doubt.to_error(place))
     if reported is not None:
         if doubt in reported:
             return
         reported.add(doubt)
+    if held is not None:
+        held.append(HeldDoubt(doubt, place, log))
+        return
     where = f"{place}: " if place else ""
     outcome = f". {doubt.outcome}" if doubt.outcome else ""
     log.log(
@@ -117,6 +133,17 @@ def report_doubt(
         printable(f"{where}{doubt.reason}{outcome}; {spell_hint(doubt.hint)}"),
         extra={"code": doubt.code},
     )
+
+
+@contextmanager
+def hold_doubts() -> Iterator[list[HeldDoubt]]:
+    """List the doubts of a block in place of their warnings. A doubt that is an error is still raised."""
+    held: list[HeldDoubt] = []
+    token = _held.set(held)
+    try:
+        yield held
+    finally:
+        _held.reset(token)
 
 
 @contextmanager

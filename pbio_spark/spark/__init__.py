@@ -14,7 +14,8 @@ stream           reading files, channels or BP5 folders as a stream
 writer           writing a folder
 stream_writer    writing a stream to a folder
 channel_writer   writing channels
-pauses           when a kept worker forgets which version a batch has meant
+channel_plan     the versions and encoders of a write to channels
+job_notes        which versions a job has meant, so that it goes on after an evolution
 bp5              the data source "bp5", for ADIOS2's BP5 folders
 arrow            Spark's schemas -> Arrow's
 dispatch         hands rows to the reader that they match best

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 
 from ecode.caching import cached_property
 from pbio_spark.spark.errors import says_reason_first
-from pbio_spark.spark.pauses import PAUSES
 from pbio_spark.spark.table import TableSource
 from pbio_spark.tables.options.options import Scope
 from pbio_spark.tables.options.parse import (
@@ -73,7 +72,6 @@ class PbioDataSource(TableSource):
         from pbio_spark.spark.writer import PbioWriter
         from pbio_spark.tables.files.read_listing import ReadListing
 
-        PAUSES.note_write()
         (path,) = paths_of(self.options)
         if STREAM_BATCH in self.options:
             from pbio_spark.spark.stream_writer import RelayedStreamWriter
@@ -91,8 +89,6 @@ class PbioDataSource(TableSource):
         return PbioWriter(path, options, columns, overwrite, replaced, reads=reads)
 
     def streamWriter(self, schema: StructType, overwrite: bool) -> ChannelStreamWriter | FolderStreamWriter:  # noqa: N802
-
-        PAUSES.note_write()
         (path,) = paths_of(self.options)
         options = parse_options(self.options, Scope.WRITE_STREAM)
         if options.writes_channels:

@@ -9,13 +9,13 @@ only under `all`, since `true` must stop no job that ran before.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from pyspark import TaskContext
 from pyspark.sql.datasource import InputPartition
 
-from pbio_spark.base.doubts import collect_doubts
+from pbio_spark.base.doubts import HeldDoubt, Strict, collect_doubts
 from pbio_spark.tables.options.session import STRICT_SETTING, setting_to_strict
 
 _PLANNING = ("reader", "writer", "streamReader", "streamWriter", "partitions")
@@ -46,8 +46,7 @@ def deferring_doubts(name: str, call: Callable[[], Any], owner: Any, *args: Any)
             # Some of these objects are frozen.
             vars(planned).update(follows_session=True, first_doubts=errors)
         return result
-    context = TaskContext.get()
-    if context is not None and (strict := setting_to_strict(context.getLocalProperty(STRICT_SETTING))):
+    if strict := _find_strict():
         for carrier in (owner, *args):
             if (error := getattr(carrier, "first_doubts", {}).get(strict)) is not None:
                 raise error
@@ -60,6 +59,19 @@ def deferring_doubts(name: str, call: Callable[[], Any], owner: Any, *args: Any)
                 raise errors["all"]
             return message
     return call()
+
+
+def raise_if_session_is_strict(owner: Any, doubts: Iterable[HeldDoubt]) -> None:
+    """In a task, raise the first of some doubts that is an error in its session, if the owner follows that."""
+    if getattr(owner, "follows_session", False) and (strict := _find_strict()):
+        for held in doubts:
+            if held.doubt.is_error(strict):
+                raise held.doubt.to_error(held.place)
+
+
+def _find_strict() -> Strict | None:
+    context = TaskContext.get()
+    return None if context is None else setting_to_strict(context.getLocalProperty(STRICT_SETTING))
 
 
 def _read_nothing() -> Iterator[Any]:

@@ -32,7 +32,7 @@ def note_files(paths: Iterable[str]) -> None:
         folder = _notes()
         if folder is not None:
             if not folder.is_dir():
-                _forget(folder.parent)
+                forget_oldest(folder.parent, _NOTES)
                 folder.mkdir(exist_ok=True)
             with (folder / str(os.getpid())).open("a", encoding="utf-8", errors="surrogateescape") as note:
                 note.write("".join(f"{path}\0" for path in dict.fromkeys(real_paths(paths))))
@@ -58,9 +58,9 @@ def _notes() -> Path | None:
     return Path(folders.split(",")[0]) / f"{_NOTES}{query}" if query is not None and folders else None
 
 
-def _forget(where: Path) -> None:
-    """Remove the notes of the older half of all queries, if there are many."""
-    noted = [entry for entry in os.scandir(where) if entry.name.startswith(_NOTES)]
+def forget_oldest(where: Path, prefix: str) -> None:
+    """Remove the older half of the folders whose names have a prefix, if there are many."""
+    noted = [entry for entry in os.scandir(where) if entry.name.startswith(prefix)]
     if len(noted) >= QUERIES:
         for entry in sorted(noted, key=lambda entry: entry.stat().st_mtime)[: QUERIES // 2]:
             shutil.rmtree(entry.path, ignore_errors=True)

@@ -22,6 +22,7 @@ SHORT = ("tests/platforms/test_every_spark.py", "tests/platforms/test_looks.py")
 INGEST = "tests/spark/ingest/test_thirty_days.py"
 MAIN = (
     *SHORT,
+    "tests/platforms/test_runs.py",
     "tests/spark/values/test_roundtrip.py",
     "tests/spark/values/test_nulls.py",
     "tests/spark/test_functions.py",

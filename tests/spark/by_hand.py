@@ -74,11 +74,13 @@ def write(where: Where, *partitions: pa.RecordBatch | Sequence[pa.RecordBatch], 
     pickle.loads(pickle.dumps(made)).commit(messages)
 
 
-def write_stream(where: Where, batch_id: int, *partitions: pa.RecordBatch, **options: Any) -> None:
-    """Write rows to channels, as one micro-batch."""
+def write_stream(
+    where: Where, batch_id: int, *partitions: pa.RecordBatch, conf: Mapping[str, str] | None = None, **options: Any
+) -> None:
+    """Write rows to channels, as one micro-batch. `conf` has the properties of its tasks."""
     schema = partitions[0].schema
     made = stream_writer(where, schema, **options)
-    messages = [run_task(made, number, rows) for number, rows in enumerate(partitions)]
+    messages = [task(made, number, [rows], conf or {}) for number, rows in enumerate(partitions)]
     stream_writer(where, schema, **options).commit(messages, batch_id)
 
 

@@ -11,6 +11,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
+from pbio_spark.spark import channel_plan
 from pbio_spark.spark.datasource import PbioDataSource
 from pbio_spark.storage.locations import locate
 from tests.channels.sensors import V1, C, row
@@ -22,6 +23,8 @@ from tests.storage.conftest import s3, watched_server
 from tests.storage.watched import file_of
 
 __all__ = ["s3", "watched_server"]
+
+pytestmark = pytest.mark.usefixtures("driver_folder")
 
 ROWS = pa.RecordBatch.from_pylist([row(1, 1)])
 IN_CELSIUS = {"sensor": {"n": "int64", "rh": "float64", "temp": C}}
@@ -106,39 +109,97 @@ def test_a_name_means_the_type_of_a_channel_that_was_made_again(space):
     assert values(sensors) == [row(1, 1)]
 
 
-def test_a_new_stream_does_not_inherit_the_version_of_a_running_one(space):
-    write_stream(space, 0, ROWS, channel="sensors", checkpointLocation="running")
-    sensors = space.evolve_channel("sensors", pbio.evolve(V1, IN_CELSIUS, changes={}))
-    write_stream(space, 1, ROWS, channel="sensors", checkpointLocation="running")
+def as_run(run, query="query"):
+    return {"query": query, "spark.jobGroup.id": run}
+
+
+def evolve_to_celsius(space, name="sensors"):
+    return space.evolve_channel(name, pbio.evolve(V1, IN_CELSIUS, changes={}))
+
+
+def list_temperatures(channel):
+    return [event["temp"] for event in values(channel)]
+
+
+@pytest.mark.parametrize("later", [as_run("second"), as_run("second", "other query")])
+def test_only_the_running_stream_keeps_its_version(space, later):
+    write_stream(space, 0, ROWS, conf=as_run("first"), channel="sensors")
+    sensors = evolve_to_celsius(space)
+    write_stream(space, 1, ROWS, conf=as_run("first"), channel="sensors")
     with pytest.raises(pbio.PbioError, match="PBIO_REJECTED"):
-        stream_writer(space, ROWS.schema, channel="sensors", checkpointLocation="new")
-    assert [event["temp"] for event in values(sensors)] == [100, 100]
+        write_stream(space, 2, ROWS, conf=later, channel="sensors")
+    write_stream(space, 2, ROWS, conf=as_run("first"), channel="sensors")
+    assert list_temperatures(sensors) == [100, 100, 100]
+
+
+def test_a_name_moves_with_a_restart_and_not_within_a_run(space):
+    options = {"channel": "sensors", "transforms": json.dumps([{"to": "sensor", "changes": {}}])}
+    in_celsius = pa.RecordBatch.from_pylist([row(1, 1) | {"temp": 100.0}])
+    write_stream(space, 0, ROWS, conf=as_run("first"), **options)
+    sensors = evolve_to_celsius(space)
+    stored = set(space.formats)
+    for cache in (channel_plan._spaces, channel_plan._named, channel_plan._task_writers):
+        cache.clear()  # as in another worker
+    write_stream(space, 1, ROWS, conf=as_run("first"), **options)
+    assert set(space.formats) == stored
+    for number in (2, 3):
+        write_stream(space, number, in_celsius, conf=as_run("second"), **options)
+    assert list_temperatures(sensors) == [100, 100, 100, 100]
+
+
+def test_a_stream_keeps_the_version_of_each_channel_that_its_rows_have_named(space):
+    names = ["sensors", "outside", "cellar"]
+    for name in names[1:]:
+        space.create_channel(name, V1)
+    rows = pa.RecordBatch.from_pylist([row(1, 1) | {"to": name} for name in names])
+    write_stream(space, 0, rows, channelColumn="to")
+    channels = [evolve_to_celsius(space, name) for name in names]
+    write_stream(space, 1, rows, channelColumn="to")
+    assert list(map(list_temperatures, channels)) == [[100, 100]] * 3
 
 
 def test_a_batch_after_a_pause_does_not_inherit_the_version_of_earlier_ones(space, monkeypatch):
+    def wait(seconds):
+        monkeypatch.setattr("pbio_spark.spark.job_notes.time", lambda: time.time() + seconds)
+
+    space.create_channel("busy", V1)
     write(space, ROWS, channel="sensors")
-    sensors = space.evolve_channel("sensors", pbio.evolve(V1, IN_CELSIUS, changes={}))
-    write(space, ROWS, channel="sensors")
-    monkeypatch.setattr("pbio_spark.spark.pauses.monotonic", lambda: time.monotonic() + 75)
+    sensors = evolve_to_celsius(space)
+    for seconds, channel in [(50, "sensors"), (100, "sensors"), (150, "busy")]:
+        wait(seconds)
+        write(space, ROWS, channel=channel)
+    wait(200)
     with pytest.raises(pbio.PbioError, match="PBIO_REJECTED"):
         write(space, ROWS, channel="sensors")
-    assert [event["temp"] for event in values(sensors)] == [100, 100]
+    assert list_temperatures(sensors) == [100, 100, 100]
 
 
-@pytest.mark.parametrize(("make", "warnings"), [(PbioDataSource.writer, 2), (PbioDataSource.streamWriter, 1)])
+@pytest.mark.parametrize("is_stream", [False, True])
 @pytest.mark.parametrize("about", ["option", "tags"])
-def test_a_doubt_also_stops_the_second_attempt_of_a_strict_session(space, caplog, make, warnings, about):
+def test_each_job_meets_its_doubts(space, caplog, is_stream, about):
     schema, options = convert_with_metadata(ROWS.schema), TO_LATEST
     if about == "tags":
         scaled = pbio.evolve(V1, V1.record, changes={"rh": "rh * 100"})
         space.evolve_channel("sensors", scaled)
         schema = source(space.root, channel="sensors", readerFormat=V1.id.hex()).schema()
         options = {"channel": "sensors", "writeFormat": scaled.id.hex()}
-    for _ in range(2):
+    make = PbioDataSource.streamWriter if is_stream else PbioDataSource.writer
+    for number, run in enumerate(["first", "first", "second"]):
         made = make(source(space.root, **options), schema, False)
         with pytest.raises(pbio.PbioError) as raised:
-            task(made, 0, [ROWS], {"spark.pbio.strict": "all"})
-    assert caplog.text.count(f"[{raised.value.code}]") == warnings
+            task(made, 0, [ROWS], {**as_run("strict"), "spark.pbio.strict": "all"})
+        made.commit([task(made, 0, [ROWS], as_run(run))], *[number][:is_stream])
+    assert caplog.text.count(f"[{raised.value.code}]") == (2 if is_stream else 3)
+
+
+def test_a_stream_publishes_nothing_if_it_cannot_note_its_version(space, driver_folder):
+    driver_folder.rmdir()
+    made = stream_writer(space, ROWS.schema, channel="sensors")
+    message = run_task(made, 0, ROWS)
+    driver_folder.write_text("no folder")
+    with pytest.raises(pbio.PbioError, match=driver_folder.name):
+        made.commit([message], 0)
+    assert load(space.root, channel="sensors") == []
 
 
 def test_a_file_system_of_gcs_is_not_reused_after_its_key_file_is_replaced(tmp_path, monkeypatch):

@@ -333,13 +333,12 @@ class Preparer:
         if doubt is not None:
             report_doubt(doubt, self._strict, place=f"channel {channel}", reported=self._reported, log=log)
 
-    def forget_doubtful(self, *, warns_again: bool) -> bool:
+    def forget_doubtful(self) -> bool:
         """If there was a doubt, forget which formats were chosen, so that it arises again. Returns whether so."""
         if not self._reported:
             return False
         self._written, self._row_versions, self._warm, self.unless_restarted = {}, {}, set(), None
-        if warns_again:
-            self._reported.clear()
+        self._reported.clear()
         return True
 
     def _heed(self, verdict: TagVerdict, info: ChannelInfo) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
@@ -41,9 +41,14 @@ class TaskWriter:
         self._control = -1
         """The control version for which everything that tasks need is compiled."""
 
-    def reuse(self, *, warns_again: bool) -> None:
-        """Serve another write, whose `warm` must meet the doubts of earlier ones: its session may be strict."""
-        if self.preparer.forget_doubtful(warns_again=warns_again):
+    def reuse(self, meant: Mapping[int, str]) -> None:
+        """Serve another write, whose `warm` must meet the doubts of earlier ones again.
+
+        Args:
+            meant: by the ID of a channel, the version that the write's job has used. Give the same ones each time.
+        """
+        self.preparer.meant = dict(meant)
+        if self.preparer.forget_doubtful():
             self._control = -1
 
     def warm(self, state: State, infos: Sequence[ChannelInfo]) -> None:

@@ -118,6 +118,7 @@ def test_the_metadata_say_under_which_version_an_event_was_made(space: ChannelSp
     assert versions("stocks") == [(1.0, None), (2.0, None), (3.0, None), (5.0, None)]
 
 
+@pytest.mark.usefixtures("driver_folder")
 @pytest.mark.parametrize("told", [{}, {"producer": "p"}])
 def test_what_has_no_order_is_refused_and_said_once(
     space: ChannelSpace, changed: Channel, caplog: pytest.LogCaptureFixture, told: dict[str, str]

@@ -297,6 +297,6 @@ def test_the_driver_compiles_a_bounded_number_of_encoders_for_tasks(
     names = [f"c{number}" for number in range(9)]
     batch = pa.RecordBatch.from_pydict({"channel": names, "n": pa.array(range(9), pa.int32())})
     made = writer(space, batch.schema, channelColumn="channel")
-    assert len(made._tasks.preparer.encoders) == 2
+    assert len(made._plan.tasks.preparer.encoders) == 2
     write(space, batch, channelColumn="channel")
     assert [values(space.channel(name)) for name in names] == [[{"n": number}] for number in range(9)]

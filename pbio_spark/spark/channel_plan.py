@@ -1,0 +1,245 @@
+"""Plans a write to channels: finds the versions that its options name, and compiles what its tasks need.
+
+A plan depends only on the space, the options, the columns, and the note of its job (`job_notes`). The caches here save
+time, and keep no meaning.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Mapping
+from dataclasses import dataclass, replace
+from itertools import product
+
+import pyarrow as pa
+from cachetools import LRUCache
+
+from morph import MorphError
+from pbio_spark.base.doubts import Doubt, HeldDoubt, hold_doubts, report_doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.channels import (
+    ChannelInfo,
+    ChannelSpace,
+    Columns,
+    Deriver,
+    Preparer,
+    Source,
+    State,
+    Submission,
+    TaskWriter,
+    doubt_number,
+    find_labelled,
+    stored_format,
+)
+from pbio_spark.channels.publish.prepare import log
+from pbio_spark.channels.publish.task import WARM
+from pbio_spark.engine.reading.version_names import LATEST
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.metadata import schema_key
+from pbio_spark.formats.arrow.tags import list_carried
+from pbio_spark.formats.arrow.written import columns_to_record
+from pbio_spark.formats.history import with_history
+from pbio_spark.formats.spellings import is_label
+from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.formats.versioning.history import KnownVersions
+from pbio_spark.storage.locations import arguments_of
+from pbio_spark.storage.reconnect import reconnect
+from pbio_spark.tables.options.options import Options, machine_of, nulls_of, options_to_key
+from pbio_spark.tables.query.request import options_to_catalogue, store_of
+from pbio_spark.tables.write.numbers import doubt_latest
+from pbio_spark.tables.write.steps import find_parent
+
+
+@dataclass(frozen=True, slots=True)
+class NamedVersions:
+    """The versions that the options of a write name.
+
+    Attributes:
+        version: that of `writeFormat`.
+        transforms: each entry of the option `transforms`, with the format that it leads to.
+    """
+
+    version: Format | None = None
+    transforms: tuple[tuple[Format, TransformText], ...] = ()
+
+    def list_ids(self) -> tuple[bytes, ...]:
+        """Return the IDs of the formats and of their histories. With the options, they tell two of these apart."""
+        formats = [self.version] if self.version else [parent for parent, _ in self.transforms]
+        return tuple(part.id for form in formats for part in (form, *form.history))
+
+
+@dataclass(frozen=True, slots=True)
+class ChannelPlan:
+    """What the tasks of a write need. Its doubts are not reported yet, since the job may know them already.
+
+    Attributes:
+        naming_doubts: those about the versions that the options name now.
+        doubts: all others.
+    """
+
+    tasks: TaskWriter
+    named: NamedVersions
+    naming_doubts: tuple[HeldDoubt, ...]
+    doubts: tuple[HeldDoubt, ...]
+
+
+_KEPT = 16
+"""How many of each a process caches: Spark makes a new writer for every micro-batch, and another for its commit."""
+_spaces: LRUCache[tuple[str, str], ChannelSpace] = LRUCache(_KEPT)
+_named: LRUCache[Hashable, tuple[NamedVersions, tuple[HeldDoubt, ...]]] = LRUCache(_KEPT)
+_task_writers: LRUCache[Hashable, TaskWriter] = LRUCache(_KEPT)
+
+
+def open_space(root: str) -> ChannelSpace:
+    """Return a channel space, which this process may already have open. Raises what `ChannelSpace.open` raises."""
+    key = root, repr(arguments_of(root))
+    space = _spaces.get(key)
+    if space is not None:
+        reconnect(space.folder)
+        reconnect(space.formats)
+    if space is None or not space.is_there or space.history.is_replaced():
+        space = _spaces[key] = ChannelSpace.open(root)
+    return space
+
+
+class ChannelPlanner:
+    """Plans the write of some columns to the channels of a space, as they are in one state."""
+
+    def __init__(
+        self, space: ChannelSpace, options: Options, schema: pa.Schema, state: State, channel: int | None
+    ) -> None:
+        """`channel` is the ID of the channel of all rows, or None if each row names its own."""
+        self._space = space
+        self._options = options
+        self._schema = schema
+        self._state = state
+        self._infos = _list_channels(state) if channel is None else [state.channels[channel]]
+        self._key = space, schema_key(schema), write_options_to_key(options)
+        self._columns = Columns(
+            options.channel_column, options.producer_column, options.sequence_column, options.event_time_column
+        )
+
+    def list_prepared(self) -> list[int]:
+        """Return the IDs of the channels for which a plan prepares its tasks."""
+        return [info.id for info in self._infos[:WARM]]
+
+    def names_now(self, named: NamedVersions) -> bool:
+        """Return True if the options would still name these versions in a new job."""
+        try:
+            return self._find_named(self._list_known())[0].list_ids() == named.list_ids()
+        except (PbioError, MorphError):
+            return False
+
+    def plan(self, named: NamedVersions | None, meant: Mapping[int, str]) -> ChannelPlan:
+        """Plan for a job. Its tasks are shared with later plans, so write only with a pickled copy.
+
+        Args:
+            named: what the job's options named at its start; None to look that up now.
+            meant: by the ID of a channel that has evolved, the version that the job used before.
+
+        Raises:
+            PbioError: PBIO_REJECTED, and what else `Preparer.prepare` raises that can be known without rows;
+                PBIO_BAD_OPTION for contradictory options; PBIO_UNKNOWN_FORMAT and what `evolve` raises for transforms.
+        """
+        known = None
+        naming_doubts: tuple[HeldDoubt, ...] = ()
+        if named is None:
+            known = self._list_known()
+            named, naming_doubts = self._find_named(known)
+        key = self._key, known, named.list_ids(), frozenset(meant.items())
+        if key not in _task_writers:
+            _task_writers[key] = self._make_task_writer(named)
+        tasks = _task_writers[key]
+        tasks.reuse(meant)
+        with hold_doubts() as doubts:
+            tasks.warm(self._state, self._infos)
+        return ChannelPlan(tasks, named, naming_doubts, tuple(doubts))
+
+    def _list_known(self) -> Hashable:
+        """Return all that the names in the options depend on: the stored formats, and the channels' histories."""
+        if not (self._options.write_format or self._options.transforms):
+            return None
+        formats = frozenset((*self._space.formats, *(store_of(self._options) or ())))
+        return formats, frozenset(info.lineage for info in self._infos)
+
+    def _find_named(self, known: Hashable) -> tuple[NamedVersions, tuple[HeldDoubt, ...]]:
+        key = self._key, known
+        if key not in _named:
+            with hold_doubts() as doubts:
+                transforms = self._find_parents() if self._options.transforms else ()
+                named = NamedVersions(self._find_version(), transforms)
+                self._doubt_names(named)
+            _named[key] = named, tuple(doubts)
+        return _named[key]
+
+    def _find_version(self) -> Format | None:
+        """Return the version that `writeFormat` names. Raises PBIO_BAD_OPTION, and what `find_labelled` raises."""
+        if (label := self._options.write_format) is None:
+            return None
+        if not is_label(label) or self._options.transforms:
+            reason = "on a channel, option 'writeFormat' names a version by its number or ID, and excludes 'transforms'"
+            raise PbioError("PBIO_BAD_OPTION", reason, hint="give writeFormat=name@N, or else transforms")
+        return find_labelled(label, self._infos, self._space.formats, list_carried(self._schema))
+
+    def _find_parents(self) -> tuple[tuple[Format, TransformText], ...]:
+        """Return the formats that the transforms lead to. A plain name is first that of a channel's own type."""
+        store, options = self._space.formats, self._options
+        own = [with_history(stored_format(info.format, store), store.get) for info in self._infos]
+        beside = {*self._columns.names} - {field.name for form in own[:1] for field in form.record.fields}
+        fields = pa.schema([field for field in self._schema if field.name not in beside])
+
+        def find(text: TransformText) -> Format:
+            if not own or any(text.target in (form.name, form.id.hex()) for form in own):
+                return options_to_catalogue(options, own or store).find(text.target, own)
+            known = KnownVersions(options_to_catalogue(options, store).with_stored())
+            return find_parent(text, columns_to_record(fields, own[0].name), known, own, options.strict)
+
+        return tuple((find(text), text) for text in options.transforms)
+
+    def _doubt_names(self, named: NamedVersions) -> None:
+        """Report each name that may mean another version than the job was written for."""
+        names = [(text.target, parent) for parent, text in named.transforms]
+        if named.version is not None:
+            names = [(str(self._options.write_format), named.version)]
+        doubt_number.cache_clear()  # the space may have new formats
+        reported: set[Doubt] = set()
+        for (name, chosen), info in product(names, self._infos):
+            if name.lower() == LATEST:
+                doubt = doubt_latest(chosen, self._schema)
+            else:
+                doubt = doubt_number(name, chosen, info.lineage, self._space.formats)
+            if doubt is not None:
+                report_doubt(doubt, self._options.strict, place=f"channel {info.name}", reported=reported, log=log)
+
+    def _make_task_writer(self, named: NamedVersions) -> TaskWriter:
+        options = self._options
+        preparer = Preparer(
+            self._space.formats,
+            machine=machine_of(options),
+            transforms=named.transforms,
+            nulls=None if options.nulls is None else nulls_of(options),
+            null_value=options.null_value,
+            version=named.version,
+            strict=options.strict,
+        )
+        deriver = make_deriver(self._space, options)
+        publisher = replace(self._space.publisher, deriver=deriver, has_timer=False)  # workers outlive their queries
+        no_rows = pa.Table.from_batches([], self._schema)  # `empty_table` would import pandas
+        submission = Submission(options.channel, no_rows, producer=options.producer, columns=self._columns)
+        return TaskWriter(publisher, preparer, submission)
+
+
+def make_deriver(space: ChannelSpace, options: Options) -> Deriver:
+    """Return a new deriver with the services of a write."""
+    return Deriver(space.formats, Source(services=options.services))
+
+
+def write_options_to_key(options: Options) -> Hashable:
+    """Return the options that all writes of a job have in common."""
+    return options_to_key(replace(options, txn_version=None))
+
+
+def _list_channels(state: State) -> list[ChannelInfo]:
+    """Return one channel of each type, and channels with derived ones, the most recently used first."""
+    latest = sorted(state.channels.values(), key=lambda info: info.last)
+    of_type, parents = {info.format: info for info in latest}, state.parents
+    return [info for info in reversed(latest) if info.id in parents or of_type[info.format] is info]

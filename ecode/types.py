@@ -29,6 +29,7 @@ import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from operator import attrgetter
 from typing import TypeAlias
 
 from ecode.caching import cached_property
@@ -155,6 +156,23 @@ class Notes:
     bits: int | None = None
     constants: tuple[tuple[str, int], ...] = ()
 
+    def __eq__(self, other: object) -> bool:
+        """Compare all attributes. The defaults 0.0 and -0.0 differ, or a cache would give one type the other's."""
+        if not isinstance(other, Notes):
+            return NotImplemented
+        if _get_attributes(self) != _get_attributes(other):
+            return False
+        return self.default != 0 or _is_negative_zero(self.default) == _is_negative_zero(other.default)
+
+    def __hash__(self) -> int:
+        return hash(_get_attributes(self))
+
+
+def _is_negative_zero(default: Default) -> bool:
+    return isinstance(default, float) and default == 0 and math.copysign(1, default) < 0
+
+
+_get_attributes = attrgetter(*Notes.__annotations__)
 
 NO_NOTES = Notes()
 

@@ -129,10 +129,12 @@ def link_types(
     fitting: set[EntryRule] = set()
     findings: list[tuple[Transform, StepWarning | Suspect]] = []
     scopes = scopes or ("",) * len(entries)
+    # Caches compare links by this text, so it has all that decides their steps.
+    identity = f"// {_digest((entries, scopes, keys))}"
     for name in sorted(names):
         own = [rule for rule in rules if scopes[rule.entry] in ("", name)]
         linker = _Linker(name, {key: graph.known(key) for key in keys if graph.known(key).name == name}, own)
-        transforms += linker.link(history, f"// {_digest((entries, keys))}") if linker.fitting else ()
+        transforms += linker.link(history, identity) if linker.fitting else ()
         fitting |= linker.fitting
         findings += linker.list_findings()
     unused = [".".join(r.path) for r in rules if not (r.is_upgrade or scopes[r.entry] or r in fitting)]

@@ -9,6 +9,7 @@ import pytest
 
 import pbio_spark as pbio
 from pbio_spark.tables.files import indexing
+from pbio_spark.wire import MAGIC
 
 DAY = 24 * 3600
 
@@ -77,3 +78,30 @@ def test_an_index_goes_after_a_month_without_use(tmp_path, cache):
     pbio.scan(f"{folder}/used.ffs")
     new = scan_new(f"{folder}/new.ffs", cache)
     assert set(cache.glob("outline-*")) == {used, recent, new}
+
+
+def test_a_file_that_is_replaced_with_its_size_and_time_is_walked_again(tmp_path, cache):
+    """Only the middle differs, so the samples at both ends fit. Archives and `cp -p` set the time."""
+    path = tmp_path / "meters.ffs"
+
+    def replace_file(column):
+        parts = []
+        for number, name in enumerate(("n", column, "n")):
+            part = tmp_path / f"{column}{number}.ffs"
+            with pbio.open_writer(part, {"meter": {name: "int64"}}) as writer:
+                for n in range(500):
+                    writer.write({name: n})
+            parts.append(part.read_bytes().removeprefix(MAGIC))
+        path.write_bytes(MAGIC + b"".join(parts))
+        os.utime(path, (DAY, DAY))
+
+    replace_file("a")
+    assert pbio.scan(path).schema.names == ["n", "a"]
+    replace_file("b")
+    assert pbio.scan(path).schema.names == ["n", "b"]
+
+
+def test_an_unchanged_file_is_walked_once(tmp_path, cache, monkeypatch):
+    scan_new(tmp_path / "meters.ffs", cache)
+    monkeypatch.setattr(indexing, "index_file", Mock(side_effect=AssertionError))
+    assert pbio.scan(tmp_path / "meters.ffs").schema.names == ["n"]

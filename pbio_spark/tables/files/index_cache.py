@@ -1,7 +1,8 @@
 """The indexes of large files without a sidecar, kept in the kernel cache so that each file is walked once.
 
-An entry has the file's path as a line of JSON, and then the index. Whoever adds an entry looks at a few others, chosen
-at random, and removes those whose local file is gone or that nobody has used for a month.
+An entry has the file's path and stamp as a line of JSON, and then the index. The index's own size and time would not
+notice a file that `cp -p` or an archive has replaced. Whoever adds an entry looks at a few others, chosen at random,
+and removes those whose local file is gone or that nobody has used for a month.
 """
 
 from __future__ import annotations
@@ -32,7 +33,8 @@ def recall_index(file: ListedFile) -> FileIndex | None:
     """The cached index of a file that has not changed since."""
     try:
         entry = _find_entry(file)
-        known = file_index_from_json(entry.read_bytes().partition(b"\n")[2])
+        heading, _, text = entry.read_bytes().partition(b"\n")
+        known = file_index_from_json(text) if heading == _make_heading(file).encode() else None
     except (OSError, LaterVersionError):
         return None
     if known is None or not known.is_of(file.version):
@@ -61,14 +63,18 @@ class IndexCacheWriter:
                 with suppress(OSError):  # Another process may have removed it.
                     if _is_stale(other):
                         other.unlink()
-            write_whole(entry, f"{json.dumps(file.path)}\n{file_index_to_json(file_index)}".encode())
+            write_whole(entry, f"{_make_heading(file)}\n{file_index_to_json(file_index)}".encode())
+
+
+def _make_heading(file: ListedFile) -> str:
+    return json.dumps([file.path, file.version.stamp])
 
 
 def _find_entry(file: ListedFile) -> Path:
-    """The place of a file's index. Raises OSError without a cache."""
+    """Return the place of a file's index. Raises OSError without a cache, or if a change of the file would not show."""
     private = folder()
-    if private is None:
-        raise FileNotFoundError("no private cache")
+    if private is None or not file.version.stamp:
+        raise FileNotFoundError("no place in a private cache")
     return private / f"{_PREFIX}{hashlib.sha256(file.path.encode('utf-8', 'surrogateescape')).hexdigest()}"
 
 
@@ -84,7 +90,7 @@ def _is_stale(entry: Path) -> bool:
         return True
     try:
         with entry.open("rb") as lines:
-            path = json.loads(lines.readline())
-    except ValueError:
+            path, _ = json.loads(lines.readline())
+    except (ValueError, TypeError):
         return True
     return not isinstance(path, str) or not ("://" in path or os.path.exists(path))

@@ -7,8 +7,11 @@ import pickle
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from pathlib import PurePath
+from typing import NamedTuple
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import require
@@ -21,25 +24,53 @@ MEMORY = 1 << 30
 
 _START = "import sys; sys.path[:] = sys.argv[1:]; from pbio_spark.formats.c_parser.process import serve; serve()"
 _REMEMBERED = 32
-_Stamps = dict[str, tuple[int, int, int] | None]
+
+
+class _Stamp(NamedTuple):
+    inode: int
+    size: int
+    modified_ns: int
+    changed_ns: int
+
+
+_Stamps = dict[str, _Stamp | None]
 _recent: dict[CSource, tuple[Declarations, _Stamps]] = {}
 
 
 def parse_header(source: CSource) -> Declarations:
-    """The structs of a header. They are remembered until a file that it includes changes.
+    """The structs of a header. They are remembered until a file that it includes changes, or another takes its place.
 
     Raises what `parse_headers` raises.
     """
     declarations, stamps = _recent.pop(source, (None, {}))
     if declarations is None or stamps != _stamps(stamps):
+        began_ns = time.time_ns()
         (declarations,) = parse_headers([source])
         files = {*declarations.files, *filter(None, [source.path])}
-        stamps = _stamps({*files, *map(os.path.dirname, files), *source.include_path})
+        stamps = _stamps(files | _list_searched(source, files))
+        if any(stamp is None or stamp.changed_ns >= began_ns for stamp in map(stamps.get, declarations.files)):
+            return declarations  # The compiler may have read an earlier state of that file.
     if declarations.failure is None:  # which a new file anywhere may mend
         _recent[source] = declarations, stamps
     for oldest in list(_recent)[:-_REMEMBERED]:
         _recent.pop(oldest, None)
     return declarations
+
+
+def _list_searched(source: CSource, files: Iterable[str]) -> set[str]:
+    """List the folders in which a new file could take the place of an included one.
+
+    The compiler may have found `/vendor/board/sizes.h` as `board/sizes.h`, so `board` in each folder of the search
+    counts, whether or not it exists.
+    """
+    folders = set(map(os.path.dirname, files))
+    roots = [*source.include_path, *([os.path.dirname(source.path)] if source.path else [])]
+    searched = {*folders, *roots}
+    for folder in folders:
+        names = PurePath(folder).parts
+        for start in range(1, len(names)):
+            searched.update(os.path.join(root, *names[start:]) for root in roots)
+    return searched
 
 
 def parse_headers(sources: Sequence[CSource]) -> list[Declarations]:
@@ -92,5 +123,5 @@ def _stamps(paths: Iterable[str]) -> _Stamps:
     for path in stamps:
         with suppress(OSError):
             status = os.stat(path)
-            stamps[path] = status.st_ino, status.st_size, status.st_mtime_ns
+            stamps[path] = _Stamp(status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns)
     return stamps

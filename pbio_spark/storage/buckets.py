@@ -317,7 +317,8 @@ class _Azure(Bucket):
 class _Gcs(Bucket):
     """A download names its generation, but only the object's metadata has the ETag that listings show."""
 
-    _versions: ClassVar[LRUCache[tuple[str, str], FileVersion]] = LRUCache(1 << 14)
+    _versions: ClassVar[LRUCache[tuple[str, str], tuple[str, FileVersion]]] = LRUCache(1 << 14)
+    """By name and generation, an object's metageneration and its version. The ETag changes with both numbers."""
     _lock = fork_safe(Lock())
 
     def _get(self, *path: str, **arguments: Any) -> Any:
@@ -327,8 +328,15 @@ class _Gcs(Bucket):
         info: Info = self.fs._process_object(bucket, metadata)
         if info.get("contentEncoding") != "gzip":
             with self._lock:
-                self._versions[info["name"], str(info.get("generation"))] = FileVersion.of_info(info)
+                known = str(info.get("metageneration")), FileVersion.of_info(info)
+                self._versions[info["name"], str(info.get("generation"))] = known
         return info
+
+    def _recall_version(self, path: str, headers: Mapping[str, str]) -> FileVersion | None:
+        """Return the version that a download's headers name, if its metadata has been seen."""
+        with self._lock:
+            metageneration, version = self._versions.get((path, headers.get("x-goog-generation", "")), ("", None))
+        return version if headers.get("x-goog-metageneration") in (None, metageneration) else None
 
     def head(self, path: str) -> Info:
         bucket, key, generation = self.fs.split_path(path)
@@ -360,8 +368,7 @@ class _Gcs(Bucket):
                     raise
                 break
             generation = headers.get("x-goog-generation")
-            with self._lock:
-                version = self._versions.get((path, generation))
+            version = self._recall_version(path, headers)
             if version is None and (info := self._head_plain(path))["generation"] == (generation or info["generation"]):
                 version = FileVersion.of_info(info)
             if version is not None:

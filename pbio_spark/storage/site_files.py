@@ -92,15 +92,21 @@ def _resolve(entry: _Property | _Include, class_path: Sequence[str], chain: Sequ
     for folder in (*class_path, *map(os.path.dirname, chain[-1:])):
         path = os.path.abspath(os.path.join(folder, target))
         with suppress(OSError, SyntaxError, ValueError, LookupError):  # the last two are for encodings
-            included = [] if path in chain else _parse(path, os.stat(path).st_mtime_ns)
+            included = [] if path in chain else _read_entries(path)
             chain = (*chain, path)
             break
     for inner in included:
         yield from _resolve(inner, class_path, chain)
 
 
+def _read_entries(path: str) -> list[_Property | _Include]:
+    """Parse a file, unless it is unchanged. A file that replaces it may have the same time of modification."""
+    status = os.stat(path)
+    return _parse(path, (status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns))
+
+
 @lru_cache(32)
-def _parse(path: str, modified_ns: int) -> list[_Property | _Include]:
+def _parse(path: str, stamp: tuple[int, ...]) -> list[_Property | _Include]:
     return list(_list_entries([ElementTree.parse(path).getroot()]))
 
 

@@ -73,3 +73,11 @@ def test_circles_and_malformed_files_leave_the_other_settings(store):
     circle = setting("fs.gs.a", "${b}"), setting("b", "${fs.gs.a}")
     store("core-site.xml", include("core-site.xml"), include("bad.xml"), *circle, setting("dfs.replication", 2))
     assert site_settings()["dfs.replication"] == "2"
+
+
+def test_a_file_that_is_replaced_with_the_same_time_counts(store):
+    for copies in ("1", "2"):
+        path = store("next.xml", setting("dfs.replication", copies))
+        os.utime(path, (0, 0))
+        path.rename(path.with_name("core-site.xml"))
+        assert site_settings() == {"dfs.replication": copies}

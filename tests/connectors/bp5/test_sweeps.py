@@ -133,3 +133,11 @@ def test_statistics_of_char_are_not_believed(tmp_path: Path) -> None:
     patch(run / "md.idx", 33, b"9")
     assert read_bp5(run, rows="elements", variables="x", predicate="x > 3")["x"].to_pylist() == [99]
     assert read_bp5(run, rows="blocks")["max"].to_pylist() == [None]
+
+
+def test_each_read_warns_of_the_steps_that_it_leaves_out(middle: Path, caplog: pytest.LogCaptureFixture) -> None:
+    os.truncate(middle / "data.0", 0)
+    for _ in range(2):
+        caplog.clear()
+        assert read_bp5(middle, ignoreCorruptFiles=True).num_rows == 0
+        assert [record.code for record in caplog.records] == ["PBIO_TRUNCATED"]

@@ -11,7 +11,7 @@ import pyarrow as pa
 from ecode.caching import cached_property
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.dataset import Dataset
-from pbio_spark.connectors.bp5.errors import is_damage, warn_once
+from pbio_spark.connectors.bp5.errors import is_damage, log
 from pbio_spark.connectors.bp5.meta.index import Step
 
 if TYPE_CHECKING:
@@ -161,9 +161,16 @@ class Bp5ReadPlan:
         if self.mode != "FAILFAST":
             return False
         if self.ignore_corrupt and is_damage(error):
-            warn_once(f"left out: {error}", error.code)
+            if (warning := f"left out: {error}") not in self._warnings:
+                self._warnings.add(warning)
+                log.warning(warning, extra={"code": error.code})
             return False
         return True
+
+    @cached_property
+    def _warnings(self) -> set[str]:
+        """Hold the warnings that were given. A reader meets an error again when it retries the steps one by one."""
+        return set()
 
 
 @dataclass(frozen=True, slots=True)

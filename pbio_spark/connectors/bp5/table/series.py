@@ -13,7 +13,7 @@ from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.text import printable
 from pbio_spark.connectors.bp5.dataset import Dataset
-from pbio_spark.connectors.bp5.errors import is_damage, warn_once
+from pbio_spark.connectors.bp5.errors import is_damage, log, warn_once
 from pbio_spark.connectors.bp5.folder import DatasetFolder
 from pbio_spark.connectors.bp5.meta.index import Step
 from pbio_spark.connectors.bp5.rows.arrow.leaves import kind_to_leaf, kind_to_type
@@ -78,8 +78,11 @@ def _check_names(known: list[str], path: str, options: Bp5Options, *, is_series:
         action = options.on_unfilled or ("warn" if is_stream else "fail")
         if action == "fail":
             raise PbioError("PBIO_UNFILLED", reason, file=path, hint=hint)
-        if action == "warn":
-            warn_once(printable(f"{reason}; {hint}"), "PBIO_UNFILLED")
+        warning = printable(f"{reason}; {hint}")
+        if action == "warn" and is_stream:
+            warn_once(warning, "PBIO_UNFILLED")
+        elif action == "warn":
+            log.warning(warning, extra={"code": "PBIO_UNFILLED"})
 
 
 def with_free_names(iterations: Iterations, asked: Collection[str]) -> Iterations:

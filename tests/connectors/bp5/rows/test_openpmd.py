@@ -346,3 +346,11 @@ def test_a_stream_reports_a_unit_that_changes_between_batches(
         stream = Stream(Path(path), offset=stream.offset, **options)
     assert stream.batch("E_x") == [1.0]
     assert caplog.text.count("PBIO_TWO_MEANINGS") == 1
+
+
+def test_each_read_warns_of_a_species_that_no_iteration_has(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    path = write_series(tmp_path, "file", (1,))
+    for _ in range(2):
+        caplog.clear()
+        assert read_bp5(path, species="muons", onUnfilled="warn").num_rows == 0
+        assert [record.code for record in caplog.records] == ["PBIO_UNFILLED"]

@@ -31,6 +31,9 @@ MOST_BAD = 1000
 ROOM = 1 << 16
 """The bytes of a message besides a body."""
 
+_HASHED = 12
+"""The length of an ID that is a hash of its body."""
+
 
 @dataclass(slots=True)
 class _Known:
@@ -66,6 +69,8 @@ class KafkaStore:
         self._settings = dict(settings)
         self._most_bytes = most_bytes
         self._lock = threading.RLock()
+        self._has_new_user = False
+        """Whether `shared_store` has handed it out since it last read the topic."""
         self._reset()
 
     def _reset(self) -> None:
@@ -95,7 +100,7 @@ class KafkaStore:
     def get(self, format_id: bytes) -> Format | None:
         """Raises PBIO_BAD_BODY, PBIO_BAD_ID or PBIO_FORMAT_CONFLICT if all messages with the ID are unusable."""
         with self._lock_after_fork():
-            if format_id not in self._known:
+            if not self._is_current(format_id):
                 self._catch_up()
             found = self._load(format_id)
             if format_id in self._bad and found is None:
@@ -106,7 +111,7 @@ class KafkaStore:
         """The formats of some IDs that the topic has; an ID with only unusable messages counts as missing."""
         wanted = list(format_ids)
         with self._lock_after_fork():
-            if not self._known.keys() >= set(wanted):
+            if not all(map(self._is_current, wanted)):
                 self._catch_up()
             return [found for format_id in wanted if (found := self._load(format_id)) is not None]
 
@@ -166,9 +171,14 @@ class KafkaStore:
             self._reset()
         return self._lock
 
+    def _is_current(self, format_id: bytes) -> bool:
+        """Return True if the topic need not be read for an ID. One that is not a hash may have got another body."""
+        return format_id in self._known and (len(format_id) == _HASHED or not self._has_new_user)
+
     def _catch_up(self) -> bool:
         """Read the new messages; returns whether the topic exists."""
         is_there = self._reader.read(self._take)
+        self._has_new_user = False
         if is_there and not self._is_checked:
             self._is_checked = True
             self._loss = loses(self._client, self.address.topic)
@@ -265,4 +275,7 @@ def shared_store(address: str, settings: Mapping[str, str] = NO_SETTINGS) -> Kaf
     key = address, tuple(sorted(settings.items()))
     if key not in _SHARED:
         _SHARED[key] = KafkaStore(address, settings)
-    return _SHARED[key]
+    store = _SHARED[key]
+    with store._lock_after_fork():
+        store._has_new_user = True
+    return store

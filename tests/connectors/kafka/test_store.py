@@ -164,6 +164,17 @@ def test_an_id_that_is_not_a_hash_has_one_body(broker: str, topic: str) -> None:
 
 
 @pytest.mark.more
+def test_a_later_query_gets_the_new_body_of_an_id_that_is_not_a_hash(broker: str, topic: str) -> None:
+    address, format_id = f"kafka://{broker}/{topic}", b"\1serverid1"
+    make(broker, topic, cleanup_policy="compact")
+    for each in (ONE, TWO, ONE):
+        say(broker, topic, (format_id, None), (format_id, each.body))
+        store = open_store(address)
+        (found,) = store.find([format_id]) if each is ONE else [store.get(format_id)]
+        assert found.name == each.name
+
+
+@pytest.mark.more
 def test_a_null_value_removes_a_format(broker: str, topic: str) -> None:
     store = KafkaStore(f"kafka://{broker}/{topic}")
     store.put(ONE)

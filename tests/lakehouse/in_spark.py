@@ -126,6 +126,20 @@ def test_a_stream_stores_no_other_unit(spark, lake, tmp_path, sink):
         starts[sink]().awaitTermination()
 
 
+def test_a_stream_does_not_inherit_the_units_of_an_earlier_union(spark, lake, tmp_path):
+    def run(rows):
+        def append(batch, _):
+            batch.write.save(str(tmp_path), "delta", "append")
+
+        rows.writeStream.foreachBatch(append).trigger(availableNow=True).start().awaitTermination()
+
+    fahrenheit, celsius = (lake.load(spark.readStream, version).select("temp") for version in (1, 2))
+    with conflict():
+        run(fahrenheit.union(celsius))
+    run(fahrenheit)
+    assert list_rows(spark.read.load(str(tmp_path), "delta").selectExpr("round(temp)")) == [(212,)]
+
+
 @pytest.mark.parametrize("table", TABLES)
 @pytest.mark.release_cases("lake.*")
 def test_the_read_in_the_hint_converts_the_values(spark, lake, table):

@@ -39,8 +39,13 @@ final class Lineage {
     /** The names of the Python functions that `from_pbio` calls. */
     private static final List DECODERS = Filter.words("decode decode_from");
 
-    /** The origins of the columns of streams, by their IDs. `foreachBatch` gets these columns without their plan. */
-    private static final Map OF_STREAMS = Collections.synchronizedMap(new WeakHashMap());
+    /**
+     * The origins of the columns of streams, since `foreachBatch` gets these columns without their plan.
+     *
+     * The key is a column's ID, and then the name of the stream's thread, which names the run. A union has the IDs of
+     * its first branch, so another query may have the same ID with other origins.
+     */
+    private static final Map OF_STREAMS = new WeakHashMap();
 
     /** A field of a source, at some path inside a value. */
     static final class Origin {
@@ -79,9 +84,25 @@ final class Lineage {
         for (Object column : Plans.toList(stream.output())) {
             if (of(column).isEmpty()) continue;
             ExprId id = ((Attribute) column).exprId();
-            Set known = new LinkedHashSet((Set) OF_STREAMS.getOrDefault(id, new HashSet()));
-            known.addAll(of(column));
-            OF_STREAMS.put(id, known);
+            String run = Thread.currentThread().getName();
+            synchronized (OF_STREAMS) {
+                OF_STREAMS.putIfAbsent(id, new HashMap());
+                Map byRun = (Map) OF_STREAMS.get(id);
+                byRun.putIfAbsent(run, new LinkedHashSet());
+                ((Set) byRun.get(run)).addAll(of(column));
+            }
+        }
+    }
+
+    /** Returns the origins that this run has remembered. Another thread may work for any run, so it gets all. */
+    private static List recall(ExprId id) {
+        synchronized (OF_STREAMS) {
+            Map byRun = (Map) OF_STREAMS.getOrDefault(id, new HashMap());
+            Set ofThisRun = (Set) byRun.get(Thread.currentThread().getName());
+            if (ofThisRun != null) return new ArrayList(ofThisRun);
+            List ofAll = new ArrayList();
+            for (Object ofRun : byRun.values()) ofAll.addAll((Set) ofRun);
+            return ofAll;
         }
     }
 
@@ -185,7 +206,7 @@ final class Lineage {
             if (defined != null && defined.size() == leaf.output().size()) addRow(leaf, defined);
         } else {
             for (Object column : Plans.toList(leaf.output())) {
-                add(column, new ArrayList((Set) OF_STREAMS.getOrDefault(((Attribute) column).exprId(), new HashSet())));
+                add(column, recall(((Attribute) column).exprId()));
             }
         }
     }

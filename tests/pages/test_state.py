@@ -5,6 +5,7 @@ import re
 
 from tests.conftest import ROOT
 
+JAVA = ROOT / "pbio_spark/spark/adapter/java"
 CACHE = re.compile(r"(\w+\.)?(cache|lru_cache|cached)\b")
 HOLDER = re.compile(r"(\w+\.)?(\w+Cache|ContextVar|Weak\w+|local|Event|Counter\[\w+\]|defaultdict)(\[.*\])?\(")
 EMPTY = re.compile(r"\{\}$|\[\]$|(set|dict|list)(\[.*\])?\(\)")
@@ -46,10 +47,17 @@ def list_named_modules():
             yield from (folder + one for one in names.split(", ")) if brace else [name]
 
 
+def list_keeping_classes():
+    """Yield the Java files that have a static collection or thread-local variable."""
+    for path in JAVA.glob("*.java"):
+        if re.search(r"static final \w+ \w+ = .*new (\w*(Map|Set|List)|ThreadLocal)\(|newKeySet\(", path.read_text()):
+            yield path.name
+
+
 def test_the_page_names_each_module_that_keeps_state():
-    assert set(list_keeping_modules()) - set(list_named_modules()) == set()
+    assert {*list_keeping_modules(), *list_keeping_classes()} - set(list_named_modules()) == set()
 
 
 def test_the_page_names_only_modules_that_exist():
-    paths = {name: (ROOT / f"{name}.py", ROOT / f"pbio_spark/{name}.py") for name in list_named_modules()}
+    paths = {name: (ROOT / f"{name}.py", ROOT / f"pbio_spark/{name}.py", JAVA / name) for name in list_named_modules()}
     assert [name for name, places in paths.items() if not any(place.exists() for place in places)] == []

@@ -28,8 +28,8 @@ How a program is processed, in order:
 All of it uses `semantics` (what C does), `outcome` (what a call leaves), `limits`, `errors` and `suggest`; `json_text`
 reads JSON, `exports` imports a package's names at their first use, `tracebacks` shows errors without our frames,
 `remedies` has the hints that name options,
-`escaping` makes untrusted text printable, `caching` has properties that a fork cannot block, and `pipe` serves commands
-whose reader may go away.
+`escaping` makes untrusted text printable, `caching` has properties that a fork cannot block, `signals` has steps that
+Ctrl-C cannot divide, and `pipe` serves commands whose reader may go away.
 
 Record types (`types`) and kernels (`native`) live here although they are not E-code: `morph` and `pbio_spark` use both,
 and this package is the one below them (DESIGN section 3).

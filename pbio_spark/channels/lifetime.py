@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import atexit
 import logging
+import math
 import multiprocessing.util
 import os
-import signal
 import sys
 import threading
 import time
 import traceback
 import weakref
 from collections.abc import Callable
+from concurrent.futures import Future
 from contextlib import AbstractContextManager, suppress
 from enum import IntEnum
 from itertools import groupby
@@ -20,7 +21,8 @@ from types import MethodType
 from typing import Any, TextIO
 
 # Its hook for forks must be the older one, and so run after that of this module: a commit may need the compiler.
-from ecode.native.guard import deferring
+import ecode.native.guard  # noqa: F401
+from ecode.signals import deferring_signals
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -28,6 +30,8 @@ FAILED = 120
 """The exit code if something cannot be closed: Python's own for output that it cannot write at exit."""
 _LONGEST_COMMIT = 10.0
 """The seconds for which a fork waits for the commits of other threads."""
+_SLICE = 0.05
+"""The seconds for which a signal waits in `wait_for_future` and `wait_for_thread`."""
 _PACKAGE, _HANDLER_CALLS = "pbio_spark.channels.", "pbio_spark.channels.subscribe.calls"
 
 
@@ -105,8 +109,36 @@ def is_interrupting() -> bool:
 
 
 def deferring_interrupt() -> AbstractContextManager[None]:
-    """Let Ctrl-C take effect after a block whose steps belong together."""
-    return deferring(signal.SIGINT)
+    """Let a signal take effect after a block whose steps belong together, and may be slow. A second does not wait."""
+    return deferring_signals(math.inf)
+
+
+def wait_for_future(future: Future[None]) -> None:
+    """Wait until a future is done, and raise its error. A signal may end the wait.
+
+    A signal inside `Future.result` can leave the future locked, and the thread that completes it would hang.
+    """
+    while True:
+        with deferring_signals(), suppress(TimeoutError):
+            error = future.exception(_SLICE)
+            break
+    if error is not None:
+        raise error
+
+
+def wait_for_thread(thread: threading.Thread, seconds: float | None = None) -> bool:
+    """Wait until a thread has ended, or for some seconds, and return True if it has. A signal may end the wait.
+
+    After a signal inside `Thread.join`, Python before 3.13 takes the thread for ended, and never waits for it again.
+    """
+    deadline = math.inf if seconds is None else time.monotonic() + seconds
+    while True:
+        with deferring_signals():
+            thread.join(min(deadline - time.monotonic(), _SLICE))
+            if not thread.is_alive():
+                return True
+        if time.monotonic() >= deadline:
+            return False
 
 
 def _before_fork() -> None:

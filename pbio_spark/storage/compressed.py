@@ -9,13 +9,14 @@ import os
 import resource
 from bisect import bisect_left, bisect_right
 from collections import deque
-from collections.abc import Iterator
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, BinaryIO, cast
 
 from ecode.remedies import Remedies, Remedy
+from ecode.signals import deferring_signals
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.storage.codecs import (
     CODECS,
@@ -305,9 +306,16 @@ def is_truncated(source: object) -> bool:
 
 class Compressing:
     """A file to write through a codec. A frame ends with `flush`, and with the `write` that brings it to `FRAME` bytes,
-    so a writer of whole records gets frames of whole records."""
+    so a writer of whole records gets frames of whole records.
 
-    def __init__(self, stored: BinaryIO, codec: Codec) -> None:
+    Args:
+        step: makes the context in which a frame is written, which keeps signals from dividing that.
+    """
+
+    def __init__(
+        self, stored: BinaryIO, codec: Codec, step: Callable[[], AbstractContextManager[None]] = deferring_signals
+    ) -> None:
+        self._step = step
         self._stored, self._codec, self._waiting = stored, codec, bytearray()
         self._ends = [(0, 0)]
 
@@ -339,8 +347,11 @@ class Compressing:
             self._stored.close()
 
     def _end_frame(self) -> None:
-        if self._waiting:
+        with deferring_signals():
+            if not self._waiting:
+                return
             data, self._waiting = self._waiting, bytearray()
             frame = self._codec.compress(data)
-            self._stored.write(frame)
+            with self._step():
+                self._stored.write(frame)
             self._ends.append((self._ends[-1][0] + len(data), self._ends[-1][1] + len(frame)))

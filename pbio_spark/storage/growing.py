@@ -14,12 +14,15 @@ from contextlib import ExitStack, suppress
 from typing import Any
 from weakref import WeakSet
 
+from ecode.signals import deferring_signals
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.errors import translated
 
 
 class GrowingFile:
     """What the disk does not take is cut off and waits in memory, so `write` never fails; `check` and `flush` do.
+
+    A signal divides no call: a piece is taken whole, or not at all.
 
     Args:
         append: continue the file, or create it.
@@ -52,7 +55,9 @@ class GrowingFile:
             self._file.close()
             hint = "close that writer first, or write another file beside it: readers take a folder"
             raise PbioError("PBIO_CANNOT_APPEND", "another writer has the file", file=path, hint=hint)
-        self._stored = self._position = self._file.seek(0, os.SEEK_END)
+        self._position: int | None = None
+        """Where the next piece goes; None for the end, so that adding a piece is one statement."""
+        self._stored = self._file.seek(0, os.SEEK_END)
         _alive.add(self)
 
     def _lock(self, file: io.FileIO) -> bool:
@@ -69,30 +74,44 @@ class GrowingFile:
         return self._path != self._target
 
     def tell(self) -> int:
-        return self._position
+        return self._stored + len(self._waiting) if self._position is None else self._position
 
     def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
-        self._position = offset + (0, self._position, self._stored + len(self._waiting))[whence]
-        return self._position
+        end = self._stored + len(self._waiting)
+        position = offset + (0, self.tell(), end)[whence]
+        self._position = None if position == end else position
+        return position
 
     def write(self, data: Any) -> int:
         """Add a piece, or replace an earlier one."""
-        if (start := self._position - self._stored) < 0:
-            self._patches[self._position] = bytes(data)  # an index must not name records that are not stored
+        if self._position is None:
+            self._waiting += data
         else:
-            self._waiting[start : start + len(data)] = data
-        self._position += len(data)
+            self._replace(self._position, data)
         if len(self._waiting) >= io.DEFAULT_BUFFER_SIZE and not self._has_failed:
-            with suppress(PbioError):
+            with deferring_signals(), suppress(PbioError):
                 self._store()
         return len(data)
+
+    def _replace(self, position: int, data: Any) -> None:
+        with deferring_signals():
+            if (start := position - self._stored) < 0:
+                self._patches[position] = bytes(data)  # an index must not name records that are not stored
+            else:
+                self._waiting[start : start + len(data)] = data
+            self.seek(position + len(data))
 
     def check(self) -> None:
         """Raise why the disk still does not take what waits."""
         if self._has_failed:
-            self._store()
+            with deferring_signals():
+                self._store()
 
     def flush(self) -> None:
+        with deferring_signals():
+            self._flush()
+
+    def _flush(self) -> None:
         self._store()
         if self._is_append and not os.fstat(self._file.fileno()).st_nlink:
             reason, hint = "the file was replaced or removed, with the appended rows", "open it again, and repeat them"

@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
+import io
+import math
 import os
+import select
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from itertools import pairwise
 from types import TracebackType
 from typing import TYPE_CHECKING, BinaryIO, Self, cast
 
 from ecode.remedies import Remedies, Remedy
+from ecode.signals import deferring_signals
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.option_values import parse_flag
 from pbio_spark.formats import Format
 from pbio_spark.storage.codecs import CODECS, Codec, codec_of_frame, codec_of_name
 from pbio_spark.storage.compressed import FRAME, Compressing, FrameIndex, decompressed
-from pbio_spark.storage.errors import translated
+from pbio_spark.storage.errors import UNKNOWN, translated
 from pbio_spark.storage.files import abandon, is_upload, open_to_write, opened_as_stored
 from pbio_spark.storage.growing import GrowingFile
 from pbio_spark.storage.locations import full_path, is_local, locate
@@ -30,6 +34,9 @@ from pbio_spark.wire.indexes.sidecar import sidecar_path
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
+
+PATIENCE = 2.0
+"""The seconds for which a signal waits for a write to a file that may be stuck, such as a pipe or an object."""
 
 
 def _check_local(file: str | os.PathLike[str], *, append: bool) -> None:
@@ -212,10 +219,38 @@ def to_item_writer(file: FileWriter | ItemWriter) -> ItemWriter:
     return file._items if isinstance(file, FileWriter) else file
 
 
+class _Steps:
+    """Keeps signals from dividing the writes to one file that belong together.
+
+    Args:
+        patience: the seconds after which a signal ends a step all the same; None for a file that cannot be stuck.
+    """
+
+    def __init__(self, patience: float | None) -> None:
+        self._patience = patience
+        self.is_divided = False
+
+    def step(self) -> AbstractContextManager[None]:
+        """Return the context of one step."""
+        return deferring_signals(self._patience, self._note_division)
+
+    def check(self) -> None:
+        """Raise PBIO_OUTCOME_UNKNOWN if a signal has ended a step."""
+        if self.is_divided:
+            reason = "a signal has ended a wait for the file, which may be missing, lack records or end inside one"
+            raise PbioError(UNKNOWN, reason, hint="write the file again")
+
+    def _note_division(self) -> None:
+        self.is_divided = True
+
+
 class ItemWriter:
     """Encoded items -> a file, with its formats, index and compression. As a context, it abandons the file on an error.
 
     Takes and raises what `FileWriter` does. `collect` sees each piece before it is compressed, apart from index blocks.
+
+    A signal leaves each record written with its entry in the index, or not written. It can divide only a write to a
+    stuck file, and from then on each call raises PBIO_OUTCOME_UNKNOWN.
     """
 
     def __init__(
@@ -233,6 +268,12 @@ class ItemWriter:
         self._owned, self._collect, self._has_records = owned, collect, False
         self._on_disk = file if isinstance(file, GrowingFile) else None
         name = "" if self._on_disk is None else self._on_disk.name
+        self._steps = _Steps(PATIENCE if self._on_disk is None else None)
+        self._is_closed = False
+        """Whether nothing was written since it has closed its file."""
+        is_stream = isinstance(file, io.BufferedWriter | io.FileIO) and not file.seekable()
+        self._whole_size = select.PIPE_BUF if is_stream else math.inf
+        """The most bytes that one write takes whole or not at all."""
         self._formats: dict[bytes, Format] = {}
         self._index = IndexWriter(self._file) if indexed else None
         try:
@@ -243,7 +284,8 @@ class ItemWriter:
             else:
                 codec = codec_to_write(compression, name, indexed=indexed)
             if codec is not None:
-                self._file = cast("BinaryIO", Compressing(self._file, codec))
+                self._file = cast("BinaryIO", Compressing(self._file, codec, self._steps.step))
+                self._whole_size = math.inf
             if not is_begun:
                 self._write(MAGIC)
         except BaseException:
@@ -280,16 +322,25 @@ class ItemWriter:
         if self._index is not None:
             self._index.check_end(len(data))
         self.check_room()
-        self._write((ItemKind.COMMENT << 24 | len(data) + 1).to_bytes(4) + data + b"\0")
+        with self._steps.step():
+            self._write((ItemKind.COMMENT << 24 | len(data) + 1).to_bytes(4) + data + b"\0")
 
     def add(self, form: Format, item: bytes | memoryview, attributes: bytes = b"") -> None:
         """Write the item of a record; without an index, of any number of them."""
         if self._index is not None:
             self._index.check_end(len(item) - ITEM_HEAD + sum(len(own.body) for own in (form, *form.history)))
         self.describe(form)
-        if self._index is not None:
-            self._index.data_at_end(form.id, attributes)
-        self._write(item)
+        index = self._index
+        # A step costs more than a record, so it is left out where one write is enough, and cannot be divided.
+        if len(item) > self._whole_size or (index is not None and not index.has_room(form.id, attributes)):
+            with self._steps.step():
+                if index is not None:
+                    index.data_at_end(form.id, attributes)
+                self._write(item)
+        elif index is None:
+            self._write(item)
+        else:
+            index.add_record(form.id, attributes, item, self._write)
         self._has_records = True
 
     def add_items(self, form: Format, items: memoryview, offsets: Sequence[int]) -> None:
@@ -298,30 +349,47 @@ class ItemWriter:
             firsts = {bisect_left(offsets, offset) for offset in (*range(0, offsets[-1], FRAME // 8), offsets[-1])}
             offsets = [offsets[first] for first in sorted(firsts)]
         for start, end in pairwise(offsets):
-            self.add(form, items[start:end])
+            if self._on_disk is not None:
+                self.add(form, items[start:end])
+                continue
+            self._steps.check()
+            with self._steps.step():
+                self.add(form, items[start:end])
 
     def check_room(self) -> None:
         if self._on_disk is not None:
             self._on_disk.check()
+        else:
+            self._steps.check()
 
     def flush(self) -> None:
-        self._file.flush()
+        self._steps.check()
+        with self._steps.step():
+            self._file.flush()
 
     def close(self) -> None:
-        try:
-            if self._index is not None:
-                self._index.flush()
-            self._file.flush()
-        except BaseException:
-            self.abandon()
-            raise
-        if self._owned:
-            self._file.close()
+        if self._is_closed:  # after Ctrl-C, the caller cannot know whether an earlier call has finished
+            return
+        with self._steps.step():
+            try:
+                self._steps.check()
+                if self._index is not None:
+                    self._index.flush()
+                self._file.flush()
+            except BaseException:
+                self.abandon()
+                raise
+            if self._owned:
+                self._file.close()
+                self._is_closed = True
 
     def close_after_error(self) -> None:
         """A disk keeps the records so far, as a log needs. Without any, and in a bucket, the earlier file stays."""
         is_given_up = self.is_upload or (self.is_hidden and not self._has_records)
-        self.abandon() if is_given_up else self.close()
+        if is_given_up or self._steps.is_divided:
+            self.abandon()
+        else:
+            self.close()
 
     def __enter__(self) -> Self:
         return self
@@ -344,16 +412,22 @@ class ItemWriter:
                     hint="one of the two bodies is corrupt; write to another file",
                 )
         new = {form.id: form for form in formats if form.id not in self._formats}
-        if self._index is not None:
-            for form in new.values():
-                self._index.format_at_end(form.id)
-                self._write(format_to_item(form))
-        elif new:  # as one piece, so that a split point after it starts a frame
-            self._write(b"".join(map(format_to_item, new.values())))
-        self._formats |= new
+        if new:
+            with self._steps.step():
+                self._write_formats(new.values())
+                self._formats |= new
         self._formats[format.id] = format
 
+    def _write_formats(self, formats: Iterable[Format]) -> None:
+        if self._index is None:  # as one piece, so that a split point after it starts a frame
+            self._write(b"".join(map(format_to_item, formats)))
+            return
+        for form in formats:
+            self._index.format_at_end(form.id)
+            self._write(format_to_item(form))
+
     def _write(self, piece: bytes | memoryview) -> None:
+        self._is_closed = False
         self._file.write(piece)
         if self._collect is not None:
             self._collect(piece)

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Self, TypeAlias, Unpack
 import numpy as np
 import pyarrow as pa
 
+from ecode.signals import deferring_signals
 from morph import units
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
@@ -43,7 +44,7 @@ from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.target import WriteMode, WriteTarget, files_there, read_target
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.indexes.sidecar import drop_sidecar
-from pbio_spark.wire.writer import ItemWriter, open_items, to_item_writer
+from pbio_spark.wire.writer import PATIENCE, ItemWriter, open_items, to_item_writer
 
 if TYPE_CHECKING:
     from pbio_spark.tables.options.keywords import FileOptions
@@ -157,10 +158,10 @@ def write_file(
             rows += batch.num_rows
         file.describe(encoder.format)
         OwnReads(path, options, reads, [path]).check_file()
+        RecordWriter(path, encoder.format, file, options).close()
     except BaseException:
         file.abandon()
         raise
-    RecordWriter(path, encoder.format, file, options).close()
     placement.warn(path)
     return rows
 
@@ -256,24 +257,27 @@ class RecordWriter:
 
     def flush(self) -> None:
         """Write collected rows, and hand everything to the file system. Raises what `write` raises."""
-        self._encode_pending()
-        self._file.flush()
+        with deferring_signals():
+            self._encode_pending()
+            self._file.flush()
 
     def close(self) -> None:
         """Write collected rows, and close the file. Raises what `write` raises, after closing."""
         self._close(has_failed=False)
 
     def _close(self, *, has_failed: bool) -> None:
-        with into_what_is_there(self._path):
-            try:
-                self._encode_pending()
-            except BaseException:
-                has_failed = True
-                raise
-            finally:
-                self._file.close_after_error() if has_failed else self._file.close()
-        if self._file.is_upload and not has_failed:
-            drop_sidecar(*locate(self._path))
+        with deferring_signals():
+            with into_what_is_there(self._path):
+                try:
+                    self._encode_pending()
+                except BaseException:
+                    has_failed = True
+                    raise
+                finally:
+                    self._file.close_after_error() if has_failed else self._file.close()
+            if self._file.is_upload and not has_failed:
+                with deferring_signals(PATIENCE):
+                    drop_sidecar(*locate(self._path))
 
     def __del__(self) -> None:
         if count := len(getattr(self, "_pending", ())) + len(
@@ -292,24 +296,38 @@ class RecordWriter:
         self._close(has_failed=error is not None)
 
     def _encode_pending(self) -> None:
-        items, self._items = self._items, []
-        self._before += len(items)
-        self._file.add_items(self.format, memoryview(b"".join(items)), [0, *accumulate(map(len, items))])
-        rows, self._pending, before = self._pending, [], self._before
-        if not rows:
+        """Move the collected rows to the file, in one step that a signal cannot divide."""
+        if not (self._items or self._pending):
             return
+        with deferring_signals():
+            items, self._items = self._items, []
+            self._before += len(items)
+            self._file.add_items(self.format, memoryview(b"".join(items)), [0, *accumulate(map(len, items))])
+            if self._pending:
+                self._add_pending_rows()
+
+    def _add_pending_rows(self) -> None:
+        rows, self._pending = self._pending, []
+        before = self._before
         self._before += len(rows)
         try:
             encoded = self._writer.items(rows)
         except PbioError:
-            # Find the bad row, and write those before it.
-            for number, row in enumerate(rows, before):
-                try:
-                    self._add(self._writer.items([row]))
-                except PbioError as refused:
-                    raise at_row(with_row(refused, [row]), number) from None
+            self._add_until_refused(rows, before)
+            raise
+        except (KeyboardInterrupt, SystemExit):  # a second signal has ended a compilation
+            self._pending = rows
+            self._before = before
             raise
         self._add(encoded)
+
+    def _add_until_refused(self, rows: list[Any], first_number: int) -> None:
+        """Write the rows before the first bad one, and raise its error."""
+        for number, row in enumerate(rows, first_number):
+            try:
+                self._add(self._writer.items([row]))
+            except PbioError as refused:
+                raise at_row(with_row(refused, [row]), number) from None
 
     def _add(self, encoded: Encoded) -> None:
         self._file.add_items(self.format, memoryview(encoded.buffer), encoded.offsets.data)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import struct
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import BinaryIO
 
@@ -253,6 +253,10 @@ class IndexWriter:
                 hint="start another file, or write without an index",
             )
 
+    def has_room(self, format_id: bytes, attributes: bytes) -> bool:
+        """Return True if the current block can announce a record, so that `add_record` writes only that record."""
+        return self._block >= 0 and self._cursor + 16 + len(format_id) + len(attributes) < ENTRY_LIMIT
+
     def format_at_end(self, format_id: bytes) -> None:
         """Announces the format item that the writer writes next."""
         self._enter(FORMAT_ENTRY, format_id)
@@ -261,6 +265,22 @@ class IndexWriter:
         """Announces the record that the writer writes next."""
         self._enter(DATA_ENTRY, len(format_id).to_bytes(4) + format_id + attributes)
         self._records += 1
+
+    def add_record(
+        self, format_id: bytes, attributes: bytes, item: bytes | memoryview, write: Callable[[bytes | memoryview], None]
+    ) -> None:
+        """Announce and write a record for which the block has room. If a signal interrupts this, do both or neither."""
+        cursor = self._cursor
+        records = self._records
+        start = self._file.tell()
+        try:
+            self.data_at_end(format_id, attributes)
+            write(item)
+        except BaseException:
+            if self._file.tell() == start:
+                self._cursor = cursor
+                self._records = records
+            raise
 
     def _enter(self, kind: int, payload: bytes) -> None:
         length = 12 + len(payload)

@@ -9,8 +9,9 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import Generic, TypeVar
 
+from ecode.signals import deferring_signals
 from pbio_spark.base.errors import PbioError
-from pbio_spark.channels.lifetime import awaited_by_fork
+from pbio_spark.channels.lifetime import awaited_by_fork, wait_for_future, wait_for_thread
 
 Item = TypeVar("Item")
 
@@ -86,22 +87,30 @@ class Batcher(Generic[Item]):
                 self.check()
                 raise PbioError("PBIO_DISCONNECTED", "events are no longer accepted")
             batch = self._batch
-            if not batch.items:
-                if self._thread.ident is None:
-                    self._thread.start()
-                self._last = batch.committed
-                self._changed.notify()
-            batch.items.append(item)
+            if batch.items:
+                batch.items.append(item)
+            else:
+                self._begin_batch(item)
             batch.count += count
             batch.size += size
             if batch.count >= self._count or batch.size >= self._size:
                 self._hurry()
             return batch.taken if batch.size >= self._capacity else None
 
+    def _begin_batch(self, item: Item) -> None:
+        """Queue the first item of a batch and wake the thread, in one step that a signal cannot divide."""
+        with deferring_signals():
+            if self._thread.ident is None:
+                self._thread.start()
+            self._batch.items.append(item)
+            self._batch.is_due = not self._linger
+            self._last = self._batch.committed
+            self._changed.notify()
+
     def put(self, item: Item, size: int = 0, count: int = 1) -> None:
         """`add`, and block while the batch is full."""
         if (room := self.add(item, size, count)) is not None:
-            room.result()
+            wait_for_future(room)
 
     def flush(self) -> Future[None]:
         """Commit without lingering. Returns at once; the future is done when all items so far are committed."""
@@ -121,16 +130,17 @@ class Batcher(Generic[Item]):
 
     def close(self) -> None:
         """Accept no more items, and block until those that wait are committed or have failed."""
-        with self._lock:
+        with deferring_signals(), self._lock:
             self._is_closed = True
             self._changed.notify()
         if self._thread.ident is not None:
-            self._thread.join()
+            wait_for_thread(self._thread)
 
     def _hurry(self) -> None:
         if self._batch.items and not self._batch.is_due:
-            self._batch.is_due = True
-            self._changed.notify()
+            with deferring_signals():
+                self._batch.is_due = True
+                self._changed.notify()
 
     def _run(self) -> None:
         while True:

@@ -63,8 +63,7 @@ class Recording:
     def wait(self, timeout: Duration | None = None) -> None:
         """Wait until the recording has ended, or for some time. Raises what has ended it: the errors of `submit`, or
         PBIO_UNKNOWN_CHANNEL if a channel is dropped."""
-        self._thread.join(seconds_of(timeout))
-        if not self._thread.is_alive():
+        if lifetime.wait_for_thread(self._thread, seconds_of(timeout)):
             lifetime.forget(self.close)
         if self._failure is not None:
             raise self._failure

@@ -409,7 +409,8 @@ class LiveSource:
             number not in channels or making(channels[number].derivation) != making(before[number].derivation)
             for number in before.keys() & list(self._backlogs)
         ):
-            self._dequeue(former, sending, 0)
+            with lifetime.deferring_interrupt():  # or events would leave the backlog without being sent
+                self._dequeue(former, sending, 0)
         for child in channels.values():
             if child.id != flow.channel:
                 self._keep_state(child, channels)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
+from ecode.signals import deferring_signals
 from ecode.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import FormatId, Keep, Number, Time, bad
@@ -324,6 +325,10 @@ class State:
     def apply(self, entry: Commit) -> None:
         """Apply the next commit. Raises PBIO_BAD_LOG, with nothing changed, if it cannot follow this state."""
         self.check(entry)
+        with deferring_signals():  # or the commit would be applied again, and its events counted twice
+            self._advance(entry)
+
+    def _advance(self, entry: Commit) -> None:
         version = self.version + 1
         match entry.change:
             case Create(name, format_id, derivation, keep, input_):

@@ -12,6 +12,7 @@ from typing import Any, Self, TypeAlias
 
 import numpy as np
 
+from ecode.signals import deferring_signals
 from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import lifetime
@@ -156,17 +157,18 @@ class Sender:
         time = None if event_time is None else to_microseconds(event_time)
         room = self._batcher.add(item if time is None and form is self._format else (item, time, form), len(item))
         if room is not None and not self._batcher.is_caller:
-            room.result()
+            lifetime.wait_for_future(room)
         if self._is_last and not self._batcher.is_caller:
             self.flush()
 
     def flush(self) -> None:
         """Wait until all events so far are committed, or for a live channel sent. Raises NotStoredError."""
         self._check_caller()
-        self._batcher.flush().result()
+        lifetime.wait_for_future(self._batcher.flush())
         if self._failure is not None:
+            error = self._not_stored(self._failure)
             self._is_told = True
-            raise self._not_stored(self._failure) from self._failure
+            raise error from self._failure
 
     def close(self) -> None:
         """`flush`, and take no more events. It raises no failure that an earlier call has raised."""
@@ -180,9 +182,10 @@ class Sender:
             if closing.is_alive():
                 return  # the next call, at the latest that at exit, reports a failure
         self._batcher.close()
-        lifetime.forget(self.close)
-        if not self._is_told:
-            self.flush()
+        with deferring_signals():  # or a failure would be reported neither here nor at exit
+            lifetime.forget(self.close)
+            if not self._is_told:
+                self.flush()
 
     def __enter__(self) -> Self:
         return self

@@ -85,13 +85,13 @@ class Upload(io.RawIOBase):
 
     def discard(self) -> None:
         """Give the object up."""
-        wait(self._sending)
+        super().close()  # first, or after Ctrl-C in the wait `__del__` would store the parts so far
         self._waiting.close()
+        wait(self._sending)
         multipart, self._multipart = self._multipart, None
         if multipart is not None:
             with suppress(Exception):  # the failure that led here is the one to report
                 multipart.abort()
-        super().close()
 
     def __del__(self) -> None:
         if not self.closed:

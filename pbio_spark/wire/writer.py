@@ -465,7 +465,8 @@ class ItemWriter:
 
     def abandon(self) -> None:
         if self._owned:
-            abandon(self._stored)
+            with self._steps.step():  # it waits for writes that are under way
+                abandon(self._stored)
 
 
 def format_to_item(format: Format) -> bytes:  # noqa: A002

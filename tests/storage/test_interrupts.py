@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import gc
 import signal
 import threading
 
 import pytest
 
 import pbio_spark as pbio
+from pbio_spark.storage import upload
 from pbio_spark.wire import writer as wire_writer
 from tests.interrupts import SIGNAL, raising_handler
 
@@ -49,3 +51,28 @@ def test_close_tells_that_ctrl_c_has_ended_the_wait_for_a_stuck_store(s3, monkey
     with pytest.raises(pbio.PbioError) as raised:
         writer.close()
     assert raised.value.code == "PBIO_OUTCOME_UNKNOWN"
+
+
+def test_ctrl_c_ends_the_wait_for_the_parts_of_an_object_that_is_given_up(s3, monkeypatch):
+    def answer(request):
+        if request.kind == "PART":
+            is_sending.set()
+            is_free.wait(30)
+            answered.append(request)
+
+    monkeypatch.setattr(wire_writer, "PATIENCE", 0.05)
+    is_sending, is_free, answered = threading.Event(), threading.Event(), []
+    s3.answer = answer
+    writer = pbio.open_writer(f"{s3.root}/a.ffs", {"sample": {"text": "string"}}, **s3.options)
+    timer = threading.Timer(0.2, signal.pthread_kill, (threading.get_ident(), SIGNAL))
+    with raising_handler(), pytest.raises(KeyboardInterrupt), writer:  # noqa: PT012
+        writer.write({"text": "x" * upload.PART})
+        writer.flush()
+        is_sending.wait()
+        timer.start()
+        raise ValueError
+    assert not answered
+    is_free.set()
+    del writer
+    gc.collect()
+    assert s3.names() == []

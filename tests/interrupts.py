@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import inspect
 import signal
 import sys
@@ -37,6 +38,7 @@ class Interrupter:
     def run(self, call, *arguments):
         """Make a call, and return False if it was interrupted."""
         had_sent = self.has_sent
+        gc.disable()  # Python drops an exception in the callbacks of a collection
         try:
             sys.setprofile(None if had_sent else self._profile)
             try:
@@ -45,6 +47,8 @@ class Interrupter:
                 sys.setprofile(None)
         except KeyboardInterrupt:
             return False
+        finally:
+            gc.enable()
         is_swallowed = self.has_sent and not had_sent
         assert not is_swallowed or self._module == "typing", self._module  # a library in C drops its exceptions
         return True
@@ -74,6 +78,7 @@ def each_point(stride=1):
             yield interrupter
             if not interrupter.has_sent:
                 assert point > 0
+                gc.collect()  # or a later test would be warned of the files that interrupts have left open
                 return
 
 

@@ -23,7 +23,6 @@ from __future__ import annotations
 import _signal  # type: ignore[import-not-found]  # `signal` converts each result to an enum, which is 20 times slower
 import _thread
 import ctypes
-import math
 import os
 import threading
 import time
@@ -51,11 +50,20 @@ class deferring_signals:  # noqa: N801 - it is used like a function
         patience: lets signals end a block that may be stuck or slow. A signal waits at most so many seconds, which
             may be `math.inf`, and a second one does not wait. With None, all wait. The innermost block decides.
         on_divided: is called if a handler raises inside the block, as `patience` allows.
+        awaits_second_interrupt: whether only a second Ctrl-C ends the block, whatever `patience` is. A user can press
+            the key again, but a watchdog sends its signal once.
     """
 
-    __slots__ = ("_deferral", "_outer", "begun", "on_divided", "patience")
+    __slots__ = ("_deferral", "_outer", "awaits_second_interrupt", "begun", "on_divided", "patience")
 
-    def __init__(self, patience: float | None = None, on_divided: Callable[[], object] | None = None) -> None:
+    def __init__(
+        self,
+        patience: float | None = None,
+        on_divided: Callable[[], object] | None = None,
+        *,
+        awaits_second_interrupt: bool = False,
+    ) -> None:
+        self.awaits_second_interrupt = awaits_second_interrupt
         self.patience = patience
         self.on_divided = on_divided
         self.begun = time.monotonic()
@@ -104,6 +112,8 @@ class _Deferral:
         global _current
         try:
             for number in compress(_NUMBERS, map(callable, map(_signal.getsignal, _NUMBERS))):
+                if _is_of_asyncio(_signal.getsignal(number)):
+                    continue
                 # A library such as Polars puts a handler in C before Python's, which `signal` would remove for good.
                 action = _Action()
                 _sigaction(number, None, action)
@@ -183,14 +193,26 @@ class _Deferral:
                 block = self.block
                 if _current is not self or block is None or number not in self._waiting:
                     return
-                patience = math.inf if block.patience is None else block.patience
-                if time.monotonic() - max(arrived, block.begun) >= patience:
+                if block.patience is None or (block.awaits_second_interrupt and number == _signal.SIGINT):
+                    continue
+                if time.monotonic() - max(arrived, block.begun) >= block.patience:
                     self._repeated = number
                     _signal.pthread_kill(self.thread, number)
 
 
 _current: _Deferral | None = None
 """The deferral of the main thread, while that is in a block."""
+
+
+def is_undividable() -> bool:
+    """Return True inside a block for which all signals wait. A slow part of it must not let them in."""
+    block = None if _current is None or _current.thread != _thread.get_ident() else _current.block
+    return block is not None and block.patience is None
+
+
+def _is_of_asyncio(handler: object) -> bool:
+    """Return True for the idle handler of `loop.add_signal_handler`. The loop would count a repeated signal."""
+    return getattr(handler, "__name__", "") == "_sighandler_noop"
 
 
 def _is_in_this_module(frame: FrameType | None) -> bool:

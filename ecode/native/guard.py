@@ -12,15 +12,18 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ecode.signals import deferring_signals
+from ecode.signals import deferring_signals, is_undividable
 
 COMPILER, LINKER = threading.RLock(), threading.RLock()
 
 
 @contextmanager
 def guarding(lock: threading.RLock) -> Iterator[None]:
-    """Hold `COMPILER` or `LINKER`; forks and the handlers of signals wait for the block. A second signal does not."""
-    with deferring_signals(math.inf), lock:
+    """Hold `COMPILER` or `LINKER`; forks and the handlers of signals wait for the block.
+
+    A second signal does not wait, unless the caller's own step must stay whole.
+    """
+    with deferring_signals(None if is_undividable() else math.inf), lock:
         yield
 
 

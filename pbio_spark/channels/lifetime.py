@@ -109,8 +109,11 @@ def is_interrupting() -> bool:
 
 
 def deferring_interrupt() -> AbstractContextManager[None]:
-    """Let a signal take effect after a block whose steps belong together, and may be slow. A second does not wait."""
-    return deferring_signals(math.inf)
+    """Let a signal take effect after a block whose steps belong together, and may be slow.
+
+    A second Ctrl-C does not wait. Any other signal, such as that of a watchdog, waits for two seconds at most.
+    """
+    return deferring_signals(2.0, awaits_second_interrupt=True)
 
 
 def wait_for_future(future: Future[None]) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import io
 import os
 import stat
 from collections.abc import Iterable, Iterator, Sequence
@@ -181,6 +182,12 @@ def abandon(file: BinaryIO) -> None:
 
 def is_upload(file: object) -> bool:
     return isinstance(file, _WrittenFile) and isinstance(file._file, Upload)
+
+
+def is_pipe(file: object) -> bool:
+    """Return True for a file of the operating system that cannot seek. A signal can divide a write to it."""
+    raw = file._file if isinstance(file, _WrittenFile) else file
+    return isinstance(raw, io.BufferedWriter | io.FileIO) and not raw.seekable()
 
 
 def make_folder(fs: AbstractFileSystem, path: str) -> None:

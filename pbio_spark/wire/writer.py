@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import io
 import math
 import os
 import select
@@ -21,7 +20,7 @@ from pbio_spark.formats import Format
 from pbio_spark.storage.codecs import CODECS, Codec, codec_of_frame, codec_of_name
 from pbio_spark.storage.compressed import FRAME, Compressing, FrameIndex, decompressed
 from pbio_spark.storage.errors import UNKNOWN, translated
-from pbio_spark.storage.files import abandon, is_upload, open_to_write, opened_as_stored
+from pbio_spark.storage.files import abandon, is_pipe, is_upload, open_to_write, opened_as_stored
 from pbio_spark.storage.growing import GrowingFile
 from pbio_spark.storage.locations import full_path, is_local, locate
 from pbio_spark.wire.attributes import Attribute, attributes_to_bytes
@@ -114,8 +113,7 @@ class FileWriter:
         PbioError: what the file system refuses; PBIO_BAD_OPTION; PBIO_CANNOT_APPEND if `indexed` or `compression` is
             not that of the file; and the errors of a `Scanner` in a file to append to.
 
-    >>> import io
-    >>> from ecode.types import INT32, Field, record
+    >>>     >>> from ecode.types import INT32, Field, record
     >>> from pbio_spark.formats.layout import record_to_format
     >>> count = record_to_format(record("count", [Field("n", INT32)]))
     >>> file = io.BytesIO()
@@ -271,8 +269,7 @@ class ItemWriter:
         self._steps = _Steps(PATIENCE if self._on_disk is None else None)
         self._is_closed = False
         """Whether nothing was written since it has closed its file."""
-        is_stream = isinstance(file, io.BufferedWriter | io.FileIO) and not file.seekable()
-        self._whole_size = select.PIPE_BUF if is_stream else math.inf
+        self._whole_size = select.PIPE_BUF if is_pipe(file) else math.inf
         """The most bytes that one write takes whole or not at all."""
         self._formats: dict[bytes, Format] = {}
         self._index = IndexWriter(self._file) if indexed else None

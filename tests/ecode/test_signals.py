@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import faulthandler
 import math
 import os
@@ -12,6 +13,7 @@ import time
 
 import pytest
 
+from ecode.native.guard import COMPILER, guarding
 from ecode.signals import deferring_signals
 from tests.interrupts import SIGNAL, each_point, raising_handler
 
@@ -53,6 +55,43 @@ def test_a_signal_that_has_run_out_of_patience_is_handled_once():
         while not handled:
             time.sleep(0.01)
     assert len(handled) == 1
+
+
+def test_a_second_signal_does_not_end_a_compilation_inside_a_step():
+    steps = []
+    with raising_handler(lambda *_: steps.append("handled")), deferring_signals(), guarding(COMPILER):
+        signal.raise_signal(SIGNAL)
+        signal.raise_signal(SIGNAL)
+        steps.append("compiled")
+    assert steps == ["compiled", "handled"]
+
+
+def test_a_watchdog_ends_a_block_that_awaits_a_second_ctrl_c():
+    handled = []
+    before = signal.signal(signal.SIGINT, lambda number, _: handled.append(number))
+    with raising_handler(lambda number, _: handled.append(number)):
+        with deferring_signals(0.01, awaits_second_interrupt=True):
+            signal.raise_signal(signal.SIGINT)
+            time.sleep(0.15)
+            signal.raise_signal(SIGNAL)
+            while not handled:
+                time.sleep(0.01)
+        signal.signal(signal.SIGINT, before)
+    assert handled == [SIGNAL, signal.SIGINT]
+
+
+def test_a_callback_of_asyncio_runs_once_for_a_signal_in_a_slow_block():
+    calls = []
+
+    async def run():
+        asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, calls.append, None)
+        with deferring_signals(0.01):
+            signal.raise_signal(signal.SIGUSR2)
+            time.sleep(0.15)
+        await asyncio.sleep(0.05)
+
+    asyncio.run(run())
+    assert len(calls) == 1
 
 
 def test_an_interrupt_at_any_point_leaves_the_handlers_as_they_were():

@@ -6,6 +6,7 @@ import io
 import os
 import signal
 import threading
+import time
 from functools import partial
 
 import pyarrow as pa
@@ -207,3 +208,23 @@ def test_one_signal_ends_the_wait_for_a_stuck_file_and_later_calls_say_so(tmp_pa
             call()
         assert raised.value.code == "PBIO_OUTCOME_UNKNOWN"
     os.close(unread)
+
+
+def test_a_signal_does_not_tear_a_record_in_a_named_pipe(tmp_path):
+    def read_after_the_signal():
+        with open(tmp_path / "pipe", "rb") as pipe:
+            pipe.peek(1)
+            signal.pthread_kill(threading.main_thread().ident, SIGNAL)
+            time.sleep(0.1)
+            (tmp_path / "copy.ffs").write_bytes(pipe.read())
+
+    os.mkfifo(tmp_path / "pipe")
+    reader = threading.Thread(target=read_after_the_signal)
+    reader.start()
+    form = type_to_format({"sample": {"text": "string"}}, "native")
+    with raising_handler(), FileWriter(tmp_path / "pipe") as writer:
+        with pytest.raises(KeyboardInterrupt):
+            writer.data(form, {"text": "x" * (1 << 20)})
+        writer.data(form, {"text": "last"})
+    reader.join()
+    assert pbio.read_arrow(tmp_path / "copy.ffs")["text"].to_pylist() == ["x" * (1 << 20), "last"]

@@ -315,10 +315,6 @@ class RecordWriter:
         except PbioError:
             self._add_until_refused(rows, before)
             raise
-        except (KeyboardInterrupt, SystemExit):  # a second signal has ended a compilation
-            self._pending = rows
-            self._before = before
-            raise
         self._add(encoded)
 
     def _add_until_refused(self, rows: list[Any], first_number: int) -> None:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any, Protocol, TypeAlias, cast
 
-from ecode.types import Record
+from ecode.types import Field, Record
 from morph import Policy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.log.state import ChannelInfo
@@ -83,5 +84,17 @@ def is_format_of(type_: AnyType, stored: Format, *, is_of_first_release: bool) -
     """Whether a channel's format is the one that its release makes for a type; 0.1.0 made no masks for nulls."""
     made = event_format(type_, nulls_in(stored.record) if is_of_first_release else "mask")
     if isinstance(type_, Format | Record | Mapping | str) or is_python_type(type_):
-        return (made.record, made.machine, made.transforms) == (stored.record, stored.machine, stored.transforms)
+        has_same_record = _with_unsigned_zeros(made.record) == _with_unsigned_zeros(stored.record)
+        return has_same_record and (made.machine, made.transforms) == (stored.machine, stored.transforms)
     return are_of_one_schema(made, stored)
+
+
+def _with_unsigned_zeros(record: Record) -> Record:
+    """Return a record with 0.0 for each default of -0.0. A program may open a channel with either."""
+
+    def unsign(field: Field) -> Field:
+        is_zero = isinstance(field.notes.default, float) and field.notes.default == 0
+        return replace(field, notes=replace(field.notes, default=0.0)) if is_zero else field
+
+    structs = tuple(replace(struct, fields=tuple(map(unsign, struct.fields))) for struct in record.structs)
+    return replace(record, structs=structs)

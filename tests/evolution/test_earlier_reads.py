@@ -34,3 +34,11 @@ def test_a_default_of_zero_keeps_its_sign_after_a_read_with_the_other_sign(tmp_p
         store(tmp_path / f"{sign}.ffs", new, {"id": 1})
         (row,) = pbio.read_arrow(tmp_path / f"{sign}.ffs", readerFormat="probe@1").to_pylist()
         assert math.copysign(1, row["offset"]) == sign
+
+
+def test_a_channel_opens_with_a_default_of_zero_of_the_other_sign(tmp_path):
+    space = pbio.ChannelSpace.create(tmp_path / "space")
+    for number, zero in enumerate([-0.0, 0.0]):
+        type_ = {"probe": {"n": "int64", "offset": {"type": "float64", "default": zero}}}
+        space.create_channel("probes", type_, exist_ok=True).submit({"n": number, "offset": 1.0})
+    assert pbio.read_arrow(space.root, channel="probes")["n"].to_pylist() == [0, 1]

@@ -31,7 +31,6 @@ from pbio_spark.channels import (
     stored_format,
 )
 from pbio_spark.channels.publish.prepare import log
-from pbio_spark.channels.publish.task import WARM
 from pbio_spark.engine.reading.version_names import LATEST
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
@@ -86,7 +85,8 @@ _KEPT = 16
 """How many of each a process caches: Spark makes a new writer for every micro-batch, and another for its commit."""
 _spaces: LRUCache[tuple[str, str], ChannelSpace] = LRUCache(_KEPT)
 _named: LRUCache[Hashable, tuple[NamedVersions, tuple[HeldDoubt, ...]]] = LRUCache(_KEPT)
-_task_writers: LRUCache[Hashable, TaskWriter] = LRUCache(_KEPT)
+_task_writers: LRUCache[Hashable, tuple[TaskWriter, list[HeldDoubt]]] = LRUCache(_KEPT)
+_derivers: LRUCache[Hashable, Deriver] = LRUCache(_KEPT)
 
 
 def open_space(root: str) -> ChannelSpace:
@@ -118,10 +118,6 @@ class ChannelPlanner:
             options.channel_column, options.producer_column, options.sequence_column, options.event_time_column
         )
 
-    def list_prepared(self) -> list[int]:
-        """Return the IDs of the channels for which a plan prepares its tasks."""
-        return [info.id for info in self._infos[:WARM]]
-
     def names_now(self, named: NamedVersions) -> bool:
         """Return True if the options would still name these versions in a new job."""
         try:
@@ -146,11 +142,10 @@ class ChannelPlanner:
             known = self._list_known()
             named, naming_doubts = self._find_named(known)
         key = self._key, known, named.list_ids(), frozenset(meant.items())
-        if key not in _task_writers:
-            _task_writers[key] = self._make_task_writer(named)
-        tasks = _task_writers[key]
-        tasks.reuse(meant)
+        tasks, earlier_doubts = _task_writers.get(key) or (self._make_task_writer(named), [])
+        tasks.reuse(meant, had_doubts=bool(earlier_doubts))
         with hold_doubts() as doubts:
+            _task_writers[key] = tasks, doubts
             tasks.warm(self._state, self._infos)
         return ChannelPlan(tasks, named, naming_doubts, tuple(doubts))
 
@@ -221,16 +216,19 @@ class ChannelPlanner:
             version=named.version,
             strict=options.strict,
         )
-        deriver = make_deriver(self._space, options)
+        deriver = Deriver(self._space.formats, Source(services=options.services))
         publisher = replace(self._space.publisher, deriver=deriver, has_timer=False)  # workers outlive their queries
         no_rows = pa.Table.from_batches([], self._schema)  # `empty_table` would import pandas
         submission = Submission(options.channel, no_rows, producer=options.producer, columns=self._columns)
         return TaskWriter(publisher, preparer, submission)
 
 
-def make_deriver(space: ChannelSpace, options: Options) -> Deriver:
-    """Return a new deriver with the services of a write."""
-    return Deriver(space.formats, Source(services=options.services))
+def find_deriver(space: ChannelSpace, options: Options) -> Deriver:
+    """Return a deriver for a commit that has no plan. It keeps the programs that it has compiled."""
+    key = space, options.services
+    if key not in _derivers:
+        _derivers[key] = Deriver(space.formats, Source(services=options.services))
+    return _derivers[key]
 
 
 def write_options_to_key(options: Options) -> Hashable:

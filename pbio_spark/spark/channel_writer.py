@@ -41,11 +41,11 @@ from pbio_spark.spark.channel_plan import (
     ChannelPlan,
     ChannelPlanner,
     NamedVersions,
-    make_deriver,
+    find_deriver,
     open_space,
     write_options_to_key,
 )
-from pbio_spark.spark.compat import DataSourceStreamArrowWriter
+from pbio_spark.spark.compat import DataSourceStreamArrowWriter, commits_streams
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.job_notes import BATCHES, Job, JobNote, JobNotes, find_job
 from pbio_spark.spark.late_strict import raise_if_session_is_strict
@@ -109,18 +109,16 @@ class _Writer:
         alike = (
             (schema_key(self.schema), write_options_to_key(options)) if stream is None else (stream, options.channel)
         )
-        self._notes = JobNotes((space.id, alike), is_stream=self._is_stream)
+        # A copy of a space has the same ID, and may evolve by itself.
+        self._notes = JobNotes((space.id, str(root), alike), is_stream=self._is_stream)
         try:
             state = space.history.snapshot()
             named = None if options.channel is None else state.named(options.channel).check_durable()
             fixed = named if options.channel_column is None else None
             self._channel = None if fixed is None else fixed.id
             self._state = state.copy_channels(self._channel)
-            planner = ChannelPlanner(space, options, self.schema, self._state, self._channel)
-            self._prepared = planner.list_prepared()
             self._jobs = {job: self._for_tasks(note) for job, note in self._notes.load().items()}
-            is_same_for_all = all(_is_as_new(note, planner) for note in self._jobs.values())
-            self._plan = planner.plan(None, {}) if is_same_for_all else None
+            self._plan = self._plan_on_driver(space)
         except PbioError as error:
             raise error.at(file=root) from None
 
@@ -129,6 +127,13 @@ class _Writer:
         channels = self._state.channels
         used = {key: version for key, version in note.used.items() if key in channels and channels[key].earlier}
         return JobNote(note.job, used, note.named)
+
+    def _plan_on_driver(self, space: ChannelSpace) -> ChannelPlan | None:
+        """Return the plan that serves every job, or None if each task must plan for its own."""
+        if commits_streams():  # A channel that has evolved since the tasks began could refuse a new plan.
+            return None
+        planner = ChannelPlanner(space, self._options, self.schema, self._state, self._channel)
+        return planner.plan(None, {}) if all(_is_as_new(note, planner) for note in self._jobs.values()) else None
 
     def _plan_in_task(self, note: JobNote) -> ChannelPlan:
         try:
@@ -152,7 +157,7 @@ class _Writer:
         packed = plan.tasks.write(batches, self._state, context.partitionId(), is_numbered=self._has_number)
         sizes = (file.bytes for part in packed for file in part.files)
         written = format_written((int(part.own.rows["count"].sum()) for part in packed), sizes)
-        used = self._list_used(_list_channels(packed))
+        used = self._list_used(_list_channels(packed) if self._channel is None else [self._channel])
         return TaskEvents(self._space, job, tuple(packed), plan.named, used, doubts, written)
 
     def _list_used(self, channels: Iterable[int]) -> dict[int, str]:
@@ -169,10 +174,10 @@ class _Writer:
         for doubt, held in doubts.items():
             if doubt not in note.warned:
                 held.warn()
-        used = self._list_used(self._prepared)
+        used = dict(note.used)
         for result in results:
             used.update(result.used)
-        note = replace(note, used={**note.used, **used}, began=max(note.began, self._notes.began))
+        note = replace(note, used=used, began=max(note.began, self._notes.began))
         if self._is_stream:
             note = replace(note, named=note.named or results[0].named, warned=note.warned.union(doubts))
         if note != before or not self._is_stream:
@@ -201,7 +206,7 @@ class _Writer:
             )
         if space.folder.is_local:
             check_shared(space.folder.path(output.file.path) for output in packed)
-        deriver = make_deriver(space, self._options) if self._plan is None else self._plan.tasks.deriver
+        deriver = find_deriver(space, self._options) if self._plan is None else self._plan.tasks.deriver
         published = replace(space.publisher, deriver=deriver).publish(
             packed, transaction, fail_on_loss=self._options.fail_on_data_loss, is_gapless=True
         )

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import os
+import sys
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 from typing import TYPE_CHECKING, Any, TypeVar, cast
@@ -89,6 +90,11 @@ _TRIGGER_LIMITS = ("maxFilesPerTrigger", "maxRecordsPerTrigger", "maxStepsPerTri
 def in_worker() -> bool:
     """Whether this is a Python process of Spark, which ends after an error."""
     return any(name in os.environ for name in _OF_WORKERS)
+
+
+def commits_streams() -> bool:
+    """Return True in the kind of worker that commits the batches of streams. It makes a writer that never writes."""
+    return in_worker() and any(argument.endswith("python_streaming_sink_runner") for argument in sys.orig_argv)
 
 
 def refuse_trigger_limits(options: Iterable[str]) -> None:

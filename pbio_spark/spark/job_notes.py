@@ -62,7 +62,8 @@ def find_job(context: TaskContext) -> Job:
     """Return the job of a task.
 
     Each run of a stream has a session of its own, with which Spark tags its tasks. The job group names the run too, but
-    the function of `foreachBatch` may replace it with a name that the next run has as well.
+    the function of `foreachBatch` may replace it with a name that the next run has as well. If that function writes
+    through another session, the stream's session may be left only as the start of the tag of the batch's execution.
     """
     query = context.getLocalProperty("sql.streaming.queryId")
     if query is None:

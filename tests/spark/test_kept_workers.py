@@ -158,6 +158,32 @@ def test_a_stream_keeps_the_version_of_each_channel_that_its_rows_have_named(spa
     assert list(map(list_temperatures, channels)) == [[100, 100]] * 3
 
 
+def test_a_job_has_no_version_of_a_channel_that_it_has_not_written_to(space):
+    space.create_channel("other", IN_CELSIUS)
+    write(space, pa.RecordBatch.from_pylist([row(1, 1) | {"to": "other"}]), channelColumn="to")
+    evolve_to_celsius(space)
+    with pytest.raises(pbio.PbioError, match="PBIO_REJECTED"):
+        write(space, pa.RecordBatch.from_pylist([row(1, 1) | {"to": "sensors"}]), channelColumn="to")
+
+
+def test_a_write_to_a_copy_of_a_space_does_not_inherit_a_version_from_the_original(space, tmp_path):
+    copy = pbio.ChannelSpace.open(shutil.copytree(space.root, tmp_path / "copy"))
+    evolve_to_celsius(copy)
+    write(space, ROWS, channel="sensors")
+    with pytest.raises(pbio.PbioError, match="PBIO_REJECTED"):
+        write(copy, ROWS, channel="sensors")
+
+
+def test_a_doubtful_expression_stops_each_attempt_of_a_strict_session(space):
+    space.create_channel("counts", {"count": {"whole": "int64"}})
+    rows = pa.RecordBatch.from_pylist([{"part": 3}])
+    transforms = json.dumps([{"to": "count", "changes": {"whole": "part * 0.7"}}])
+    for _ in range(4):
+        made = writer(space, rows.schema, channel="counts", transforms=transforms)
+        with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+            task(made, 0, [rows], {"spark.pbio.strict": "all"})
+
+
 def test_a_batch_after_a_pause_does_not_inherit_the_version_of_earlier_ones(space, monkeypatch):
     def wait(seconds):
         monkeypatch.setattr("pbio_spark.spark.job_notes.time", lambda: time.time() + seconds)

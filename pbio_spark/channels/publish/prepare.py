@@ -333,13 +333,10 @@ class Preparer:
         if doubt is not None:
             report_doubt(doubt, self._strict, place=f"channel {channel}", reported=self._reported, log=log)
 
-    def forget_doubtful(self) -> bool:
-        """If there was a doubt, forget which formats were chosen, so that it arises again. Returns whether so."""
-        if not self._reported:
-            return False
+    def forget_choices(self) -> None:
+        """Forget which formats were chosen, so that their doubts arise again."""
         self._written, self._row_versions, self._warm, self.unless_restarted = {}, {}, set(), None
         self._reported.clear()
-        return True
 
     def _heed(self, verdict: TagVerdict, info: ChannelInfo) -> None:
         if verdict.conflict is None or verdict.doubt is None:

@@ -41,14 +41,16 @@ class TaskWriter:
         self._control = -1
         """The control version for which everything that tasks need is compiled."""
 
-    def reuse(self, meant: Mapping[int, str]) -> None:
+    def reuse(self, meant: Mapping[int, str], *, had_doubts: bool) -> None:
         """Serve another write, whose `warm` must meet the doubts of earlier ones again.
 
         Args:
             meant: by the ID of a channel, the version that the write's job has used. Give the same ones each time.
+            had_doubts: whether the last `warm` met any.
         """
         self.preparer.meant = dict(meant)
-        if self.preparer.forget_doubtful():
+        if had_doubts:
+            self.preparer.forget_choices()
             self._control = -1
 
     def warm(self, state: State, infos: Sequence[ChannelInfo]) -> None:

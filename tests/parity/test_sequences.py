@@ -16,7 +16,7 @@ import pytest
 import pbio_spark as pbio
 from tests.adapter import adapter
 from tests.parity.sequences import CreateSpace, Evolve, Job, Outcome, Pause, Version, draw_sequence, read_stored
-from tests.selection import sample
+from tests.selection import LONG, sample
 
 pytestmark = pytest.mark.more
 
@@ -109,7 +109,7 @@ def compare(spark, tmp_path, steps):
     assert sum(delivered) > len(delivered) / 2, f"too few jobs delivered rows; {errors=}\n{describe(steps)}"
 
 
-@pytest.mark.parametrize("seed", sample([702, *range(32)], in_ci=1))
+@pytest.mark.parametrize("seed", sample([702, *range(32 if LONG else 8)], in_ci=1))
 def test_kept_workers_give_what_new_ones_give(spark, tmp_path, seed):
     """Run every fourth seed without the adapter.
 

@@ -6,6 +6,7 @@ time, and keep no meaning.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, replace
 from itertools import product
@@ -30,7 +31,6 @@ from pbio_spark.channels import (
     find_labelled,
     stored_format,
 )
-from pbio_spark.channels.publish.prepare import log
 from pbio_spark.engine.reading.version_names import LATEST
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
@@ -46,6 +46,8 @@ from pbio_spark.tables.options.options import Options, machine_of, nulls_of, opt
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.write.numbers import doubt_latest
 from pbio_spark.tables.write.steps import find_parent
+
+log = logging.getLogger("pbio_spark.channels")
 
 
 @dataclass(frozen=True, slots=True)

@@ -113,7 +113,8 @@ class FileWriter:
         PbioError: what the file system refuses; PBIO_BAD_OPTION; PBIO_CANNOT_APPEND if `indexed` or `compression` is
             not that of the file; and the errors of a `Scanner` in a file to append to.
 
-    >>>     >>> from ecode.types import INT32, Field, record
+    >>> import io
+    >>> from ecode.types import INT32, Field, record
     >>> from pbio_spark.formats.layout import record_to_format
     >>> count = record_to_format(record("count", [Field("n", INT32)]))
     >>> file = io.BytesIO()

@@ -26,7 +26,7 @@ class GrowingFile:
 
     Args:
         append: continue the file, or create it.
-        is_hidden: a new file, too, appears only at the first flush.
+        is_hidden: a new file, too, appears only at the first flush. If nobody flushes it, it never appears.
         hints: the paths of files that describe the earlier one, and go with it.
 
     Raises OSError, and PBIO_CANNOT_APPEND if another writer has the file.
@@ -34,6 +34,7 @@ class GrowingFile:
 
     def __init__(self, path: str, *, append: bool, is_hidden: bool = False, hints: Sequence[str] = ()) -> None:
         self.name, self._hints = path, () if append else hints
+        self._needs_flush = is_hidden
         self._target = self._path = os.path.realpath(path)
         self._waiting, self._has_failed, self._pid = bytearray(), False, os.getpid()
         folder, exists = os.path.dirname(self._target), os.path.exists(path)
@@ -147,7 +148,11 @@ class GrowingFile:
             self._flush_forgotten()
 
     def _flush_forgotten(self) -> None:
-        if not self._file.closed and (self._waiting or self.is_hidden) and self._pid == os.getpid():
+        if self._file.closed or self._pid != os.getpid():
+            return
+        if self._needs_flush and self.is_hidden:  # a signal has come before its writer could give it up
+            self.discard()
+        elif self._waiting or self.is_hidden:
             self.flush()
 
     def _store(self) -> None:

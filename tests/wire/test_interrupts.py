@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import gc
 import io
 import os
 import signal
 import threading
 import time
+from contextlib import suppress
 from functools import partial
 
 import pyarrow as pa
@@ -171,6 +173,20 @@ def test_an_interrupted_write_replaces_a_file_whole_or_not_at_all(tmp_path):
         path.write_bytes(earlier)
         interrupter.run(partial(pbio.write, new, path, mode="overwrite"))
         assert path.read_bytes() in (earlier, later)
+
+
+def test_an_interrupt_while_a_write_opens_its_file_keeps_the_earlier_one(tmp_path, monkeypatch):
+    def interrupt(*_, **__):
+        raise KeyboardInterrupt
+
+    path = tmp_path / "a.ffs"
+    pbio.write(pa.table({"n": [0]}), path)
+    monkeypatch.setattr(wire_writer.ItemWriter, "__init__", interrupt)
+    with suppress(KeyboardInterrupt):
+        pbio.write(pa.table({"n": [1]}), path, mode="overwrite")
+    gc.collect()
+    assert pbio.read_arrow(path)["n"].to_pylist() == [0]
+    assert list(tmp_path.iterdir()) == [path]
 
 
 def test_a_timeout_is_not_taken_for_an_error_of_the_disk(tmp_path, monkeypatch):

@@ -14,6 +14,7 @@ from itertools import product
 import pyarrow as pa
 from cachetools import LRUCache
 
+from ecode.caching import cached_property
 from morph import MorphError
 from pbio_spark.base.doubts import Doubt, HeldDoubt, hold_doubts, report_doubt
 from pbio_spark.base.errors import PbioError
@@ -123,7 +124,7 @@ class ChannelPlanner:
     def names_now(self, named: NamedVersions) -> bool:
         """Return True if the options would still name these versions in a new job."""
         try:
-            return self._find_named(self._list_known())[0].list_ids() == named.list_ids()
+            return self._find_named()[0].list_ids() == named.list_ids()
         except (PbioError, MorphError):
             return False
 
@@ -141,8 +142,8 @@ class ChannelPlanner:
         known = None
         naming_doubts: tuple[HeldDoubt, ...] = ()
         if named is None:
-            known = self._list_known()
-            named, naming_doubts = self._find_named(known)
+            known = self._known
+            named, naming_doubts = self._find_named()
         key = self._key, known, named.list_ids(), frozenset(meant.items())
         tasks, earlier_doubts = _task_writers.get(key) or (self._make_task_writer(named), [])
         tasks.reuse(meant, had_doubts=bool(earlier_doubts))
@@ -151,15 +152,16 @@ class ChannelPlanner:
             tasks.warm(self._state, self._infos)
         return ChannelPlan(tasks, named, naming_doubts, tuple(doubts))
 
-    def _list_known(self) -> Hashable:
+    @cached_property
+    def _known(self) -> Hashable:
         """Return all that the names in the options depend on: the stored formats, and the channels' histories."""
         if not (self._options.write_format or self._options.transforms):
             return None
         formats = frozenset((*self._space.formats, *(store_of(self._options) or ())))
         return formats, frozenset(info.lineage for info in self._infos)
 
-    def _find_named(self, known: Hashable) -> tuple[NamedVersions, tuple[HeldDoubt, ...]]:
-        key = self._key, known
+    def _find_named(self) -> tuple[NamedVersions, tuple[HeldDoubt, ...]]:
+        key = self._key, self._known
         if key not in _named:
             with hold_doubts() as doubts:
                 transforms = self._find_parents() if self._options.transforms else ()

@@ -27,7 +27,7 @@ from time import time
 from typing import TYPE_CHECKING, NamedTuple
 
 from ecode.native.cache import write_whole
-from pbio_spark.spark.overwrite_guard import FOLDERS, forget_oldest
+from pbio_spark.spark.overwrite_guard import find_local_folder, forget_oldest
 from pbio_spark.storage.errors import translated
 
 if TYPE_CHECKING:
@@ -97,11 +97,11 @@ class JobNotes:
 
     def __init__(self, key: object, *, is_stream: bool) -> None:
         """The `repr` of the key must be the same in each process."""
-        folders = os.environ.get(FOLDERS)
+        local = find_local_folder()
         session = None if is_stream else os.environ.get("SPARK_JOB_ARTIFACT_UUID")  # of Connect
         digest = hashlib.sha256(ascii((key, session)).encode()).hexdigest()[:32]
         name = (_OF_STREAMS if is_stream else _OF_BATCHES) + digest
-        self._folder = Path(folders.split(",")[0], name) if folders else None
+        self._folder = None if local is None else local / name
         self.began = time()
 
     def load(self) -> dict[Job, JobNote]:

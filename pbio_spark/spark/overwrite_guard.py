@@ -53,9 +53,15 @@ def files_read(root: str) -> tuple[str, ...]:
 
 def _notes() -> Path | None:
     """The folder for notes of this query's tasks."""
-    context, folders = TaskContext.get(), os.environ.get(FOLDERS)
+    context, local = TaskContext.get(), find_local_folder()
     query = None if context is None else context.getLocalProperty(EXECUTION)
-    return Path(folders.split(",")[0]) / f"{_NOTES}{query}" if query is not None and folders else None
+    return local / f"{_NOTES}{query}" if query is not None and local is not None else None
+
+
+def find_local_folder() -> Path | None:
+    """Return the folder that the Python processes of this driver or executor share; None outside Spark."""
+    folders = os.environ.get(FOLDERS)
+    return Path(folders.split(",")[0]) if folders else None
 
 
 def forget_oldest(where: Path, prefix: str) -> None:

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import logging
-import os
 from contextlib import suppress
-from pathlib import Path
 
 from pbio_spark.spark.adapter.sources import source_hash
-from pbio_spark.spark.overwrite_guard import FOLDERS
+from pbio_spark.spark.overwrite_guard import find_local_folder
 
 LARGE_SCAN = 128 << 20
 """From so many bytes on, a scan without the adapter keeps its user waiting."""
@@ -41,7 +39,7 @@ def check_build(build: str | None) -> None:
 
 def _warn_once(topic: str, message: str) -> None:
     """Spark plans in several processes, which share a folder that goes with the application."""
-    if folders := os.environ.get(FOLDERS):
+    if (local := find_local_folder()) is not None:
         with suppress(OSError):
-            Path(folders.split(",")[0], f"pbio-adapter-{topic}").touch(exist_ok=False)
+            (local / f"pbio-adapter-{topic}").touch(exist_ok=False)
             log.warning("%s", message)

@@ -53,6 +53,7 @@ class Code:
 
     Attributes:
         roots: the reader and the site of each parameter.
+        originals: for each input that was copied because the program keeps pointers into it, its binding and site.
         variables: where each variable is.
         sites: the fields of bound parameters that are located when the event begins, by path.
         preloaded: names of the variables with their numbers.
@@ -70,6 +71,7 @@ class Code:
     literals: Literals
     finish: Callable[[Parts | None], None]
     roots: dict[str, tuple[Reader, Site]] = field(default_factory=dict)
+    originals: dict[str, tuple[Reader, Site]] = field(default_factory=dict)
     variables: dict[Variable, StoredSite] = field(default_factory=dict)
     sites: dict[tuple[str, ...], Site] = field(default_factory=dict)
     preloaded: dict[tuple[str, ...], str] = field(default_factory=dict)

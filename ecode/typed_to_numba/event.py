@@ -236,6 +236,8 @@ class ProgramWriter:
                 with self._charged(binding):
                     copy_value(code, binding, site, type_, moved, 0, is_input=True)
                 code.roots[param.name] = (code.stored, moved)
+                if param.mode is Mode.IN:
+                    code.originals[param.name] = (binding, site)
             else:
                 code.roots[param.name] = (binding, site)
                 code.sites[(param.name,)] = site

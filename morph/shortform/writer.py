@@ -133,7 +133,7 @@ class ProgramDraft:
             self._write(to_nullable_twin(source), to_nullable_twin(target), names)
 
     def _write(self, source: Record, target: Record, names: tuple[str, str]) -> None:
-        # No kernel has `present` for a record into which the program keeps pointers.
+        # Releases up to 1.7.0 cannot compile `present` for a record into which the program keeps pointers.
         for self._may_share, by_bits in ((True, False), (False, False), (True, True)):
             self._source = Spot(source, names[0], Ref(source.name), by_bits=by_bits)
             self._variables: dict[str, str] = {}

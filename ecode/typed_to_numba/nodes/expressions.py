@@ -45,7 +45,7 @@ from ecode.typed_to_numba.nodes.assignments import assign, update
 from ecode.typed_to_numba.nodes.calls import call
 from ecode.typed_to_numba.nodes.copying import copy_value
 from ecode.typed_to_numba.nodes.operators import arithmetic, moved
-from ecode.typed_to_numba.nodes.places import address, located, number
+from ecode.typed_to_numba.nodes.places import address, locate_original, located, number
 from ecode.typed_to_numba.presence import NullAwareBinding
 from ecode.typed_to_numba.stored import InMemory, Scattered
 from ecode.types import STRING, Basic, Pointer
@@ -276,9 +276,12 @@ def _present(code: Code, place: Place) -> str:
         located(code, place)
         return _present(code, place.array) if isinstance(place, Element) else "True"
     outer = _present(code, place.record)
-    if code.is_stored(located(code, place)[0]):
-        raise NotCompilable("cannot compile 'present' for a parameter into which the program keeps pointers")
     reader, site = located(code, place)
+    if code.is_stored(reader):
+        original = locate_original(code, place)
+        if original is None:
+            raise NotCompilable("cannot compile 'present' for a parameter into which the program keeps pointers")
+        reader, site = original
     here = reader.present(code.emitter, site)
     return here if outer == "True" else f"{outer} and {here}"
 

@@ -46,6 +46,29 @@ def located(code: Code, place: Place) -> tuple[Reader, Site]:
             return _target(code, place)
 
 
+def locate_original(code: Code, place: Place) -> tuple[Reader, Site] | None:
+    """Finds a place of a copied input in the input itself, which still has the nulls that the copy has as zeros.
+
+    Returns None for a place that is not known to lie in such an input.
+    """
+    emitter = code.emitter
+    match place:
+        case Parameter():
+            return code.originals.get(place.param.name)
+        case FieldOf() if outer := locate_original(code, place.record):
+            reader, site = outer
+            return reader, reader.field(emitter, site, code.field(place.struct, place.name))
+        case Element():
+            array, index, _ = element(code, place)
+            if outer := locate_original(code, array.place):
+                reader, site = outer
+                return reader, reader.element(emitter, site, array.type, index)
+        case Target(pointer=Read(place=pointer)) if outer := locate_original(code, pointer):
+            reader, site = outer
+            return reader, reader.target(emitter, site)
+    return None
+
+
 def _target(code: Code, place: Target) -> tuple[Reader, Site]:
     from ecode.typed_to_numba.nodes.expressions import value
 

@@ -7,12 +7,13 @@ from collections.abc import Collection, Iterator
 
 from ecode import Mode, Program
 from ecode.analysis.slices import written_paths
+from ecode.in_a_row import EACH
 from ecode.typed import If, Place, walk
 from ecode.types import CHAR, STRING, Record
 from morph.analysis.assignments import program_to_writes
 from morph.analysis.marks import find_tested
 from morph.analysis.pointees import without_pointees
-from morph.analysis.slots import record_to_slots
+from morph.analysis.slots import Slot, list_prefixes, record_to_slots, slot_to_path
 from morph.comparison.convertible import shape
 from morph.effects import (
     Unwritten,
@@ -99,7 +100,8 @@ def _recover_formula(program: Program, path: Path, inputs: frozenset[Path]) -> F
     source = parameter_type(program, Mode.IN)
     formula = parse_formula(recover_expressions(program).get(path, ""), source, program.params[0].name)
     dependence = program_to_dependences(program).fields[path]
-    if any(record_to_slots(source)[slot] for slot in dependence.read - dependence.tested):
+    untested = dependence.read - dependence.tested - _find_looped(source, formula)
+    if any(record_to_slots(source)[slot] for slot in untested):
         raise NotExpressibleError("the program reads a null as zero on purpose")
     if any(place and place.type == STRING for place in _list_tested(program, path)):
         raise NotExpressibleError("the expression alone does not test its string for null")
@@ -108,3 +110,13 @@ def _recover_formula(program: Program, path: Path, inputs: frozenset[Path]) -> F
     if any(read in record_to_leaves(source) and read[-1] not in counts for read in unnamed):
         raise NotExpressibleError("the field depends on more than its expression, such as the bound of a loop")
     return formula
+
+
+def _find_looped(source: Record, formula: Formula) -> set[Slot]:
+    """Find the arrays for each of whose elements a formula is computed.
+
+    A generated program that keeps pointers does not test these for null, although it has no value for a null array.
+    """
+    paths = [mention.path for mention in formula.mentions if not mention.is_indexed]
+    arrays = (slot[:-1] for slot in record_to_slots(source) if slot[-1] == EACH)
+    return {slot for slot in arrays if any(slot_to_path(slot) in list_prefixes(path) for path in paths)}

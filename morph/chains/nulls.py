@@ -42,7 +42,7 @@ from morph.effects import (
 from morph.refusals import NOT_NULLABLE, TRAP, remark
 from morph.shortform.recovered_fills import find_converted_bytes
 from morph.twins import can_be_null
-from morph.units import Path, field_at, record_to_fields
+from morph.units import Path, field_at, record_to_fields, record_to_leaves, struct_at
 
 _NONE: Inputs = frozenset()
 
@@ -155,20 +155,35 @@ class NullPropagation:
         marks = {name for struct in self._output.structs for name in struct.null_marks}
         input_structures = {path[:-1] for path, _ in list_fields(self._input)}
         shared_by_parts: dict[Path, Inputs] = {}
+        origins: dict[Path, set[Path]] = {}
         for path, output in reversed(list(list_fields(self._output))):
             is_mark = output.notes.hidden and output.name in marks
             if is_mark or path[0] not in self._names or isinstance(chain_effects.get(path), Unwritten):
                 continue
             causes = self._trace(path, is_structure=path in shared_by_parts)
-            # A structure is null with the one that all its parts come from.
-            shared = shared_by_parts.get(path, _NONE)
-            causes = causes.union(cause for cause in shared if slot_to_path(cause.path) in input_structures)
+            own_origins = origins.get(path) or self._find_read_values(path)
+            # A structure is null with the one that all its parts come from, but not with a member of that one.
+            for cause in shared_by_parts.get(path, _NONE):
+                structure = slot_to_path(cause.path)
+                is_member = bool(own_origins) and own_origins <= {*list_prefixes(structure[:-1])}
+                if structure in input_structures and not is_member:
+                    causes |= {cause}
             self.null_with[path] = causes
             if not output.notes.hidden:
                 parent = path[:-1]
                 shared_by_parts[parent] = shared_by_parts.get(parent, causes) & causes
+                origins.setdefault(parent, set()).update(origin[:-1] for origin in own_origins)
             if output.type == STRING:
                 self._strings.add(path)
+
+    def _find_read_values(self, path: Path) -> set[Path]:
+        """Find the values of the input that a field is made of. The counts of arrays do not count."""
+        return {source for source in self._effects[path].sources if source in self._input_values}
+
+    @cached_property
+    def _input_values(self) -> set[Path]:
+        leaves = record_to_leaves(self._input)
+        return {path for path in leaves if path[-1] not in struct_at(self._input, path[:-1]).controls}
 
     def _trace(self, path: Path, *, is_structure: bool) -> Inputs:
         """Return the causes of a field, and note the nulls of elements that it loses or refuses."""

@@ -33,7 +33,7 @@ from ecode.types import (
 from morph.analysis.slots import list_fields
 from morph.comparison.convertible import DECIMAL
 from morph.in_place import in_place
-from morph.units import Path, field_at, record_to_fields
+from morph.units import Path, field_at, record_to_fields, struct_at
 
 
 @lru_cache(maxsize=1 << 10)
@@ -128,14 +128,16 @@ def has_null_elements(field: Field) -> bool:
     return field.notes.null_items is not None or (isinstance(array, Array) and _is_pointer_to_value(array.element))
 
 
-def with_null_elements(record: Record) -> Record:
-    """The twin of a record type in which the numbers of each array of one dimension may be null."""
+def with_null_elements(record: Record, paths: Collection[Path] | None = None) -> Record:
+    """The twin of a record type in which the numbers of some arrays of one dimension may be null; by default of all."""
+    chosen = None if paths is None else {(struct_at(record, path[:-1]).name, path[-1]) for path in paths}
 
     def mark(struct: Struct) -> Struct:
         fields: list[Field] = []
         for field in struct.fields:
             array, marks = field.type, f"nulls of {field.name}"
-            is_open = not (field.notes.hidden or has_null_elements(field))
+            is_chosen = chosen is None or (struct.name, field.name) in chosen
+            is_open = is_chosen and not (field.notes.hidden or has_null_elements(field))
             if is_open and isinstance(array, Array) and _may_mark(array, field.notes) and not any(references(array)):
                 fields.append(replace(field, notes=replace(field.notes, null_items=marks)))
                 fields.append(Field(marks, Array(UINT8, array.dims[:1]), Notes(hidden=True)))

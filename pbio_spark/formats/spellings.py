@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, TypeGuard
 import numpy as np
 
 from ecode.types import Record, references
+from morph.units import record_to_fields
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.format import Format
@@ -34,6 +35,9 @@ DEFAULT_NAME = "record"
 
 ANY_NAME = "?"
 """Ends the name of a reader's type that also fits records of another name; see `Catalogue.find_types`."""
+
+SCHEMA_NAME = DEFAULT_NAME + 2 * ANY_NAME
+"""The name of a reader's schema whose pointers only say where its columns may have nulls; see `with_schema_nulls`."""
 
 _LABEL = re.compile(r"[^{]+@\d+|(?:[0-9a-fA-F]{2}){8,12}")
 
@@ -95,6 +99,32 @@ def with_reader_defaults(record: Record, type_: object) -> Record:
 
         return with_column_defaults(record, _to_arrow(type_))
     return with_class_defaults(record, type_) if is_python_type(type_) else record
+
+
+def with_schema_nulls(record: Record, type_: object) -> Record:
+    """Add to the reader type of a schema the nulls that the schema allows inside lists and maps.
+
+    Nearly all schemas allow them, so they say nothing of the version. `Catalogue.find_types` takes them out again.
+
+    >>> import pyarrow as pa
+    >>> schema = pa.schema({"v": pa.list_(pa.int32())})
+    >>> print(with_schema_nulls(type_to_reader_type(schema), schema))
+    record?? {
+      v_count: int32
+      v: (*int32)[v_count]
+    }
+    """
+    if not _is_schema(type_):
+        return record
+    from morph.planning.null_room import find_inner_nulls, with_inner_nulls
+    from pbio_spark.formats.arrow.written import columns_to_record  # which imports Arrow
+    from pbio_spark.formats.merge import nulls_to_pointers
+
+    allowed = find_inner_nulls(columns_to_record(_to_arrow(type_), DEFAULT_NAME, "mask"))
+    fields = record_to_fields(record)
+    # A pointer cannot have a default.
+    allowed = allowed._replace(values=tuple(path for path in allowed.values if fields[path].notes.default is None))
+    return with_name(nulls_to_pointers(with_inner_nulls(record, allowed)), SCHEMA_NAME) if any(allowed) else record
 
 
 def with_name(record: Record, name: str) -> Record:

@@ -114,6 +114,58 @@ def test_a_record_type_with_masks_takes_null_elements(tmp_path):
     assert read(tmp_path, readerFormat=masked.record) == [{"id": 1, "v": [None, 1.0]}]
 
 
+INNER_NULLS = pa.table(
+    {
+        "list": pa.array([[1, None], None], pa.list_(pa.int32())),
+        "map": pa.array([[("a", None), ("b", 2)], []], pa.map_(pa.string(), pa.int32())),
+        "lists": pa.array([[None, [None], []], []], pa.list_(pa.list_(pa.int32()))),
+    }
+)
+
+
+@pytest.mark.more
+def test_a_schema_as_reader_format_takes_the_nulls_of_its_table(tmp_path, nulls):
+    pbio.write(INNER_NULLS, tmp_path / "1.ffs", nulls=nulls)
+    assert read_as_schema(tmp_path, INNER_NULLS.schema).to_pylist() == INNER_NULLS.to_pylist()
+
+
+def read_as_schema(folder, schema):
+    return pbio.read_arrow(folder, readerFormat=schema, strict="all")
+
+
+@pytest.mark.more
+def test_a_schema_as_reader_format_refuses_the_nulls_that_it_forbids(tmp_path):
+    pbio.write(INNER_NULLS, tmp_path / "1.ffs")
+    required = pa.field("list", pa.list_(pa.field("item", pa.int32(), nullable=False)))
+    with pytest.raises(pbio.PbioError, match="PBIO_UNEXPECTED_NULL"):
+        read_as_schema(tmp_path, INNER_NULLS.schema.set(0, required))
+
+
+@pytest.mark.more
+def test_a_schema_as_reader_format_allows_no_nulls_that_no_format_can_store(tmp_path):
+    table = pa.table({"v": [[1]]})
+    pbio.write(table, tmp_path / "1.ffs")
+    assert not read_as_schema(tmp_path, table.schema).schema.field("v").type.value_field.nullable
+
+
+@pytest.mark.more
+def test_a_schema_as_reader_format_takes_null_elements_through_a_step(tmp_path):
+    old = pa.table({"v": [[1, None]]})
+    new = pa.table({"w": [[None, 2]]})
+    pbio.write(old, tmp_path, mode="append")
+    pbio.write(new, tmp_path, mode="append", transforms=[{"to": "record@1", "changes": {"v": "w"}}])
+    for table in (old, new):
+        assert sorted(read_as_schema(tmp_path, table.schema)[0].to_pylist(), key=str) == [[1, None], [None, 2]]
+
+
+@pytest.mark.more
+def test_the_null_elements_of_a_schema_do_not_choose_its_version(tmp_path):
+    changes = {"v": "present(v) ? v : -1"}
+    nullable = pbio.evolve({"m": {"v": "int32[]"}}, {"m": {"v": "(*int32)[]"}}, changes=changes)
+    write(tmp_path / "1.ffs", nullable, {"v": [1, None]})
+    assert read(tmp_path, readerFormat=pa.schema({"v": pa.list_(pa.int32())})) == [{"v": [1, -1]}]
+
+
 @pytest.mark.parametrize("hops", [1, 2])
 def test_no_expression_takes_the_null_of_a_twin_for_zero(tmp_path, nulls, hops):
     used = {"m": {"id": "int64", "total": "float64", "used": "float64"}}

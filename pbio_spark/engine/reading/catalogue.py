@@ -17,7 +17,7 @@ from ecode.remedies import Remedies, Remedy
 from ecode.types import NO_NOTES, Record, Struct
 from morph import Transform
 from morph.history import History
-from morph.planning.null_room import with_null_decimals, with_stored_nulls
+from morph.planning.null_room import InnerNulls, find_inner_nulls, with_null_decimals, with_stored_nulls
 from morph.transforms import record_to_meaning, record_to_version
 from morph.twins import count_nullable, without_nulls
 from morph.units import record_to_fields
@@ -30,7 +30,7 @@ from pbio_spark.formats.history import prior_ids, with_histories, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.machine import MACHINES
 from pbio_spark.formats.record_json import json_to_record
-from pbio_spark.formats.spellings import ANY_NAME, DEFAULT_NAME, is_label, with_name
+from pbio_spark.formats.spellings import ANY_NAME, DEFAULT_NAME, SCHEMA_NAME, is_label, with_name
 from pbio_spark.formats.store import FormatStore
 
 T = TypeVar("T")
@@ -42,11 +42,15 @@ MOST_GUESSED = 32
 
 
 class ReaderType(NamedTuple):
-    """A wanted record type. Unless it is bare, a format of its version; `is_exact` if the reader named that one."""
+    """A wanted record type. Unless it is bare, a format of its version; `is_exact` if the reader named that one.
+
+    A schema has `inner_nulls`, which its columns allow although `record` does not.
+    """
 
     record: Record
     format: Format | None = None
     is_exact: bool = False
+    inner_nulls: InnerNulls = InnerNulls()
 
 
 class Catalogue:
@@ -138,6 +142,9 @@ class Catalogue:
     def _find_type(self, type_: Record | Format | ReaderType | str, read: Sequence[Format]) -> ReaderType:
         if isinstance(type_, ReaderType):
             return type_
+        if isinstance(type_, Record) and type_.name == SCHEMA_NAME:
+            plain = with_name(without_nulls(type_), DEFAULT_NAME + ANY_NAME)
+            return ReaderType(self._settle_name(plain, read), inner_nulls=find_inner_nulls(type_))
         if isinstance(type_, Record):
             return ReaderType(self._settle_name(type_, read))
         form = type_ if isinstance(type_, Format) else self.find(type_, read)

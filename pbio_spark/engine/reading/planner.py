@@ -37,6 +37,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from ecode.types import Record
 from morph import Rejection
 from morph.planning.format_plan import FormatPlan
+from morph.planning.null_room import with_brought_nulls
 from morph.units import NO_UNITS, Path, Units, has_units
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.forks import fork_safe
@@ -268,7 +269,9 @@ class ReadPlanner:
         """
         self.catalogue.add(formats)
         if self.request.reader_types:
-            return merge(type_.record for type_ in self.find_types(formats))
+            stored = [form.record for form in formats]
+            types = self.find_types(formats)
+            return merge(with_brought_nulls(type_.record, type_.inner_nulls, stored) for type_ in types)
         bound = bind_request(self.request, self.catalogue, formats, None) or BoundRequest()
         return merge_formats(bound, formats, self.catalogue, is_needed, apart)
 

@@ -18,7 +18,7 @@ from pbio_spark.formats.json_scalars import to_json_scalar
 from pbio_spark.formats.merge import marks_to_pointers
 from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.record_json import record_to_json
-from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format, type_to_reader_type
+from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format, type_to_reader_type, with_schema_nulls
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.storage.settings import STORAGE, STORAGE_OPTIONS, is_storage, merge_storage_options
 from pbio_spark.tables.options.options import Options, Scope, option_name
@@ -145,4 +145,4 @@ def _type_to_string(name: str, type_: RecordType, formats: list[Format]) -> str:
     is_named = is_written and not isinstance(type_, Record)
     is_read = name == "readerFormat"
     record = type_to_format(type_).record if is_named else type_to_reader_type(type_, may_be_stored=not is_read)
-    return record_to_json(marks_to_pointers(record) if is_read else record)
+    return record_to_json(with_schema_nulls(marks_to_pointers(record), type_) if is_read else record)

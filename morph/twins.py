@@ -31,7 +31,7 @@ from ecode.types import (
     references,
 )
 from morph.analysis.slots import list_fields
-from morph.comparison.convertible import DECIMAL
+from morph.comparison.convertible import DECIMAL, shape
 from morph.in_place import in_place
 from morph.units import Path, field_at, record_to_fields, struct_at
 
@@ -120,6 +120,18 @@ def can_be_null(field: Field) -> bool:
 
 def _is_pointer_to_value(type_: Type) -> bool:
     return isinstance(type_, Pointer) and not isinstance(type_.target, Ref)
+
+
+@lru_cache(maxsize=1 << 10)
+def list_inner_array_pointers(record: Record) -> tuple[Path, ...]:
+    """List the nested fields that point to arrays. Only a program for the nullable twin can make these null."""
+    fields = record_to_fields(record).items()
+    return tuple(path for path, field in fields if len(path) > 1 and is_array_pointer(field))
+
+
+def is_array_pointer(field: Field) -> bool:
+    """Return True if a field is an array that a pointer can make null."""
+    return isinstance(field.type, Pointer) and bool(shape(field.type).dims)
 
 
 def has_null_elements(field: Field) -> bool:

@@ -34,7 +34,7 @@ from morph.shortform.factors import SAME
 from morph.shortform.numbers import type_to_c
 from morph.shortform.writer import Fill, ProgramDraft, Take, ZippingDraft, fill_to_mentions
 from morph.transforms import Route, compile_transform
-from morph.twins import to_nullable_twin
+from morph.twins import list_inner_array_pointers, to_nullable_twin
 from morph.units import Path, field_at
 
 _CARRIED = "carried "
@@ -179,9 +179,13 @@ def _origin(fill: Fill) -> Path:
 
 @lru_cache(maxsize=256)
 def _write_glue(source: Record, target: Record, fills: Sequence[tuple[Path, Fill]]) -> NamedProgram:
+    head = FOR_NULLABLE_TWINS if list_inner_array_pointers(target) else ""
+    if head:
+        source = to_nullable_twin(source)
+        target = to_nullable_twin(target)
     draft = ZippingDraft(source, target, dict(fills))
     _check_gaps(draft, target)
-    return NamedProgram(_GLUE_NAME, compile_transform(draft.render(), source, target))
+    return NamedProgram(_GLUE_NAME, compile_transform(head + draft.render(), source, target))
 
 
 @lru_cache(maxsize=256)

@@ -23,7 +23,7 @@ from ecode.in_a_row import EACH, InputField, Inputs
 from ecode.passes.guard_statements import guard_statements
 from ecode.passes.narrow_output import narrow_output
 from ecode.program import replace_tree
-from ecode.types import STRING, Pointer, Record, Struct
+from ecode.types import STRING, Record, Struct
 from morph.analysis.slots import Slot, list_fields, list_prefixes, locate_values, record_to_slots, slot_to_path
 from morph.chains.float_range import check_float_range
 from morph.comparison.convertible import shape
@@ -41,7 +41,7 @@ from morph.effects import (
 )
 from morph.refusals import NOT_NULLABLE, TRAP, remark
 from morph.shortform.recovered_fills import find_converted_bytes
-from morph.twins import can_be_null
+from morph.twins import can_be_null, is_array_pointer
 from morph.units import Path, field_at, record_to_fields, record_to_leaves, struct_at
 
 _NONE: Inputs = frozenset()
@@ -123,7 +123,7 @@ class NullPropagation:
             return False
         sources = list(filter(None, map(record_to_fields(self._input).get, self._effects[path].sources)))
         ends = (field, *sources)
-        if len(path) > 1 and any(isinstance(end.type, Pointer) and shape(end.type).dims for end in ends):
+        if len(path) > 1 and any(map(is_array_pointer, ends)):
             return True
         if path in self._structures or not isinstance(self._effects[path], Computed):
             return False

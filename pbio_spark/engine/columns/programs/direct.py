@@ -22,6 +22,7 @@ from morph.chains.narrowing import MIN_PASSED_FIELDS
 from morph.chains.record_route import RecordRoute
 from morph.effects import can_trap
 from morph.planning.format_plan import FormatPlan
+from morph.twins import list_inner_array_pointers
 from morph.units import Path
 from pbio_spark.engine.columns.decode.plan import Plan
 from pbio_spark.engine.columns.decode.planner import format_to_plan
@@ -77,13 +78,13 @@ class _GroupKey(NamedTuple):
 
     Attributes:
         source: identifies their chain of transforms, or is the path of a column that must fail alone.
-        may_have_null_items: the steps of such a column may be rewritten for null elements, which other columns in its
-            group could prevent.
+        nulls: whether the column may have null elements. Its steps may then be rewritten, which other columns in its
+            group could prevent. A null list inside another would then come empty, so such a column has its name here.
     """
 
     source: Path | int | None
     is_optional: bool
-    may_have_null_items: bool
+    nulls: bool | str
 
 
 def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitColumns:
@@ -96,6 +97,7 @@ def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitCo
     columns = tracer.map(spec.schema)
     traced = list(map(tracer.trace, columns))
     has_null_items = any(is_nullable and EACH in slot for slot, is_nullable in record_to_slots(plan.record).items())
+    has_array_pointers = any(map(list_inner_array_pointers, (plan.record, plan.reached)))
 
     direct: list[Path] = []
     groups: dict[_GroupKey, dict[Path, Path]] = {}
@@ -103,7 +105,9 @@ def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitCo
         if stored is not None:
             direct.append(column.path)
             continue
-        may_have_null_items = has_null_items and pa.types.is_nested(column.arrow)
+        nulls: bool | str = has_null_items and pa.types.is_nested(column.arrow)
+        if nulls and has_array_pointers and _count_collections(column.arrow) > 1:
+            nulls = column.path[0]
         for part, field in _find_parts(column, (), is_whole=bool(plan.route)):
             if len(part.path) > 1 and tracer.can_trace([part.path]):
                 direct.append(part.path)
@@ -115,12 +119,12 @@ def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitCo
                     if tracer.can_trace(leaf.parts):
                         direct += leaf.parts
                     else:
-                        key = _choose_group(plan, route, leaf.field, may_have_null_items)
+                        key = _choose_group(plan, route, leaf.field, nulls)
                         groups.setdefault(key, {}).update(leaf.parts)
                 continue
             division = _divide(part, field, leaves, tracer)
             direct += division.direct
-            key = _choose_group(plan, route, field, may_have_null_items)
+            key = _choose_group(plan, route, field, nulls)
             groups.setdefault(key, {}).update(division.computed)
 
     direct_spec = spec
@@ -133,6 +137,13 @@ def split_columns(form: Format, route: RecordRoute, spec: ColumnSpec) -> SplitCo
         group_spec = replace(spec, schema=pruned(spec.schema, parts))
         computed.append(ColumnGroup(group_spec, tuple(parts.values()), key.is_optional))
     return SplitColumns(direct_plan, tuple(computed))
+
+
+def _count_collections(type_: pa.DataType) -> int:
+    """Count how deep lists, maps and binary values lie inside each other."""
+    inner = max((_count_collections(type_.field(number).type) for number in range(type_.num_fields)), default=0)
+    is_collection = pa.types.is_binary(type_) or (pa.types.is_nested(type_) and not pa.types.is_struct(type_))
+    return inner + is_collection
 
 
 def _find_parts(node: Mapped, parent: Path, *, is_whole: bool = False) -> Iterator[tuple[Mapped, Path]]:
@@ -187,16 +198,16 @@ def _find_leaves(node: Mapped, field: Path, keys: dict[Path, Path]) -> Iterator[
         yield _Leaf(field, {node.path: field, **keys})
 
 
-def _choose_group(plan: FormatPlan, route: RecordRoute, field: Path, may_have_null_items: bool) -> _GroupKey:
+def _choose_group(plan: FormatPlan, route: RecordRoute, field: Path, nulls: bool | str) -> _GroupKey:
     """Group a field by its chain. An optional one that may trap stays alone, so that it makes no other null."""
     plan = plan.select([field])
     source = max(plan.foreign.values(), key=lambda source: source.is_optional, default=None)
     if plan.route or source is None:
-        return _GroupKey(None, False, may_have_null_items)
+        return _GroupKey(None, False, nulls)
     if not source.route:
-        return _GroupKey(field if source.is_optional else None, source.is_optional, may_have_null_items)
+        return _GroupKey(field if source.is_optional else None, source.is_optional, nulls)
     fallible = find_fallible(plan, route)
-    return _GroupKey(min(fallible) if fallible else id(source.route), source.is_optional, may_have_null_items)
+    return _GroupKey(min(fallible) if fallible else id(source.route), source.is_optional, nulls)
 
 
 def find_fallible(plan: FormatPlan, route: RecordRoute) -> list[Path]:

@@ -41,7 +41,8 @@ from morph.effects import (
 )
 from morph.refusals import NOT_NULLABLE, TRAP, remark
 from morph.shortform.recovered_fills import find_converted_bytes
-from morph.twins import can_be_null, is_array_pointer
+from morph.shortform.recovery import recover_expressions
+from morph.twins import can_be_null, is_array_pointer, list_inner_array_pointers
 from morph.units import Path, field_at, record_to_fields, record_to_leaves, struct_at
 
 _NONE: Inputs = frozenset()
@@ -194,10 +195,14 @@ class NullPropagation:
         source = effect.source if isinstance(effect, Copy | Linear) else find_exact_source(effect)
         if source:
             slots.update(list_prefixes(locate_values(self._input).get(source, ())))
+        looped = self._find_looped(path)
+        slots |= looped
         causes = self._select_nullable(slots | self._find_counted(slots) if is_structure else slots)
         if is_structure and not isinstance(effect, Computed):
             return causes
-        per_element = (slot for slot in slots if self._is_null_per_element(slot) and not self._keeps_null(path, slot))
+        per_element = {slot for slot in slots if self._is_null_per_element(slot) and not self._keeps_null(path, slot)}
+        if any(inner in list_prefixes(path) for inner in list_inner_array_pointers(self._output)):
+            per_element.update(filter(self._is_null_per_element, looped))  # the program can only leave it empty
         read = program_to_dependences(self._program).fields[path].read if is_structure else effect.sources
         lost = _NONE.union(*(self._incoming.lost.get(slot_to_path(slot), ()) for slot in read))
         elements = lost | {InputField(self._number, slot) for slot in per_element}
@@ -210,6 +215,19 @@ class NullPropagation:
         elif elements:
             self._refused[path] = elements
         return causes
+
+    def _find_looped(self, path: Path) -> set[Slot]:
+        """Find the pointers to arrays over which a generated loop computes a field. It has no value for their nulls.
+
+        A program that keeps pointers does not test them, so they are not among its strict inputs.
+        """
+        if not isinstance(self._effects[path], Computed) or EACH not in locate_values(self._output)[path]:
+            return set()
+        inputs = record_to_fields(self._input)
+        read = program_to_dependences(self._program).fields[path].read
+        arrays = (slot[:-1] for slot in read if slot[-1] == EACH)
+        pointers = {slot for slot in arrays if (field := inputs.get(slot_to_path(slot))) and is_array_pointer(field)}
+        return pointers if pointers and path in recover_expressions(self._program) else set()
 
     def _find_counted(self, slots: Collection[Slot]) -> set[Slot]:
         """Find the outermost arrays whose hidden counts are among some slots. What has such a length has their null."""

@@ -12,7 +12,7 @@ from typing import Any
 from unittest.mock import patch
 
 import pytest
-from hypothesis import HealthCheck, Phase, assume, given, settings
+from hypothesis import HealthCheck, Phase, assume, example, given, settings
 from hypothesis import strategies as st
 
 import ecode
@@ -101,17 +101,14 @@ def test_engines_agree(seed: int) -> None:
 @pytest.mark.parametrize("part", range(10 if LONG else 1))
 @settings(PROGRAMS, max_examples=500 if LONG else 3)
 @given(SEEDS)
+@example(seed=574)  # It has `present` for an input into which it keeps pointers.
 def test_engines_agree_on_other_shapes(part: int, seed: int) -> None:
     """On what the events cost, too: a budget of one unit less must end them. Parts show how far a long run is."""
     maker = shapes.Maker(Random(seed))
     source = "#include <string.h>\n#include <math.h>\n" + maker.program()
     program = ecode.compile(source, shapes.PARAMS, limits=ecode.Limits(budget=50_000, output_bytes=1 << 20))
     events = [maker.event() for _ in range(12)]
-    try:
-        batch = program.kernel(ecode.Keep.ALL)
-    except ecode.NotCompilable as error:
-        assert "cannot compile 'present' for a parameter into which" in str(error), source  # noqa: PT017 - rare
-        return
+    batch = program.kernel(ecode.Keep.ALL)
     assert compiled(program, events, batch) == interpreted(program, events), source
     for event in events[:2]:
         try:

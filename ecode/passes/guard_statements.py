@@ -18,6 +18,7 @@ from ecode.typed import (
     Declare,
     Evaluate,
     If,
+    Local,
     Loop,
     Not,
     Parameter,
@@ -31,9 +32,13 @@ from ecode.types import INT32
 
 
 def needs_guard(node: Typed) -> TypeGuard[Evaluate | Declare | If | Loop]:
-    """Whether a node is a statement that may end the event by itself, once constants are folded."""
+    """Whether a node is a statement that may end the event by itself, once constants are folded, or that sets state."""
     own = node.condition if isinstance(node, If) else node
-    return isinstance(node, Evaluate | Declare | If | Loop) and any(map(can_trap, walk(own)))
+    return isinstance(node, Evaluate | Declare | If | Loop) and any(map(_has_consequence, walk(own)))
+
+
+def _has_consequence(node: Typed) -> bool:
+    return can_trap(node) or (isinstance(node, Local) and node.variable.is_static)
 
 
 def _unguard(implied: Collection[Param], node: Typed) -> Typed:

@@ -10,7 +10,8 @@ A plan says which steps each column needs. For the columns that cannot be decode
    which results null (`nulls`). A program that would lose the nulls of elements is rewritten (`nullable_variants`).
    Floats of 32 bits get a check of their range (`float_range`).
 
-Before that, `unknown_names` and `unfit_decimals` put the reader's defaults into the programs.
+Before that, `unknown_names` and `unfit_decimals` put the reader's defaults into the programs. Beside the chain,
+`probes` plans others that fill no column, and only find the values that steps change unasked (`marking`).
 
 Say that version 2 has replaced `area` and `metres`:
 

@@ -137,6 +137,11 @@ class NullPropagation:
         absent = self.nullable.keys() - self._strings
         return InputNulls(self._output, absent, self._lost)
 
+    def use_marked(self, program: ecode.Program) -> None:
+        """Let `guard` take the program with the marks of a probe, which must see each record whatever its nulls are."""
+        self._program = program
+        self._refused = {}
+
     def guard(self, *, fills_columns: bool) -> ecode.Program:
         """The part of the program that the fields need. It ends a record where a null element would count as zero."""
         refused = self._refused | self._lost if fills_columns else self._refused

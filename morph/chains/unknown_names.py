@@ -5,10 +5,13 @@ the step ends the record instead. It is then run with the default's number in th
 
     old.state = (unsigned int) new.state == 1 ? 1 : 1 / 0;      as it is stored
     old.state = (unsigned int) new.state == 1 ? 1 : 0;          for a reader whose default has the number 0
+
+A comment follows that number, by which `marking` finds it.
 """
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 import ecode
@@ -21,6 +24,14 @@ from morph.refusals import MISFIT, TRAP, remark
 from morph.shortform.writer import STEP_LIMITS
 from morph.transforms import Route, Transform
 from morph.units import Path, field_at, record_to_fields
+
+_STAND_IN = ";  // the reader's default"
+_NUMBER_THAT_STANDS_IN = re.compile(rf"-?\d+{_STAND_IN}")
+
+
+def is_stand_in(source: str, at: int) -> bool:
+    """Whether the number at a place of a program is a reader's default, which has replaced a refusal."""
+    return _NUMBER_THAT_STANDS_IN.match(source, at) is not None
 
 
 def default_unknown_names(route: RecordRoute, wanted: Record) -> RecordRoute:
@@ -45,8 +56,11 @@ def _mend_steps(programs: dict[Transform, NamedProgram], steps: Route, path: Pat
         refusal = f"{TRAP};" + remark(path, f"({shape(field.type).core}) {MISFIT}")
         read = effect_at(programs_to_effects([program]), path).sources
         origins = [origin for origin in read if (earlier := field_at(source, origin)) and earlier.notes.symbols]
-        if origins and refusal in program.source:
-            text = program.source.replace(refusal, f"{number};")
+        text = program.source.replace(refusal, f"{number}{_STAND_IN}") if origins else program.source
+        for origin in origins if step.is_own else ():  # The reader's own step was written for its type.
+            last_case = rf"\(unsigned \w+\) \S*\b{re.escape(origin[-1])}\b\S* == \d+ \? \d+ : {number}"
+            text = re.sub(rf"({last_case});$", rf"\1{_STAND_IN}", text, flags=re.MULTILINE)
+        if text != program.source:
             programs[step] = NamedProgram(name, ecode.compile(text, program.params, None, limits=STEP_LIMITS))
         if len(origins) != 1:
             return

@@ -11,6 +11,7 @@ changes['free']: the value has the unit MB, but the field 'free' has GB
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
@@ -18,6 +19,7 @@ from ecode import Diagnostic, Mode, Program
 from ecode.syntax.suspects import find_suspects
 from ecode.syntax.text_to_syntax import text_to_syntax
 from ecode.types import FLOAT32, FLOAT64, Field, Record
+from morph.analysis.assignments import program_to_writes
 from morph.comparison.convertible import shape
 from morph.refusals import OVERFLOW, TRAP
 from morph.shortform.exact import TermReader
@@ -26,6 +28,7 @@ from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.inner_units import convert_inner_units, find_unconverted
 from morph.shortform.inverse import draft_upgrade, find_field
 from morph.shortform.writer import NO_SOURCE
+from morph.suspects.copies import find_number_copies, has_coded_fields
 from morph.suspects.quantities import find_mismatch
 from morph.suspects.unit_flow import UnitFlow, Value, field_to_quantity, node_to_place
 from morph.transforms import compile_transform
@@ -59,6 +62,7 @@ class Suspect(NamedTuple):
     hint: str
     is_about_units: bool = False
     concern: Concern | None = None
+    is_about_scales: bool = False
 
     def __str__(self) -> str:
         return f"{self.reason}; {self.hint}"
@@ -81,6 +85,24 @@ def check_stored(program: Program) -> Iterator[Suspect]:
         if not (may_be_rewritten and warning._is_about_brackets):
             yield _warning_to_suspect(place, warning)
     yield from check_units(place, program)
+    yield from _check_copies(place, program)
+
+
+def _check_copies(place: str, program: Program) -> Iterator[Suspect]:
+    """A copy that shares its field with other assignments may be one case of a conversion."""
+    copies = find_number_copies(program)
+    writes = Counter(_list_assigned(program) if copies else ())
+    for copy in copies:
+        if writes[copy.target] <= 1:
+            concern = Concern(copy.target)
+            yield Suspect(f"{place}: {copy.reason}", copy.hint, concern=concern, is_about_scales=not copy.numbers)
+
+
+def _list_assigned(program: Program) -> Iterator[Path]:
+    """Give the field of each write of a value, and not only of a length or a null."""
+    for write in program_to_writes(program.checked):
+        if not (write.is_resize or write.marks or write.null_with or write.refuses_null):
+            yield write.path
 
 
 def _warning_to_suspect(place: str, warning: Diagnostic) -> Suspect:
@@ -133,6 +155,8 @@ def check_step(
         yield from check_text("ecode", ecode)
         if has_units(old) and has_units(new):
             yield from check_units("ecode", compile_transform(ecode, new, old, is_own=True))
+        if has_coded_fields(old) and has_coded_fields(new):
+            yield from _check_copies("ecode", compile_transform(ecode, new, old, is_own=True))
 
 
 def _check_changes(argument: str, changes: Changes, source: Record, prefix: str, target: Record) -> Iterator[Suspect]:

@@ -35,6 +35,9 @@ DEFAULT_NAME = "record"
 ANY_NAME = "?"
 """Ends the name of a reader's type that also fits records of another name; see `Catalogue.find_types`."""
 
+OF_CLASS = 2 * ANY_NAME
+"""Ends it instead if the type `has_class_defaults`, which its JSON would otherwise not show."""
+
 _LABEL = re.compile(r"[^{]+@\d+|(?:[0-9a-fA-F]{2}){8,12}")
 
 
@@ -83,9 +86,19 @@ def type_to_reader_type(type_: RecordType, *, may_be_stored: bool = False) -> Re
     if isinstance(type_, Record):
         return type_
     record = type_to_format(type_).record
-    if not may_be_stored:
-        record = with_reader_defaults(record, type_)
-    return with_name(record, record.name + ANY_NAME) if is_python_type(type_) or _is_schema(type_) else record
+    if not (is_python_type(type_) or _is_schema(type_)):
+        return record
+    if may_be_stored:
+        return with_name(record, record.name + ANY_NAME)
+    suffix = OF_CLASS if has_class_defaults(record, type_) else ANY_NAME
+    return with_name(with_reader_defaults(record, type_), record.name + suffix)
+
+
+def has_class_defaults(record: Record, type_: object) -> bool:
+    """Whether a type is a dataclass that gives an enumeration a default, which its record type lacks."""
+    structs = with_class_defaults(record, type_).structs if is_python_type(type_) else record.structs
+    fields = (zip(own.fields, filled.fields, strict=True) for own, filled in zip(record.structs, structs, strict=True))
+    return any(field.notes.symbols and field != filled for pairs in fields for field, filled in pairs)
 
 
 def with_reader_defaults(record: Record, type_: object) -> Record:

@@ -13,7 +13,10 @@ if TYPE_CHECKING:
 
 def suspects_to_doubts(suspects: Iterable[Suspect], context: str = "") -> list[Doubt]:
     """`context` goes before each reason."""
-    return [
-        Doubt("PBIO_UNIT_CONFLICT" if is_about_units else "PBIO_DOUBTFUL_CODE", context + reason, hint)
-        for reason, hint, is_about_units, _ in suspects
-    ]
+    return [Doubt(_choose_code(suspect), context + suspect.reason, suspect.hint) for suspect in suspects]
+
+
+def _choose_code(suspect: Suspect) -> str:
+    if suspect.is_about_scales:
+        return "PBIO_DOUBTFUL_SCALE"
+    return "PBIO_UNIT_CONFLICT" if suspect.is_about_units else "PBIO_DOUBTFUL_CODE"

@@ -20,6 +20,7 @@ from pbio_spark.channels.subscribe.delivered import Delivery
 from pbio_spark.channels.subscribe.plan import split_place
 from pbio_spark.channels.times import to_datetime
 from pbio_spark.engine.columns import AnyDecoder
+from pbio_spark.engine.reading.changed_values import with_probes
 from pbio_spark.engine.reading.null_check import forbids_nulls, unexpected_nulls
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
@@ -105,7 +106,8 @@ class _FormatReader:
         self._event_bytes = len(events.items) // events.count
         # Programs may have state, which must not see events twice when a message is read again.
         if self._decoder is None or is_oversized or self._converter.programs is not None:
-            self._decoder = self._converter.decoder(self.plan.limits.most_bytes)
+            decoder = self._converter.decoder(self.plan.limits.most_bytes)
+            self._decoder = with_probes(self.plan, self._converter.format.id, decoder)
         return self._decoder
 
     def read(self, events: Events) -> list[_Part] | None:

@@ -30,7 +30,7 @@ from pbio_spark.engine.reading.request import ErrorPolicy, ReadRequest, Selectio
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.spellings import with_reader_defaults
+from pbio_spark.formats.spellings import has_class_defaults, with_reader_defaults
 from pbio_spark.formats.store import FormatStore
 
 log = logging.getLogger("pbio_spark.channels")
@@ -116,7 +116,8 @@ class SubscriberPlanner:
         return next((version for version in versions if version.record == record), record)
 
     def _name_types(self, wanted: Sequence[Record | Format]) -> None:
-        records = (type_.record if isinstance(type_, Format) else type_ for type_ in wanted)
+        records = [type_.record if isinstance(type_, Format) else type_ for type_ in wanted]
+        self._has_class_defaults = any(map(has_class_defaults, records, self._spellings))
         spellings = chain(self._spellings, repeat(None))  # the types that it did not ask for come last
         self.types: dict[str, Record] = dict(records_to_targets(map(with_reader_defaults, records, spellings)))
         self.wanted = dict(zip(self.types, wanted, strict=True))
@@ -181,6 +182,7 @@ class SubscriberPlanner:
         request = ReadRequest(Selection(columns, metadata_column=PLACE.name), errors=ErrorPolicy(self._options.mode))
         if wanted is not None:
             request = replace(request, reader_types=(wanted,), filter=self._options.filter, strict=self._options.strict)
+            request = replace(request, has_class_defaults=self._has_class_defaults)
         return ReadPlanner(request, Catalogue(self._own_formats, self._formats))
 
     def _unfilled(self, type_: str, own: Format, form: Format) -> frozenset[str] | Rejection:

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.decode.decoded import AnyDecoder as AnyDecoder
     from pbio_spark.engine.columns.decode.decoded import Decoded as Decoded
     from pbio_spark.engine.columns.decode.decoded import Int64s as Int64s
+    from pbio_spark.engine.columns.decode.decoded import rows_of as rows_of
     from pbio_spark.engine.columns.decode.decoder import Decoder as Decoder
     from pbio_spark.engine.columns.decode.explain import beyond_to_text as beyond_to_text
     from pbio_spark.engine.columns.decode.explain import explain as explain
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.decode.steps import KernelCall as KernelCall
     from pbio_spark.engine.columns.decode.steps import Stepper as Stepper
     from pbio_spark.engine.columns.decode.steps import Steps as Steps
+    from pbio_spark.engine.columns.decode.steps import chain_steppers as chain_steppers
     from pbio_spark.engine.columns.decode.symbols import schema_to_symbols as schema_to_symbols
     from pbio_spark.engine.columns.encode.encoder import Encoded as Encoded
     from pbio_spark.engine.columns.encode.encoder import Encoder as Encoder
@@ -70,6 +72,7 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.programs.arguments import with_parameters as with_parameters
     from pbio_spark.engine.columns.programs.arguments import with_samples as with_samples
     from pbio_spark.engine.columns.programs.arguments import with_state as with_state
+    from pbio_spark.engine.columns.programs.compile import compile_probe as compile_probe
     from pbio_spark.engine.columns.programs.compile import route_to_converter as route_to_converter
     from pbio_spark.engine.columns.programs.converter import AnyConverter as AnyConverter
     from pbio_spark.engine.columns.programs.converter import FilterConverter as FilterConverter
@@ -85,6 +88,8 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.programs.multi_filter import runs_apart as runs_apart
     from pbio_spark.engine.columns.programs.multi_filter import select_apart as select_apart
     from pbio_spark.engine.columns.programs.multi_filter import select_together as select_together
+    from pbio_spark.engine.columns.programs.probes import Probe as Probe
+    from pbio_spark.engine.columns.programs.probes import ProbeRunner as ProbeRunner
     from pbio_spark.engine.columns.programs.query_predicate import stored_predicate as stored_predicate
     from pbio_spark.engine.columns.row_decoder import RowDecoder as RowDecoder
     from pbio_spark.engine.columns.row_decoder import format_to_item_check as format_to_item_check

@@ -30,7 +30,7 @@ from pbio_spark.formats.history import prior_ids, with_histories, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.machine import MACHINES
 from pbio_spark.formats.record_json import json_to_record
-from pbio_spark.formats.spellings import ANY_NAME, DEFAULT_NAME, is_label, with_name
+from pbio_spark.formats.spellings import ANY_NAME, DEFAULT_NAME, OF_CLASS, is_label, with_name
 from pbio_spark.formats.store import FormatStore
 
 T = TypeVar("T")
@@ -183,7 +183,8 @@ class Catalogue:
     def _settle_name(self, record: Record, read: Iterable[Format], wanted: Iterable[Format] = ()) -> Record:
         if not record.name.endswith(ANY_NAME):
             return record
-        known, own = [*self.with_stored(), *wanted], record.name.removesuffix(ANY_NAME)
+        known = [*self.with_stored(), *wanted]
+        own = record.name.removesuffix(OF_CLASS if record.name.endswith(OF_CLASS) else ANY_NAME)
         read_names = list({form.name for form in read})
         named = {name: _seen(record_to_version(with_name(record, name))) for name in {form.name for form in known}}
         fitting = [form.name for form in known if named[form.name] == _seen(record_to_version(form.record))]

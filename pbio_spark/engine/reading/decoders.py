@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from morph import Rejection
 from pbio_spark.engine.columns import AnyDecoder, Plan, SharedPlans
 from pbio_spark.engine.pushdown.predicates import TRUE
+from pbio_spark.engine.reading.changed_values import with_probes
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.prefilter import PrefilterDecoder
 from pbio_spark.engine.reading.walking.bounds import predicate_to_bounds
@@ -34,6 +35,7 @@ class Decoders:
         self._plan, self._name = plan, name
         self._converters: dict[int, AnyConverter | Rejection] = {}
         self._own: KeptDecoders = {}
+        self._probing: dict[int, AnyDecoder] = {}
         self._shared: SharedPlans | None = None
         self.checked: set[CheckedColumn] = set()
         """The columns that the formats met so far may overfill."""
@@ -59,7 +61,9 @@ class Decoders:
             decoder = converter.decoder(self._plan.limits.most_bytes)
             decoder = PrefilterDecoder(stages, decoder) if stages else decoder
             (self._kept if is_planned else self._own)[key] = decoder
-        return decoder
+        if number not in self._probing and self._plan.probes.get(form.id):
+            self._probing[number] = with_probes(self._plan, form.id, decoder, self._name)
+        return self._probing.get(number, decoder)
 
     def find_lane(self, number: int) -> Lane | None:
         """For a format that has been decoded and can be swept, unless prefilters would spare more."""

@@ -175,6 +175,7 @@ class ReadRequest:
         type_names: the names in `readerFormat`, which stay here when formats take their place in `reader_types`.
         has_options: whether the reader asks with the data source's options; a subscriber or a deserialiser has a type.
         machine_doubts: about the structs of `cHeader`.
+        has_class_defaults: whether a dataclass gives an enumeration a default. A reader's type may say so by its name.
     """
 
     selection: Selection = field(default_factory=lambda: Selection(pa.schema([])))
@@ -198,6 +199,7 @@ class ReadRequest:
     type_names: tuple[str, ...] = ()
     has_options: bool = False
     machine_doubts: tuple[Doubt, ...] = ()
+    has_class_defaults: bool = False
 
     @property
     def is_plain(self) -> bool:
@@ -245,6 +247,7 @@ class BoundRequest:
         described: formats that the reader names, which no file need have.
         read: the formats that `reader` has read.
         table: the record type of inferred columns.
+        has_class_defaults: whether the defaults of enumerations are a dataclass's, and so no order to replace a name.
     """
 
     reader: ReaderSpec = field(default_factory=ReaderSpec)
@@ -259,6 +262,7 @@ class BoundRequest:
     table: Record | None = None
     unused_changes: tuple[str, ...] = ()
     step_doubts: tuple[StepDoubt, ...] = ()
+    has_class_defaults: bool = False
 
     def with_reader(self, **changes: Any) -> BoundRequest:
         return replace(self, reader=replace(self.reader, **changes))

@@ -14,6 +14,7 @@ from typing import BinaryIO
 import pyarrow as pa
 
 from morph import Rejection
+from pbio_spark.base.doubts import hold_doubts
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.batches import BatchMaker
 from pbio_spark.engine.reading.decoders import KeptDecoders
@@ -94,15 +95,17 @@ class TaskReader:
         yield files
 
     def _decode_together(self, files: Sequence[FileChunk]) -> pa.RecordBatch | None:
-        """Return None if a record is bad, or if the rows are too large for one batch."""
-        strict = replace(self._plan, errors=replace(self._plan.errors, mode="FAILFAST"))
+        """Return None if a record is bad, if a probe has a doubt, or if the rows are too large for one batch."""
+        errors = replace(self._plan.errors, mode="FAILFAST")
+        strict = replace(self._plan, errors=errors, reported=set(self._plan.reported))
         part, formats, chunk = join_chunks(files)
         maker = BatchMaker(strict, part, formats, self._decoders)
         try:
-            batch, *rest = islice(maker.chunk_to_batches(chunk), 2)
+            with hold_doubts() as doubts:
+                batch, *rest = islice(maker.chunk_to_batches(chunk), 2)
         except (PbioError, MemoryError):
             return None
-        if rest:
+        if rest or doubts:
             return None
         maker.log_omissions()
         return batch

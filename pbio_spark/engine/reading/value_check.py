@@ -1,9 +1,8 @@
 """Looks at delivered values for what the converter, which only checks the type of a column, lets pass.
 
-    the column                                    the finding                   is
-    the `SMALLINT` of a reader's `uint8`          300 or -5                     a doubt
-    the `STRING` of a reader's enumeration        a name that it lacks          a doubt
-    a decimal that was a float                    a null, as for NaN            a warning
+    the column                                    the doubt
+    the `SMALLINT` of a reader's `uint8`          300 or -5
+    the `STRING` of a reader's enumeration        a name that it lacks
 
 Planning finds the columns in which a format may have such values, and only these are looked at. Most reads have none.
 """
@@ -15,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pyarrow as pa
 
-from ecode.types import FLOAT32, FLOAT64, Basic, Field, Kind, Record
+from ecode.types import Basic, Field, Kind, Record
 from morph.comparison.convertible import shape
 from morph.effects import Copy, Unwritten
 from morph.planning.columns import fold
@@ -23,7 +22,7 @@ from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.units import Path, path_to_column, record_to_leaves, units_differ
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.values.leaves import has_decimals
+from pbio_spark.engine.reading.changed_values import with_item_probes
 from pbio_spark.formats.arrow.nesting import find_element, nested_fields
 
 if TYPE_CHECKING:
@@ -35,7 +34,7 @@ _CODE = "PBIO_VALUE_BEYOND_TYPE"
 
 
 class CheckedColumn(NamedTuple):
-    """A column, or a part of one, with one of the three checks.
+    """A column, or a part of one, with one of the two checks.
 
     Attributes:
         bits: the width of the reader's unsigned field.
@@ -45,7 +44,6 @@ class CheckedColumn(NamedTuple):
     path: Path
     bits: int = 0
     dropped_names: tuple[str, ...] = ()
-    was_float: bool = False
 
 
 def may_need_checks(selection: Selection) -> bool:
@@ -53,8 +51,7 @@ def may_need_checks(selection: Selection) -> bool:
     if selection.request is None or selection.request.transform is not None:
         return False
     fields = (field for record in _list_reader_types(selection) for field in record_to_leaves(record).values())
-    has_narrow = any(_unsigned_bits(field) or field.notes.symbols for field in fields)
-    return has_narrow or any(map(has_decimals, selection.data_schema.types))
+    return any(_unsigned_bits(field) or field.notes.symbols for field in fields)
 
 
 def find_checked_columns(selection: Selection, sources: FormatPlan) -> Iterator[CheckedColumn]:
@@ -74,10 +71,6 @@ def find_checked_columns(selection: Selection, sources: FormatPlan) -> Iterator[
             known = {symbol for fields in wanted_types if name in fields for symbol, _ in fields[name].notes.symbols}
             if known and (dropped := tuple(symbol for symbol, _ in origins[0].notes.symbols if symbol not in known)):
                 yield CheckedColumn(path, dropped_names=dropped)
-        elif pa.types.is_decimal(type_) and shape(origins[0].type).core in (FLOAT32, FLOAT64):
-            inverses = (step for step in source.route or () if step.is_derived)
-            if any(".".join(field) not in dict(step.upgrade) for step in inverses):
-                yield CheckedColumn(path, was_float=True)
 
 
 def _find_unsigned(selection: Selection, sources: FormatPlan) -> Iterator[CheckedColumn]:
@@ -136,14 +129,13 @@ def check_batch(plan: ReadPlan, columns: Iterable[CheckedColumn], batch: pa.Reco
             continue
         if column.bits:
             _check_values(plan, column, pc.min_max(values).as_py().values(), place)
-        elif column.dropped_names:
+        else:
             _check_values(plan, column, values.unique().to_pylist(), place)
-        elif values.null_count:
-            _check_values(plan, column, [None], place)
 
 
 def with_row_check(plan: ReadPlan, format_id: bytes, convert: Callable[[Item], Any]) -> Callable[[Item], Any]:
     """Add the check to `SingleConverter.convert`. Like every other error, it leaves this one to the batch's decoder."""
+    convert = with_item_probes(plan, format_id, convert)
     if not (columns := plan.checked.get(format_id)):
         return convert
     row_type = pa.struct(plan.selection.data_schema)
@@ -201,11 +193,6 @@ def _check_values(plan: ReadPlan, column: CheckedColumn, values: Iterable[Any], 
 def _find_doubt(column: CheckedColumn, values: Iterable[Any]) -> Doubt | None:
     name = ".".join(column.path)
     for value in values:
-        if column.was_float and value is None:
-            reason = (
-                f"the column {name!r} has nulls, as it does where an older float is NaN or too large for the decimal"
-            )
-            return Doubt(_CODE, reason, "read the older version to see those floats", name, error_from="never")
         if value in column.dropped_names:
             reason = f"the column {name!r} has the value {value!r}, which the reader's enumeration lacks"
             hint = "read the records as their sender's version; or give the step an `upgrade` that replaces this name"

@@ -71,7 +71,7 @@ def test_a_float_becomes_the_nearest_decimal_and_only_a_null_is_warned_of(folder
     assert not caplog.messages
     folder.send([{"id": 2, "x": [nan, 99.994, 99.996, -inf]}], typed("float64[]"))
     assert read_x(folder, new, strict="all")[1] == [None, Decimal("99.99"), None, None]
-    assert "'x' has nulls" in caplog.text
+    assert "too large for the decimal 'x'" in caplog.text
 
 
 @pytest.mark.parametrize("expression", ["x", "x * 10", "x * id", "fabs(x)"])

@@ -24,6 +24,7 @@ from morph.chains.record_route import RecordRoute
 from morph.chains.steps import ChainStep, route_to_steps, with_presence
 from morph.effects import programs_to_effects, unwritten_paths
 from morph.refusals import declare_types
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.decode.compiled import SharedPlans
 from pbio_spark.engine.columns.decode.converter import Converter
@@ -36,6 +37,7 @@ from pbio_spark.engine.columns.programs.filter_bounds import program_to_block_fi
 from pbio_spark.engine.columns.programs.inputs import fields_read_by, hops_before, reporting_gaps
 from pbio_spark.engine.columns.programs.output import ProgramOutput
 from pbio_spark.engine.columns.programs.pipeline import FILTER, TRANSFORM, Programs
+from pbio_spark.engine.columns.programs.probes import Probe
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.names import Names
@@ -122,6 +124,13 @@ def _compile_group(form: Format, route: RecordRoute, group: ColumnGroup) -> Prog
     return _validated(ProgramConverter(programs, output, route.text, route.target, is_optional=group.is_optional))
 
 
+def compile_probe(form: Format, steps: Sequence[ChainStep], doubts: Mapping[str, Doubt], *, is_tested: bool) -> Probe:
+    """Compile the chain of a probe. Raises ecode.NotCompilable."""
+    end = ChainStep("", ecode.compile("{ }", [Param("input", _output_type(steps[-1].program))], None), {})
+    programs = _compile_pipeline(form, [*steps, end], len(steps), {}, has_output=False, has_marks=True)
+    return Probe(programs, doubts, is_tested)
+
+
 def _validated(converter: ProgramConverter) -> ProgramConverter:
     """Decode an empty batch, so that impossible columns are refused on the driver and `unfilled` is known."""
     sampled = with_samples(converter, dict.fromkeys(samples_of(converter), 0.0))
@@ -147,14 +156,15 @@ def _compile_pipeline(
     aliases: Mapping[str, str],
     *,
     has_output: bool,
+    has_marks: bool = False,
 ) -> Programs:
     """Compile steps into one kernel. The first `transform_count` are transforms between versions."""
     names = Names(aliases)
     step_names = [step.name for step in steps]
     # The reader's aliases apply to its programs, and not to the transforms between versions.
     binding = WireBinding(form, _record_type(steps[0].program.params[0]), Names() if transform_count else names)
-    # A filter and a transform may have static variables of the same name.
-    needs_prefixes = FILTER in step_names and TRANSFORM in step_names
+    # A filter and a transform may have static variables of the same name, as the steps of a probe have.
+    needs_prefixes = has_marks or (FILTER in step_names and TRANSFORM in step_names)
     program = BatchProgram.in_row(
         [step.program for step in steps],
         binding,

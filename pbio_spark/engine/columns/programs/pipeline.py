@@ -5,7 +5,7 @@ The first program reads the record's bytes, and the last one may write columns.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -143,19 +143,23 @@ class Programs:
                     return None
                 return None if len(bad) else batch
 
-            table = run.table
-            index = program.event.entries.index
-            starts = table.address + 8 * index("starts")
-            ends = table.address + 8 * index("ends")
-            progress = table[index("progress")]
-            event = progress + 8 * PROGRESS.index("event")
-            trapped = progress + 8 * PROGRESS.index("trapped")
-            # Only the reader's programs can drop a record.
-            passed = table[index("passed")] if {FILTER, TRANSFORM} & set(self.names) else 0
-            call = KernelCall(program.kernel.address, table.address, starts, ends, event, passed)
-            return Steps([call], [(trapped, 0)], finish)  # The first trap ends the batch.
+            return self.run_to_steps(run, finish)
 
         return Stepper(sum(size * per_record.get(level, 1) for level, size in buffers.bytes_of.items()), begin)
+
+    def run_to_steps(self, run: Run, finish: Callable[[int], pa.RecordBatch | None]) -> Steps:
+        """Describe a run that has not begun to a sweep."""
+        table = run.table
+        index = self.program.event.entries.index
+        starts = table.address + 8 * index("starts")
+        ends = table.address + 8 * index("ends")
+        progress = table[index("progress")]
+        event = progress + 8 * PROGRESS.index("event")
+        trapped = progress + 8 * PROGRESS.index("trapped")
+        # Only the reader's programs can drop a record.
+        passed = table[index("passed")] if {FILTER, TRANSFORM} & set(self.names) else 0
+        call = KernelCall(self.program.kernel.address, table.address, starts, ends, event, passed)
+        return Steps([call], [(trapped, 0)], finish)  # The first trap ends the batch.
 
     def memory(self, starts: Int64s, ends: Int64s) -> dict[str, TableEntry]:
         """Return the kernel's table entries for the records, the constants and the samples."""

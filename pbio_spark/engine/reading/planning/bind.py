@@ -30,7 +30,7 @@ from pbio_spark.formats.arrow.metadata import has_notes
 from pbio_spark.formats.arrow.nesting import map_nested
 from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.spellings import with_name
+from pbio_spark.formats.spellings import OF_CLASS, with_name
 from pbio_spark.formats.versioning.history import KnownVersions
 
 
@@ -89,11 +89,16 @@ def bind_request(
         described=(*own.formats, *catalogue.find_stored(types), *Catalogue(versions.values()).formats),
         read=(*earlier, *read),
         table=_find_table_type(request) if columns is None and not targets else None,
+        has_class_defaults=request.has_class_defaults or any(map(_is_of_class, request.reader_types)),
     )
     if not has_program or targets or not formats or request.is_stream:
         return bound
     is_needed = partial(is_mentioned, f"{request.filter} {request.transform}")
     return replace(bound, input_type=merge_formats(bound, formats, catalogue, is_needed))
+
+
+def _is_of_class(type_: object) -> bool:
+    return isinstance(type_, Record) and type_.name.endswith(OF_CLASS)
 
 
 def find_reader_types(request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format]) -> list[ReaderType]:

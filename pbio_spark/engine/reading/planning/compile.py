@@ -76,15 +76,23 @@ def add_converters(matches: Matches, shared: SharedPlans, *, fused: bool, refuse
 
 
 def with_checked_columns(plan: ReadPlan, formats: Iterable[Format]) -> ReadPlan:
-    """A plan that knows in which columns the values of some formats must be checked."""
-    if plan.strict == "silent" or not may_need_checks(plan.selection):
+    """A plan that knows in which columns the values of some formats must be checked, and has their probes."""
+    if plan.strict == "silent" or plan.selection.request is None:
         return plan
-    checked = dict(plan.checked)
+    checked, probes = dict(plan.checked), dict(plan.probes)
+    needs_checks = may_need_checks(plan.selection)
     for format_ in formats:
         route = find_route(plan, format_)  # Compiling may have replaced the route that matching found.
-        if not isinstance(route, Rejection) and route.plan is not None:
+        if isinstance(route, Rejection) or route.plan is None:
+            continue
+        if needs_checks:
             checked[format_.id] = tuple(find_checked_columns(plan.selection, route.plan))
-    return replace(plan, checked=checked)
+        if route.steps and not isinstance(plan.converters.get(format_.id), Rejection):
+            # Imported here: most reads take no steps.
+            from pbio_spark.engine.reading.planning.probes import compile_probes
+
+            probes[format_.id] = compile_probes(plan, format_, route)
+    return replace(plan, checked=checked, probes=probes)
 
 
 def is_fused(size: int, columns: pa.Schema) -> bool:

@@ -1,10 +1,11 @@
 """`TrialRead` reads events as their channel's type, before they are published or before the channel gets that type.
 
-Most values that the type cannot hold are errors. Two kinds are only *misfits*, of which the caller makes a doubt, since
-channels have always kept such events intact for the subscribers of their own version:
+Most values that the type cannot hold are errors. Three kinds are only *misfits*, of which the caller makes a doubt,
+since channels have always kept such events intact for the subscribers of their own version:
 
 * a value that fits its column but not its field, as -5 for a `uint32`, or a name that an enumeration has dropped;
-* a float that a step makes too large for 32 bits.
+* a float that a step makes too large for 32 bits;
+* a value that a step wraps, or replaces by a default, without an order.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from morph.effects import Copy, Effect, Linear
 from morph.linear import may_overflow_float32
 from morph.planning.format_plan import FormatPlan
 from morph.units import Path, path_to_column, record_to_leaves
-from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.doubts import Doubt, hold_doubts, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.pruning import Pushdown, leaves, pruned
 from pbio_spark.engine.reading.plan import ReadPlan
@@ -56,19 +57,30 @@ class TrialRead:
 
     @property
     def may_find_misfits(self) -> bool:
-        return bool(self._checked or self._narrowed)
+        return bool(self._checked or self._narrowed or any(self.strict_plan.probes.values()))
 
     def find_misfit(self, read: Read) -> PbioError | None:
         """Read some events, and return the first misfit. Raises what `read` raises for any other value."""
         try:
-            misfits = [self._check(batch) for batch in read(self.plan)]
+            with hold_doubts() as changes:
+                misfits = [self._check(batch) for batch in read(self._with_probes())]
         except PbioError as error:
             if error.code != "PBIO_VALUE_BEYOND_TYPE" or not self._narrowed:
                 raise
             for _ in read(self._without_narrowed):  # This raises unless those floats are the only cause.
                 pass
             return error
+        for doubt, place, log in changes:
+            if not doubt.is_error("all"):
+                report_doubt(doubt, strict=False, place=place, reported=self.strict_plan.reported, log=log)
+            elif doubt.code == "PBIO_VALUE_BEYOND_TYPE":  # `evolve` has doubted a step that renumbers.
+                misfits.append(doubt.to_error(place))
         return next(filter(None, misfits), None)
+
+    def _with_probes(self) -> ReadPlan:
+        """Return a plan whose probes warn of each change anew."""
+        probes = self.strict_plan.probes
+        return replace(self.plan, probes=probes, strict=False, reported=set()) if any(probes.values()) else self.plan
 
     def _check(self, batch: pa.RecordBatch) -> PbioError | None:
         try:

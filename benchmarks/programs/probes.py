@@ -1,0 +1,58 @@
+"""Checks of values: a scan whose step may change a value unasked, against one whose step orders the same change.
+
+Both give the same table. Only the first runs a probe, which finds nothing, and so looks at every record.
+"""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Iterator
+from functools import partial
+from typing import Any
+
+import numpy as np
+import pyarrow as pa
+
+import pbio_spark as pbio
+from benchmarks import Row, side_by_side
+
+RECORDS = 10_000_000
+
+
+def rows() -> Iterator[Row]:
+    for others in (1, 9):
+        fields = {f"f{number}": "float64" for number in range(others)}
+        table = pa.table({name: np.arange(RECORDS, dtype=np.float64) for name in fields})
+        yield from _compare(fields, table)
+
+
+def _compare(fields: dict[str, str], table: pa.Table) -> Iterator[Row]:
+    def typed(x: object) -> pbio.Format:
+        return pbio.Format.of({"probe": {"x": x, **fields}})
+
+    def store(path: str, version: pbio.Format, type_: type[np.number[Any]]) -> str:
+        with pbio.open_writer(path, version) as writer:
+            writer.write(table.append_column("x", pa.array((np.arange(RECORDS) % 1000).astype(type_))))
+        return path
+
+    def scan(path: str, **options: Any) -> int:
+        return sum(batch.num_rows for batch in pbio.read_batches(path, **options))
+
+    with tempfile.TemporaryDirectory() as folder:
+        old = typed("int16")
+        scans = []
+        for number, cast in enumerate(("", "(short)")):
+            new = pbio.evolve(old, typed("int32"), f"{{ old.x = {cast} new.x; }}", changes={})
+            scans.append(partial(scan, store(f"{folder}/{number}.ffs", new, np.int32), readerFormat=old))
+        yield Row(
+            f"{1 + len(fields)} numbers, one is narrowed",
+            "with a cast",
+            *side_by_side(scans[0], scans[1], 9),
+            RECORDS,
+            goal=0.95,
+        )
+
+        new = pbio.evolve(typed("float64"), typed(["decimal(8,2)", 0]), changes={})
+        probed = partial(scan, store(f"{folder}/floats.ffs", typed("float64"), np.float64), readerFormat=new)
+        times = side_by_side(probed, partial(probed, defaults={"x": 0}), 9)
+        yield Row(f"{1 + len(fields)} numbers, one becomes a decimal", "with `defaults`", *times, RECORDS, goal=0.95)

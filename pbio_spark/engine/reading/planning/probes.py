@@ -1,0 +1,114 @@
+"""Compiles the probes of a format for the columns of a query, and words the doubt that each of their marks means."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import TYPE_CHECKING
+
+import ecode
+from ecode.remedies import Remedy
+from morph import MorphError
+from morph.chains.marking import Change
+from morph.chains.probes import ColumnUse, Mark, plan_probes
+from morph.planning.columns import fold
+from morph.planning.format_plan import FormatPlan
+from morph.units import Path, path_to_column
+from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.engine.columns import RecordRoute
+from pbio_spark.engine.pushdown.pruning import leaves
+from pbio_spark.engine.reading.names import is_mentioned
+from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.planning.match import find_router
+from pbio_spark.formats import Format
+
+if TYPE_CHECKING:
+    from pbio_spark.engine.columns import Probe
+
+_BEYOND_TYPE = "PBIO_VALUE_BEYOND_TYPE"
+_READ_AS_SENT = "read the records as their sender's version"
+
+
+def compile_probes(plan: ReadPlan, format_: Format, route: RecordRoute) -> tuple[Probe, ...]:
+    """Return the probes for the records of a format that take a route."""
+    planner = find_router(plan).planner_for([format_]) if route.steps else None
+    if planner is None or route.plan is None:
+        return ()
+    probes = []
+    try:
+        for planned in plan_probes(route, planner.history.graph, _list_uses(plan, route, route.plan)):
+            from pbio_spark.engine.columns import compile_probe  # It loads the compiler of E-code.
+
+            doubts = {name: _mark_to_doubt(mark, route.plan) for name, mark in planned.marks.items()}
+            probes.append(compile_probe(format_, planned.steps, doubts, is_tested=planned.is_tested))
+    except (MorphError, ecode.NotCompilable):
+        reason = f"the steps of {format_.name} ({format_.id.hex()}) may change values, and are too large to check"
+        doubt = Doubt(_BEYOND_TYPE, reason, f"{_READ_AS_SENT}, or select fewer columns", error_from="never")
+        report_doubt(doubt, strict=False, reported=plan.reported)
+    return tuple(probes)
+
+
+def _list_uses(plan: ReadPlan, route: RecordRoute, sources: FormatPlan) -> dict[Path, ColumnUse]:
+    """Find the fields at the end of a route that the query shows or tests."""
+    selection, request = plan.selection, plan.selection.request
+    assert request is not None
+    programs = f"{request.filter or ''} {request.transform or ''}"
+    needed = selection.data_schema if plan.pushdown is None else plan.pushdown.needed(selection.schema)
+    shown = _with_aliases(plan, () if request.transform else list(leaves(needed)))
+    tested = _with_aliases(plan, () if request.transform or plan.pushdown is None else plan.pushdown.tested)
+    mentioned = [tuple(column.split(".")) for column in selection.aliases if is_mentioned(programs, column)]
+    tested |= _with_aliases(plan, mentioned)
+    defaulted = _with_aliases(plan, [tuple(column.split(".")) for column in selection.defaults if route.seen])
+    names = frozenset() if request.has_class_defaults else frozenset({Change.NAME_TO_DEFAULT})
+    uses = {}
+    for field in sources.foreign:
+        column = fold(path_to_column(sources.reached, field))
+        is_tested = _is_among(column, tested) or all(is_mentioned(programs, name) for name in (field[0], field[-1]))
+        if is_tested or _is_among(column, shown):
+            uses[field] = ColumnUse(is_tested, names | {Change.LARGE_TO_DEFAULT} if column in defaulted else names)
+    return uses
+
+
+def _with_aliases(plan: ReadPlan, columns: Collection[Path]) -> set[Path]:
+    """Return the paths, in lower case, of some columns and of the fields that they are other names for."""
+    aliases = plan.selection.aliases
+    stored = (
+        tuple(aliases.get(".".join(column[: depth + 1]), name) for depth, name in enumerate(column))
+        for column in columns
+    )
+    return {fold(path) for path in (*columns, *stored)}
+
+
+def _is_among(column: Path, others: Collection[Path]) -> bool:
+    """Whether a column is one of some others, a part of one, or the structure around one."""
+    return column in others or any(column[: len(other)] == other[: len(column)] for other in others)
+
+
+def _mark_to_doubt(mark: Mark, sources: FormatPlan) -> Doubt:
+    column = ".".join(path_to_column(sources.reached, mark.column))
+    site, step = mark.site, f"the {mark.step}"
+    too_large = f"{step} meets a float that is too large for the decimal {column!r}"
+    match site.change:
+        case Change.WRAPPED:
+            reason = f"{step} changes the column {column!r}: it assigns {site.target} a value beyond that range"
+            hint = f"{_READ_AS_SENT}; or let the program limit the value, or cast it to say that it may wrap"
+            return Doubt(_BEYOND_TYPE, reason, hint, column)
+        case Change.RENUMBERED:
+            assert site.copy is not None
+            code = "PBIO_DOUBTFUL_CODE" if site.copy.numbers else "PBIO_DOUBTFUL_SCALE"
+            hint = f"{_READ_AS_SENT}; or correct the step: {site.copy.hint}"
+            if mark.step.endswith("(derived)"):
+                hint = f"{_READ_AS_SENT}; or give the step an `upgrade` for this field"
+            return Doubt(code, f"{step} changes the column {column!r}: {site.copy.reason}", hint, column)
+        case Change.NAME_TO_DEFAULT:
+            reason = f"the column {column!r} has the default of the reader's class for a name that the class lacks"
+            hint = "add the sender's names to the class; or give the type as JSON, in which a `default` orders this"
+            return Doubt(_BEYOND_TYPE, reason, hint, column)
+        case Change.LARGE_TO_DEFAULT:
+            hint = Remedy("read the older version; or order that default with the option {defaults}")
+            return Doubt(_BEYOND_TYPE, f"{too_large}, and gives the default in its place", hint, column)
+        case Change.LARGE_TO_NULL:
+            hint = "read the older version to see those floats"
+            return Doubt(_BEYOND_TYPE, f"{too_large}, which is null there", hint, column, error_from="never")
+        case Change.NAN_TO_NULL:
+            reason = f"{step} meets NaN, for which the decimal {column!r} is null"
+            return Doubt(_BEYOND_TYPE, reason, "read the older version to see those floats", column, error_from="never")

@@ -277,6 +277,27 @@ def test_a_float_that_becomes_null_is_warned_of_and_an_ordinary_null_is_not(fold
     assert list_warnings(1e9) == ["NaN", "too large"]
 
 
+NULLABLE_PLACES = {
+    "list": (pa.list_, lambda x: [None, x]),
+    "lists": (lambda type_: pa.list_(pa.list_(type_)), lambda x: [None, [None, x]]),
+    "structures": (lambda type_: pa.list_(pa.struct({"v": type_})), lambda x: [None, {"v": None}, {"v": x}]),
+    "map": (lambda type_: pa.map_(pa.string(), type_), lambda x: [("a", None), ("b", x)]),
+}
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("place", NULLABLE_PLACES)
+def test_a_large_float_is_warned_of_among_the_nulls_of_a_collection(folder, place):
+    to_type, to_value = NULLABLE_PLACES[place]
+    old, new = (pa.schema({"x": to_type(type_)}) for type_ in (pa.float64(), pa.decimal128(6, 2)))
+    evolved = pbio.evolve(old, new, changes={})
+    for x, expected in ((1.5, []), (1e9, [True])):
+        folder.write(pa.table({"x": [None, to_value(x)]}, schema=old))
+        with collect_warnings() as warnings:
+            folder.read(evolved, strict="all")
+        assert ["too large for the decimal" in warning for warning in warnings] == expected
+
+
 @pytest.mark.more
 def test_a_channel_notices_before_it_evolves_that_a_default_would_replace_a_float(tmp_path):
     channel = Channel(tmp_path / "space", typed("float64"))

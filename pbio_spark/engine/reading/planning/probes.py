@@ -108,7 +108,7 @@ def _mark_to_doubt(mark: Mark, sources: FormatPlan) -> Doubt:
             return Doubt(_BEYOND_TYPE, f"{too_large}, and gives the default in its place", hint, column)
         case Change.LARGE_TO_NULL:
             hint = "read the older version to see those floats"
-            return Doubt(_BEYOND_TYPE, f"{too_large}, which is null there", hint, column, error_from="never")
+            return Doubt(_BEYOND_TYPE, f"{too_large}, and gives null in its place", hint, column, error_from="never")
         case Change.NAN_TO_NULL:
-            reason = f"{step} meets NaN, for which the decimal {column!r} is null"
+            reason = f"{step} meets NaN, and gives the decimal {column!r} null in its place"
             return Doubt(_BEYOND_TYPE, reason, "read the older version to see those floats", column, error_from="never")

@@ -44,6 +44,7 @@ from morph.linear import constant_to_fraction, narrowest
 from morph.shortform.expressions import Mention, parse_formula, path_to_text, struct_of
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes, parse_fills
+from morph.shortform.numbers import count_decimals
 from morph.shortform.shared_counts import list_unfilled
 from morph.shortform.writer import NO_SOURCE, STEP_LIMITS, ElementList, Fill, ProgramDraft, Take, fill_to_mentions
 from morph.twins import to_nullable_twin
@@ -134,7 +135,9 @@ def invert_effects(effects: Effects, old: Record, new: Record) -> dict[Path, Tak
             if (scale := _invert(effect, find_field(old, path), field_at(new, effect.source))) is not None:
                 takes.setdefault(effect.source, Take(path, scale))
         elif (is_forgotten or is_conditional) and fills_by_name(old, new, path):
-            takes.setdefault(path, Take(path))
+            # A program copies stored numbers, so 115 cents that came from 1.15 must not go back as 115.00.
+            decimals = {count_decimals(find_field(record, path).notes) for record in (old, new)}
+            takes.setdefault(path, Take(path, SAME if is_conditional and len(decimals) > 1 else None))
     return takes
 
 

@@ -1,6 +1,7 @@
 """Expressions see decimals and times as stored numbers. `find_scale_doubts` finds those that overlook it.
 
 A constant beside such a field is a stored number too: `price > 100` compares with 1.00. A cast says that this is meant.
+So it does between a decimal and a plain integer: `(long) price` gives cents.
 
 >>> from ecode.types import INT64, record
 >>> price, weight = (Field(name, INT64, Notes("decimal(12,2)")) for name in ("price", "weight"))
@@ -28,7 +29,7 @@ from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.factors import units_to_scale
 from morph.shortform.numbers import count_decimals
 from morph.shortform.terms import RANKS, Term, join
-from morph.units import record_to_fields
+from morph.units import record_to_fields, same_unit
 
 _ONE = Fraction(1)
 _NUMBER = re.compile(r"-?\d*\.?\d+")
@@ -50,6 +51,7 @@ class _Amount:
         is_wide: whether it is a decimal of more than 18 digits.
         is_stored: whether it is the stored number of a decimal or a time, and no cast has said that this is meant.
         constant: if it is made of constants alone and has no cast, the text of one that is not zero.
+        is_counted: whether a cast to an integer has said that its fields count their last digits, such as cents.
     """
 
     term: Term
@@ -59,6 +61,7 @@ class _Amount:
     is_wide: bool = False
     is_stored: bool = False
     constant: str = ""
+    is_counted: bool = False
 
 
 def find_scale_doubts(
@@ -113,15 +116,28 @@ class _Follower:
         self._reader, self._has_times = reader, has_times
         self.has_corrected = self.has_other_units = False
         self.unscaled = ""
+        self._units: set[str] = set()
 
     def correct(self, target: Field) -> str:
         result, wanted = self.follow(self._reader.tree), self.measure(Term("", field=target))
         _check_alike([result, wanted])
+        if self._counts_last_digits(result, target):
+            wanted = replace(wanted, scale=result.scale)
         text = self.align(self._scale_constant(result, wanted), wanted).term.text
         if shape(target.type).core in (FLOAT32, FLOAT64) or not (result.scale and self.has_corrected):
             return text
         rounding = "floor" if target.notes.logical == "date" else "round"
         return f"{rounding}({text})" if " / " in text or self._reader.read(self._reader.tree).has_fraction else text
+
+    def _counts_last_digits(self, result: _Amount, target: Field) -> bool:
+        """Return True if a cast passes stored numbers between a decimal and a plain integer.
+
+        Two fields that state one unit must have one amount, so a cast does not settle their scales.
+        """
+        if self._has_times or not result.is_counted or shape(target.type).core in (FLOAT32, FLOAT64):
+            return False
+        has_one_unit = any(same_unit(unit, target.notes.units) for unit in self._units if target.notes.units)
+        return result.is_stated != _is_scaled(target.notes) and not has_one_unit
 
     def follow(self, node: syntax.Expression) -> _Amount:
         match node:
@@ -139,13 +155,20 @@ class _Follower:
                 op = node.op if isinstance(node, syntax.Unary) else f"({spell_type(node.type)}) "
                 term = Term(op + amount.term.after("!"), RANKS["!"])
                 if isinstance(node, syntax.Cast):
-                    return replace(amount, term=term, is_stored=False, constant="")
+                    is_whole = {"float", "double"}.isdisjoint(spell_type(node.type).split())
+                    is_counted = amount.is_counted or (
+                        is_whole and amount.term.is_integer and amount.term.field is not None
+                    )
+                    return replace(amount, term=term, is_stored=False, constant="", is_counted=is_counted)
                 return _Amount(term) if op in "!~" else replace(amount, term=term)
             case syntax.Call(function=syntax.Name(name=name)) if node.arguments:
                 return self._call(name, list(map(self.follow, node.arguments)))
             case syntax.Name() if not self._reader.names_field(node):
                 return _Amount(Term(node.name))
-        return self.measure(self._reader.read(node))
+        term = self._reader.read(node)
+        if term.field and term.field.notes.units:
+            self._units.add(term.field.notes.units)
+        return self.measure(term)
 
     def measure(self, term: Term) -> _Amount:
         """Of a field or a constant."""
@@ -187,6 +210,7 @@ class _Follower:
         fitting = (model for model in scaled if all(self._fits(amount, model) for amount in scaled))
         constant = next((amount.constant for amount in amounts if amount.constant), "")
         model = next(fitting, scaled[0] if scaled else _Amount(Term(""), constant=constant))
+        model = replace(model, is_counted=bool(scaled) and all(amount.is_counted for amount in scaled))
         amounts = [self._scale_constant(amount, model) for amount in amounts]
         if len({(amount.scale or _ONE) * math.prod(amount.factors) for amount in scaled}) == 1:
             return [amount.term for amount in amounts], model
@@ -225,7 +249,11 @@ class _Follower:
             factors = (*left.factors, *(factor**power for factor in right.factors))
             product = _Amount(join(op, first, right.term, None), scale, factors, left.is_stated or right.is_stated)
             constant = left.constant if right.constant else ""
-            return replace(product, is_stored=left.is_stored or right.is_stored, constant=constant)
+            # In a product, the cast of a plain integer only avoids an overflow. A decimal has 64 bits anyway.
+            scaled = [side for side in (left, right) if side.scale]
+            is_counted = len(scaled) == 1 and scaled[0].is_counted and scaled[0].is_stated
+            is_stored = left.is_stored or right.is_stored
+            return replace(product, is_stored=is_stored, constant=constant, is_counted=is_counted)
         if op not in ("+", "-", "%", *COMPARISONS):
             return _Amount(join(op, left.term, right.term, None))
         (first, second), model = self._unify([left, right])

@@ -5,6 +5,7 @@ slots        the places of a record type that may hold a null
 marks        how a program asks for nulls, and writes them
 pointees     variables that stand for what a pointer of the output leads to
 assignments  the writes that copy or scale a whole field
+roundings    the writes that round a linear function, and the halves by which they do it
 flow         what flows into each variable and field
 dependences  what each field depends on, and which nulls empty it
 """

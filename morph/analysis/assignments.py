@@ -205,13 +205,11 @@ class _Writes:
         if not paths:
             return
         place, operations = _assigned(_without_check(node)) or (None, ())
-        to = _key(node.place, Mode.OUT) if isinstance(node, Assign | CopyRecord) else None
-        source = None if place is None else _key(place, Mode.IN)
-        is_in_place = to is not None and source is not None and _indexes(to) == _indexes(source)
+        is_in_place = isinstance(node, Assign | CopyRecord) and place is not None and keeps_index(node.place, place)
         index = place.index.value if isinstance(place, Element) and isinstance(place.index, Constant) else None
         element = index if isinstance(index, int) else None
         yield Write(
-            paths[0], _input_path(place) if place else None, operations, is_in_place=is_in_place, element=element
+            paths[0], find_input_path(place) if place else None, operations, is_in_place=is_in_place, element=element
         )
         resized = node.resizes if isinstance(node, Assign | CompoundAssign) else ()
         for path in paths[1:]:
@@ -298,6 +296,13 @@ def _key(place: Place, mode: Mode) -> _Key | None:
     return None if above is None else above + step
 
 
+def keeps_index(place: Place, source: Place) -> bool:
+    """Return True if a place of the output and one of the input have the same variables as their indexes, or none."""
+    to = _key(place, Mode.OUT)
+    from_ = _key(source, Mode.IN)
+    return to is not None and from_ is not None and _indexes(to) == _indexes(from_)
+
+
 def _is_output(place: Place) -> bool:
     return isinstance(base := root(place), Parameter) and base.param.mode is Mode.OUT
 
@@ -318,16 +323,16 @@ def _indexes(key: _Key) -> list[Variable]:
     return [step for step in key if isinstance(step, Variable)]
 
 
-def _input_path(place: Place) -> Path | None:
+def find_input_path(place: Place) -> Path | None:
     """The path of a place in the input, whatever its indexes are."""
     match place:
         case Parameter() if place.param.mode is Mode.IN:
             return ()
         case FieldOf():
-            above = _input_path(place.record)
+            above = find_input_path(place.record)
             return None if above is None else (*above, place.name)
         case Element(array=outer) | Target(pointer=Read(place=outer)):
-            return _input_path(outer)
+            return find_input_path(outer)
     return None
 
 
@@ -366,15 +371,16 @@ def _without_check(node: Typed) -> Typed:
     if not isinstance(node, Assign):
         return node
     choice = node.value.value if isinstance(node.value, Convert) else node.value
-    return replace(node, value=choice.then) if isinstance(choice, Choice) and _is_trap(choice.otherwise) else node
+    return replace(node, value=choice.then) if isinstance(choice, Choice) and is_trap(choice.otherwise) else node
 
 
 def is_refusal(node: Typed) -> bool:
     """Whether an assignment only ends the record: `x = 1 / 0`."""
-    return isinstance(node, Assign) and _is_trap(node.value)
+    return isinstance(node, Assign) and is_trap(node.value)
 
 
-def _is_trap(value: Expression) -> bool:
+def is_trap(value: Expression) -> bool:
+    """Return True for `1 / 0`, by which a program ends the record."""
     match value.value if isinstance(value, Convert) else value:
         case Arithmetic(op="/", right=Constant(value=int(0))):
             return True

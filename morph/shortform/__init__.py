@@ -15,5 +15,6 @@ recovered_fills  a stored program -> what fills each field
 inner_units    mends the programs that ignore the unit of a map or a list of lists
 scales         whether an expression has the scale of its field
 upgrades       the inverses that are stored with a transform
+storage_changes  the fields that a copy gives back, although their step is none
 read_upgrades  the inverses that readers add or correct
 """

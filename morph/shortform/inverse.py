@@ -22,6 +22,7 @@ from dataclasses import replace
 import ecode
 from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Record, Struct, references
 from morph.analysis.assignments import program_to_writes
+from morph.analysis.roundings import list_lines
 from morph.analysis.samples import build_record, list_samples, list_values
 from morph.analysis.slots import declare_empty
 from morph.comparison.convertible import shape
@@ -66,7 +67,7 @@ def invert_transform(
     """
     given = parse_fills(upgrade, "upgrade", old, new)
     effects = program_to_value_effects(program)
-    takes = invert_effects({path: _without_guard(path, effect) for path, effect in effects.items()}, old, new)
+    takes = find_takes(program, old, new)
     takes = {path: take for path, take in takes.items() if not _reorders(program, take.path, effects[take.path])}
     fills: dict[Path, Fill] = {**dict(_gather_elements(program, old, new)), **takes}
     fills = {path: fill for path, fill in fills.items() if not any(path[:n] in given for n in range(len(path)))}
@@ -120,6 +121,12 @@ def compile_upgrade(draft: ProgramDraft, source: Record, new: Record, empty: Col
         raise MorphError("MORPH_BAD_TRANSFORM", reason, new.name, hint) from error
 
 
+def find_takes(program: ecode.Program, old: Record, new: Record) -> dict[Path, Take]:
+    """Return `invert_effects` for a program as readers see it, however its types store nulls."""
+    effects = program_to_value_effects(program)
+    return invert_effects({path: _without_guard(path, effect) for path, effect in effects.items()}, old, new)
+
+
 def invert_effects(effects: Effects, old: Record, new: Record) -> dict[Path, Take]:
     """For the fields of `new` that hold values, not parts, the old field that gives each back."""
     parents = {path[:-1] for path in effects}
@@ -154,10 +161,13 @@ def _gather_elements(program: ecode.Program, old: Record, new: Record) -> Iterat
         if has_elements
         else []
     )
+    rounded = {line.path: line.pieces for line in list_lines(program.checked) if line.has_half} if writes else {}
     for write in writes:
         effect, have = effect_at(effects, write.path), find_field(old, write.path)
         assigned = effect_to_assignment(effect) if len(effect.sources) == 1 and not shape(have.type).dims else None
         if assigned and (scale := _invert(assigned, have, field_at(new, assigned.source))):
+            if len(pieces := rounded.get(write.path, ())) == 1:
+                scale = Scale(pieces[0].factor, pieces[0].offset).invert()
             arrays.setdefault(assigned.source, {}).setdefault(write.element or 0, Take(write.path, scale))
     for path, takes in arrays.items():
         if shape(find_field(new, path).type).dims == (len(takes),) and sorted(takes) == [*range(len(takes))]:

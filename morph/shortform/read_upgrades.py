@@ -2,7 +2,9 @@
 
 the step                              stored               readers run
 `floor(x * 10 + 0.5)`                 `(x - 0.5) / 10.0`   `x / 10.0`
+`round(x / 100.0)` for more decimals  nothing              a copy, which adds them
 a copy of a decimal to a double       nothing              the nearest decimal, or null
+`(int) price` for cents               nothing              the same stored number
 a map of integers from ms to s        nothing              a copy, which converts the unit
 """
 
@@ -10,20 +12,17 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from itertools import takewhile
+from dataclasses import replace
+from fractions import Fraction
 from typing import NamedTuple
 
 from ecode import Mode, Program
 from ecode.defaults import stored_default
-from ecode.passes.fold_constants import fold_constants
-from ecode.passes.written_fields import field_path
 from ecode.semantics.arithmetic import is_floating
-from ecode.typed import Assign, Call, Choice, Convert, Expression, walk
-from ecode.types import FLOAT32, FLOAT64, INT64, Record
-from morph.analysis.assignments import find_linear
-from morph.analysis.pointees import without_pointees
+from ecode.types import FLOAT32, FLOAT64, INT64, Basic, Field, Kind, Record
+from morph.analysis.roundings import Line, Piece, list_lines
 from morph.comparison.convertible import DECIMAL, shape
 from morph.effects import (
     Computed,
@@ -34,15 +33,16 @@ from morph.effects import (
     program_to_value_effects,
     programs_to_effects,
 )
-from morph.linear import Operation, Operations, constant_to_fraction, factor_and_offset, to_coefficients
+from morph.linear import factor_and_offset
 from morph.shortform.exact import make_exact
 from morph.shortform.expressions import NotExpressibleError, path_to_text
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes
 from morph.shortform.inner_units import list_inner_changes
-from morph.shortform.inverse import find_field, invert_effects
-from morph.shortform.numbers import notes_to_scale, scale_number
+from morph.shortform.inverse import find_field, find_takes, invert_effects
+from morph.shortform.numbers import count_decimals, notes_to_scale, scale_number
 from morph.shortform.recovered_fills import find_converted
+from morph.shortform.storage_changes import count_readers, holds_all, list_storage_changes
 from morph.shortform.upgrades import invert_line, is_exact_copy
 from morph.twins import with_null_values
 from morph.units import Path, record_to_leaves, with_inner_units
@@ -65,7 +65,7 @@ def mend_upgrade(program: Program, stored: Program, upgrade: Changes, new: Recor
     entries = {name: text for name, text in upgrade.items() if name != text or not _is_hidden_enumeration(stored, name)}
 
     decimals = list(_list_nearest_decimals(program, stored))
-    for path, text, implied in (*decimals, *_list_unit_copies(program, stored), *_list_roundings(program)):
+    for path, text, implied in (*decimals, *_list_unit_copies(program, stored), *_list_computed(program, entries)):
         is_free = not any(".".join(path[: depth + 1]) in entries for depth in range(len(path)))
         if entries.get(".".join(path)) == implied if implied else is_free:
             entries[".".join(path)] = text
@@ -142,50 +142,85 @@ def _list_nearest_decimals(program: Program, stored: Program) -> Iterator[_Entry
                     yield _Entry(effect.source, text, implied=".".join(path))
 
 
-def _list_roundings(program: Program) -> Iterator[_Entry]:
+def _list_computed(program: Program, upgrade: Changes) -> Iterator[_Entry]:
+    """List the entries for the expressions that change only a field's storage, round by a half, or cast cents."""
     if all(isinstance(effect, Copy | Unwritten) for effect in programs_to_effects([program]).values()):
         return
     new, old = _find_types(program)
-    effects = program_to_value_effects(program)
-    for node in walk(without_pointees(fold_constants(program.checked).body)):
-        if not isinstance(node, Assign) or (path := field_path(node.place)) not in record_to_leaves(old):
+    lines = list_lines(program.checked)
+    takes = find_takes(program, old, new)
+    filled = takes.keys() | {path for path in record_to_leaves(new) if ".".join(path) in upgrade}
+    for path, origin in list_storage_changes(program, lines, old, new, filled):
+        yield _Entry(origin, path_to_text(path, "old"))
+
+    readers = count_readers(program)
+    for line in lines:
+        if line.path not in record_to_leaves(old) or line.source not in record_to_leaves(new):
             continue
-        origins = effects[path].sources & record_to_leaves(new).keys()
-        if len(origins) != 1 or (rounding := _find_rounding(node.value, 0)) is None:
-            continue
-        (origin,) = origins
-        implied, text = (_invert(operations, path, origin, old, new) for operations in rounding)
-        take = invert_effects(effects, old, new).get(origin)
-        if text and take is not None and take.path == path:
-            yield _Entry(origin, text)
-        elif text and implied:
-            yield _Entry(origin, text, implied)
+        have = find_field(old, line.path)
+        want = find_field(new, line.source)
+        stored = upgrade.get(".".join(line.source)) or ""
+        pieces: Sequence[Piece] = ()
+        if stored:
+            pieces = _match_implied(stored, line, old, want) if line.has_half and line.may_be_rewritten else ()
+        elif line.source in takes:
+            pieces = line.pieces if line.has_half and takes[line.source].path == line.path else ()
+        # A field that several expressions read is split among them, as into degrees and minutes.
+        elif line.is_sole and line.is_in_place and readers[line.source] == 1 and _gains_inverse(line, have, want):
+            pieces = line.pieces
+        if pieces and (text := _invert(pieces, line.path, old, want)):
+            yield _Entry(line.source, text, implied=stored)
 
 
-def _find_rounding(value: Expression, half: float) -> tuple[Operations, Operations] | None:
-    """Return a linear function that is rounded by a half, with that half and without.
+def _gains_inverse(line: Line, have: Field, want: Field) -> bool:
+    """Return True if a half rounds a float to an integer, or a cast passes cents between a decimal and an integer."""
+    if not _is_integer(have):
+        return False
+    if shape(want.type).core in (FLOAT32, FLOAT64):
+        return line.has_half
+    is_copy = not line.has_half and [(piece.factor, piece.offset) for piece in line.pieces] == [SAME]
+    has_one_decimal = bool(count_decimals(have.notes)) != bool(count_decimals(want.notes))
+    return is_copy and has_one_decimal and _is_integer(want) and holds_all(want, have, Fraction(1))
 
-    Args:
-        half: what must be added so that the expression around `value` rounds it; 0 if that cuts no fraction.
+
+def _is_integer(field: Field) -> bool:
+    """Return True if a field stores an amount as an integer, as a decimal of up to 18 digits does too."""
+    core = shape(field.type).core
+    return isinstance(core, Basic) and core.kind in (Kind.INTEGER, Kind.UNSIGNED) and not field.notes.symbols
+
+
+def _match_implied(stored: str, line: Line, old: Record, want: Field) -> Sequence[Piece]:
+    """Return the function to invert if a stored entry is the one that `evolve` derives, which keeps the halves.
+
+    The result is empty for any other entry, which is the user's own.
     """
-    match value:
-        case Convert() if not is_floating(value.type):
-            return _find_rounding(value.value, 0.5)
-        case Call(arguments=(argument,)) if value.function.name in ("floor", "trunc", "ceil"):
-            return _find_rounding(argument, -0.5 if value.function.name == "ceil" else 0.5)
-        case Choice():  # a generated check
-            return _find_rounding(value.then, half) or _find_rounding(value.otherwise, half)
-        case Convert():
-            return _find_rounding(value.value, half)
-    _, operations = find_linear(value) or (None, ())
-    addends = takewhile(lambda operation: operation.op in ("+", "-"), reversed(operations))
-    if not half or not any((addend.op, addend.constant) in (("+", half), ("-", -half)) for addend in addends):
-        return None
-    return operations, (*operations, Operation("-", FLOAT64, half))
+    first = line.pieces[0]
+    offset = first.offset + first.half
+    if stored == _invert([Piece(first.factor, offset)], line.path, old, want):
+        return line.pieces
+
+    # `evolve` takes a constant such as `0.1f` as it is written, and the typed tree has it as a float holds it.
+    with suppress(NotExpressibleError):
+        if inverse := make_exact(stored, old, "old", want).line:
+            written = inverse.invert()
+            is_generated = stored == _invert([Piece(*written)], line.path, old, want)
+            has_factor = math.isclose(written.factor, first.factor, rel_tol=1e-6)
+            if is_generated and has_factor and abs(written.offset - offset) < abs(first.half) / 100:
+                return [replace(one, factor=written.factor, offset=written.offset - one.half) for one in line.pieces]
+    return ()
 
 
-def _invert(operations: Operations, path: Path, origin: Path, old: Record, new: Record) -> str:
+def _invert(pieces: Sequence[Piece], path: Path, old: Record, want: Field) -> str:
     """Spell the inverse as `evolve` does. It is empty if an integer would get a fraction."""
-    field = find_field(new, origin)
-    text = invert_line(Scale(*to_coefficients(operations, constant_to_fraction)), path_to_text(path, "old"), field)
-    return text and make_exact(text, old, "old", field).text
+    name = path_to_text(path, "old")
+    texts = [invert_line(Scale(piece.factor, piece.offset), name, want) for piece in pieces]
+    if not all(texts):
+        return ""
+    text = texts[0]
+    if len(pieces) == 2:
+        first = pieces[0]
+        is_below = first.low == -math.inf
+        border = first.factor * (first.high if is_below else first.low) + first.offset
+        comparison = "<" if is_below == (first.factor > 0) else ">"
+        text = f"{name} {comparison} {float(border)!r} ? {texts[0]} : {texts[1]}"
+    return make_exact(text, old, "old", want).text

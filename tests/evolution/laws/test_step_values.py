@@ -63,6 +63,145 @@ def test_only_a_half_that_rounds_is_no_offset(folder, expression, upgrade, value
     assert read_x(folder, new) == [value]
 
 
+def own_program(statement):
+    return f"#include <math.h>\n{{ old.id = new.id; {statement} }}"
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("is_own", [False, True])
+@pytest.mark.parametrize(
+    ("expression", "values"),
+    [
+        ("(int) ($ * 10 + 0.5) + 400", [0.3, -80.3]),
+        ("400 - (int) (.5 + 10 * $)", [-0.3, 80.3]),
+        ("(int) ($ * 0.1f + 0.5f) * 2 + 1", [2010, -2020]),
+        ("ceil($ * 10 - 0.5) + 400", [0.3, -80.3]),
+        ("(int) (0.5 - $ * 10)", [-40.3, 40.3]),
+        ("$ < 0 ? (int) ($ * 10 - 0.5) : (int) ($ * 10 + 0.5)", [40.3, -40.3]),
+        ("(int) ($ * 10 + ($ >= 0 ? 0.5 : -0.5)) + 400", [0.3, -80.3]),
+        ("(int) ($ * 10 + copysign(0.5, $))", [40.3, -40.3]),
+        # The halves below round only negative numbers, or none.
+        ("(int) ($ * 10 - 0.5) + 400", [0.35, -80.3]),
+        ("(int) (($ + 273.15) * 10)", [-232.85, -313.45]),
+        ("(int) ($ * 10 + ($ < 0 ? 0.5 : -0.5))", [None, None]),
+    ],
+)
+def test_a_half_that_rounds_is_no_offset_wherever_the_cast_stands(folder, expression, values, is_own):
+    folder.send([{"id": 1, "x": x} for x in (403, -403)], typed("int32"))
+    step = {"changes": {"x": expression.replace("$", "x")}}
+    if is_own:
+        step = {"ecode": own_program(f"old.x = {expression.replace('$', 'new.x')};")}
+    assert read_x(folder, pbio.evolve(typed("int32"), typed("float64"), **step)) == pytest.approx(values)
+
+
+@pytest.mark.parametrize(
+    ("type_", "statement", "upgrade", "value"),
+    [
+        ("float64", "if (new.x < 0) old.x = new.x * 10 - 0.5; else old.x = new.x * 10 + 0.5;", None, 40.3),
+        ("float64[1]", "old.x = (int) (new.x[0] * 10 + 0.5);", None, [40.3]),
+        ("float64", "if (new.x > 7) old.x = floor(new.x * 10 + 0.5);", None, None),
+        ("float64", "old.x = (int) (new.x * 10 + 0.5) + 400;", {"x": "(x - 400.5) / 10.0"}, 0.25),
+        ("float64", "old.x = (int) (new.x * 10 + 0.5) + 400;", {"x": None}, None),
+    ],
+)
+def test_a_program_that_always_rounds_is_inverted_unless_it_has_an_upgrade(folder, type_, statement, upgrade, value):
+    folder.send([{"id": 1, "x": 403}], typed("int32"))
+    new = pbio.evolve(typed("int32"), typed(type_), own_program(statement), upgrade=upgrade)
+    assert read_x(folder, new) == [value]
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("name", ["x", "cents"])
+@pytest.mark.parametrize(
+    ("type_", "cast"),
+    [("int8", "long"), ("uint16", "int"), ("*int32", "long"), ("int64", "long"), ("uint64", "long")],
+)
+def test_cents_that_a_cast_makes_a_decimal_keep_their_amount(folder, name, type_, cast):
+    old = {"probe": {"id": "int32", name: type_}}
+    new = pbio.evolve(old, typed("decimal(14,2)"), changes={name: f"({cast}) x"}, strict="all")
+    folder.send([{"id": 1, name: 115}], old)
+    folder.send([{"id": 2, "x": Decimal("1.15")}], new)
+    assert read_x(folder, new, strict="all") == [Decimal("1.15")] * 2
+    assert [row[name] for row in folder.read("probe@1")] == [115, 115]
+
+
+@pytest.mark.parametrize(
+    "step", [{"changes": {"x": "(long) x"}}, {"ecode": own_program("if (new.x < 1000) old.x = new.x;")}]
+)
+def test_a_decimal_that_becomes_cents_keeps_its_amount(folder, step):
+    folder.send([{"id": 1, "x": Decimal("1.15")}], typed("decimal(8,2)"))
+    assert read_x(folder, pbio.evolve(typed("decimal(8,2)"), typed("int32"), **step, strict="all")) == [115]
+
+
+def rename_and_change(folder, value, old, new, **step):
+    """Store a value as `w`, and return the version after a rename to `x` and a further step."""
+    first = {"probe": {"id": "int32", "w": old}}
+    folder.send([{"id": 1, "w": value}], first)
+    return pbio.evolve(pbio.evolve(first, typed(old), changes={"w": "x"}), typed(new), **step)
+
+
+STATES = {"type": "enumeration", "symbols": {"IDLE": 0, "RUN": 1}}
+RENUMBERED = {"type": "enumeration", "symbols": {"RUN": 0, "IDLE": 1, "HOLD": 2}}
+PRICE = Decimal("-9999999999.99")
+
+
+@pytest.mark.more
+@pytest.mark.parametrize(
+    ("value", "old", "new", "statement"),
+    [
+        (PRICE, "decimal(12,2)", "decimal(14,4)", "old.x = round(new.x / 100.0);"),
+        (PRICE, "decimal(12,2)", "decimal(18,4)", "old.x = (long) (new.x / 100.0 + 0.5);"),
+        (PRICE, "decimal(12,2)", "decimal(14,4)", "long x = new.x; old.x = (x + (x < 0 ? -50 : 50)) / 100;"),
+        (-7, "int32", "decimal(12,2)", "old.x = new.x / 100;"),
+        (-7, "int32", "int64", "old.x = new.x + 0;"),
+        ("RUN", STATES, RENUMBERED, "if (new.x == 0) old.x = 1; else old.x = 0;"),
+    ],
+)
+def test_a_change_of_storage_keeps_old_values_between_renames(folder, value, old, new, statement):
+    third = rename_and_change(folder, value, old, new, ecode=own_program(statement))
+    fourth = pbio.evolve(third, {"probe": {"id": "int32", "y": new}}, changes={"x": "y"})
+    assert read_x(folder, third, strict="all") == [value]
+    assert folder.read(fourth) == [{"id": 1, "y": value}]
+
+
+@pytest.mark.more
+@pytest.mark.parametrize(
+    ("new", "expression", "upgrade", "value"),
+    [
+        ("decimal(14,4)", "round(x / 100.0)", None, Decimal("1.25")),
+        ("decimal(14,4)", "round(x / 100.0)", {"x": "(long) x * 200"}, Decimal("2.5")),
+        ("decimal(14,4)", "round(x / 100.0)", {"x": None}, None),
+        ("decimal(14,4)", "round((long) x * 1.19 / 100)", None, None),
+        ("decimal(14,4)", "((long) x + 50) / 100", None, None),
+        ("decimal(12,4)", "round(x / 100.0)", None, None),
+    ],
+)
+def test_only_more_decimals_that_hold_each_old_value_get_an_inverse(folder, new, expression, upgrade, value):
+    step = {"changes": {"x": expression}, "upgrade": upgrade}
+    assert read_x(folder, rename_and_change(folder, Decimal("1.25"), "decimal(12,2)", new, **step)) == [value]
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("expression", ["round($ / 100.0)", "($ + ($ < 0 ? -50 : 50)) / 100"])
+def test_more_decimals_keep_the_values_and_nulls_of_a_renamed_list(folder, expression):
+    def sale(name, precision, scale):
+        return pa.schema({name: pa.list_(pa.struct({"price": pa.decimal128(precision, scale)}))})
+
+    items = [{"price": Decimal("1.25")}, {"price": None}, None]
+    folder.write(pa.table({"items": [items, None]}, schema=sale("items", 12, 2)))
+    second = pbio.evolve(sale("items", 12, 2), sale("x", 12, 2), changes={"items": "x"})
+    third = pbio.evolve(second, sale("x", 14, 4), changes={"x.price": expression.replace("$", "x.price")})
+    folder.send([], third)
+    assert read_x(folder, "latest") == [items, None]
+
+
+def test_a_decimal_that_is_split_into_two_fields_is_not_filled_from_one(folder):
+    old = {"probe": {"id": "int32", "dollars": "int16", "cents": "int64"}}
+    step = own_program("old.dollars = new.x / 100; old.cents = new.x % 100;")
+    folder.send([{"id": 1, "dollars": 1, "cents": 15}], old)
+    assert read_x(folder, pbio.evolve(old, typed("decimal(12,2)"), step)) == [None]
+
+
 @pytest.mark.more
 def test_a_float_becomes_the_nearest_decimal_and_only_a_null_is_warned_of(folder, caplog):
     new = pbio.evolve(typed("float64[]"), typed("decimal(4,2)[]"), changes={})

@@ -32,7 +32,7 @@ from ecode.suggest import did_you_mean
 from ecode.types import INT32, Field, Record, Struct, references, referring_to
 from morph.analysis.slots import FOR_NULLABLE_TWINS, list_declared_empty
 from morph.deprecation import warn
-from morph.effects import Effects, Unwritten, can_trap, parameter_type, programs_to_effects, unwritten_paths
+from morph.effects import Effects, Unwritten, can_trap, effect_at, parameter_type, programs_to_effects, unwritten_paths
 from morph.errors import MorphError, Problem
 from morph.in_place import in_place
 from morph.policy import NOMINAL_SIZE, PAPER
@@ -235,6 +235,13 @@ def _invert(
 
     entries, target = mend_upgrade(written, stored, dict(complete_upgrade(written, upgrade)), target)
     return invert_transform(written, source, target, entries, lacking)
+
+
+@lru_cache(maxsize=1 << 9)
+def _list_added(written: ecode.Program, upgrade: Upgrade) -> frozenset[Path]:
+    from morph.shortform.read_upgrades import list_added
+
+    return frozenset(list_added(written, dict(complete_upgrade(written, upgrade))))
 
 
 def _write_by_name(new: Record, old: Record) -> str:
@@ -645,6 +652,20 @@ def find_stored_program(graph: TransformGraph, step: Transform) -> ecode.Program
     if step.ecode == BY_NAME or program.source == _add_braces(step.ecode):
         return program
     return compile_transform(step.ecode, graph.known(step.source), graph.known(step.target), is_own=step.is_own)
+
+
+def needs_added_inverse(graph: TransformGraph, route: Route, path: Path) -> bool:
+    """Return True if a field at the end of a route gets its value through an inverse that readers add to a step.
+
+    Raises what `TransformGraph.effects` raises.
+    """
+    hops = tuple(hop for step in route for hop in list_hops(step))
+    for number, hop in enumerate(hops):
+        if hop.is_derived and hop.ecode != BY_NAME and (added := _list_added(graph.program(hop.invert()), hop.upgrade)):
+            later = hops[number + 1 :]
+            if not added.isdisjoint(effect_at(graph.effects(later), path).sources if later else {path}):
+                return True
+    return False
 
 
 def complete_upgrade(program: ecode.Program, upgrade: Upgrade) -> Upgrade:

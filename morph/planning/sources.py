@@ -29,7 +29,7 @@ from morph.planning.columns import field_to_kind, fold, record_to_folded
 from morph.planning.format_plan import ColumnSource
 from morph.planning.routes import ComposedRoute, RouteFinder
 from morph.shortform.numbers import count_decimals
-from morph.transforms import Route, TransformGraph, is_in_link
+from morph.transforms import Route, TransformGraph, is_in_link, needs_added_inverse
 from morph.twins import can_be_null, list_values_in_containers
 from morph.units import Path, record_to_fields, record_to_leaves, units_differ, units_match
 from morph.versions import Version, record_to_shape
@@ -164,6 +164,9 @@ class SourceFinder:
         if not self._exists_along(path, self.route_finder.entry):
             return by_name  # no step speaks of this field of an unlinked type
 
+        # An inverse that readers add serves only a field that cannot pass by name, where it keeps all its digits.
+        if needs_added_inverse(self.graph, composed.route, path):
+            effect = Unwritten()
         is_empty = is_dropped(effect, self._record, bound)
         if is_empty and not (is_table or composed.is_detour or composed.route[0].is_derived or self.restores_forgotten):
             return None

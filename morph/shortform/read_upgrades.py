@@ -66,11 +66,24 @@ def mend_upgrade(program: Program, stored: Program, upgrade: Changes, new: Recor
 
     decimals = list(_list_nearest_decimals(program, stored))
     for path, text, implied in (*decimals, *_list_unit_copies(program, stored), *_list_computed(program, entries)):
-        is_free = not any(".".join(path[: depth + 1]) in entries for depth in range(len(path)))
-        if entries.get(".".join(path)) == implied if implied else is_free:
+        if entries.get(".".join(path)) == implied if implied else _is_free(path, entries):
             entries[".".join(path)] = text
     single = [entry.path for entry in decimals if not shape(find_field(new, entry.path).type).dims]
     return entries, with_null_values(new, single)
+
+
+def list_added(program: Program, upgrade: Changes) -> set[Path]:
+    """List the new fields whose expressions have an inverse only because readers add one."""
+    added = {entry.path for entry in _list_computed(program, upgrade) if _is_free(entry.path, upgrade)}
+    if not added:
+        return added
+    new, old = _find_types(program)
+    return added - find_takes(program, old, new).keys()
+
+
+def _is_free(path: Path, upgrade: Changes) -> bool:
+    """Return True if an upgrade has no entry for a field, nor for a structure around it."""
+    return not any(".".join(path[: depth + 1]) in upgrade for depth in range(len(path)))
 
 
 def _find_types(program: Program) -> tuple[Record, Record]:

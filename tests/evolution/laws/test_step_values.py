@@ -195,6 +195,14 @@ def test_more_decimals_keep_the_values_and_nulls_of_a_renamed_list(folder, expre
     assert read_x(folder, "latest") == [items, None]
 
 
+def test_a_field_that_passes_by_name_keeps_its_digits_beside_an_added_inverse(folder):
+    new = typed("decimal(12,4)")
+    folder.send([{"id": 1, "x": Decimal("1.2346")}], new)
+    for type_, expression in (("float64", "x"), ("decimal(8,2)", "x"), ("decimal(14,4)", "x / 100")):
+        new = pbio.evolve(new, typed(type_), changes={"x": expression})
+    assert read_x(folder, new) == [Decimal("1.2346")]
+
+
 def test_a_decimal_that_is_split_into_two_fields_is_not_filled_from_one(folder):
     old = {"probe": {"id": "int32", "dollars": "int16", "cents": "int64"}}
     step = own_program("old.dollars = new.x / 100; old.cents = new.x % 100;")

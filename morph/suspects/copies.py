@@ -23,21 +23,10 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ecode import Mode, Program
-from ecode.typed import (
-    AddressOf,
-    Assign,
-    Convert,
-    CopyRecord,
-    Element,
-    FieldOf,
-    Parameter,
-    Place,
-    Read,
-    Target,
-    Typed,
-    walk,
-)
+from ecode.passes.written_fields import field_path
+from ecode.typed import AddressOf, Assign, Convert, CopyRecord, Parameter, Place, Read, root, walk
 from ecode.types import Field, Record
+from morph.analysis.assignments import find_input_path
 from morph.analysis.pointees import without_pointees
 from morph.comparison.convertible import DECIMAL
 from morph.effects import parameter_type
@@ -106,11 +95,10 @@ def _list_plain_copies(program: Program) -> Iterator[tuple[int, Path, Path]]:
     for node in walk(without_pointees(program.checked.body)):
         if not isinstance(node, Assign | CopyRecord) or (read := _find_copied(node)) is None:
             continue
-        source, target = _locate(read, Mode.IN), _locate(node.place, Mode.OUT)
-        if source is not None and target is not None:
+        if (source := find_input_path(read)) is not None and isinstance(root(node.place), Parameter):
             start = min(part.at for part in walk(read) if isinstance(part, Parameter))
             if not _AFTER_CAST.search(program.source, min(node.at, start), start):
-                yield node.at, source, target
+                yield node.at, source, field_path(node.place)
 
 
 def _find_copied(node: Assign | CopyRecord) -> Place | None:
@@ -120,18 +108,6 @@ def _find_copied(node: Assign | CopyRecord) -> Place | None:
     while isinstance(value, Convert) and not value.is_cast:
         value = value.value
     return value.place if isinstance(value, Read | AddressOf) else None
-
-
-def _locate(place: Typed, mode: Mode) -> Path | None:
-    """Return the path of a place in the parameter of a mode, whatever its indexes are."""
-    match place:
-        case Parameter() if place.param.mode is mode:
-            return ()
-        case FieldOf() if (above := _locate(place.record, mode)) is not None:
-            return (*above, place.name)
-        case Element(array=outer) | Target(pointer=Read(place=outer)):
-            return _locate(outer, mode)
-    return None
 
 
 def _compare(source: Field, target: Field) -> tuple[tuple[int, ...], str] | None:

@@ -36,7 +36,10 @@ DEFAULT_NAME = "record"
 ANY_NAME = "?"
 """Ends the name of a reader's type that also fits records of another name; see `Catalogue.find_types`."""
 
-SCHEMA_NAME = DEFAULT_NAME + 2 * ANY_NAME
+OF_CLASS = 2 * ANY_NAME
+"""Ends it instead if the type `has_class_defaults`, which its JSON would otherwise not show."""
+
+SCHEMA_NAME = f"{DEFAULT_NAME}*{ANY_NAME}"
 """The name of a reader's schema whose pointers only say where its columns may have nulls; see `with_schema_nulls`."""
 
 _LABEL = re.compile(r"[^{]+@\d+|(?:[0-9a-fA-F]{2}){8,12}")
@@ -87,9 +90,19 @@ def type_to_reader_type(type_: RecordType, *, may_be_stored: bool = False) -> Re
     if isinstance(type_, Record):
         return type_
     record = type_to_format(type_).record
-    if not may_be_stored:
-        record = with_reader_defaults(record, type_)
-    return with_name(record, record.name + ANY_NAME) if is_python_type(type_) or _is_schema(type_) else record
+    if not (is_python_type(type_) or _is_schema(type_)):
+        return record
+    if may_be_stored:
+        return with_name(record, record.name + ANY_NAME)
+    suffix = OF_CLASS if has_class_defaults(record, type_) else ANY_NAME
+    return with_name(with_reader_defaults(record, type_), record.name + suffix)
+
+
+def has_class_defaults(record: Record, type_: object) -> bool:
+    """Whether a type is a dataclass that gives an enumeration a default, which its record type lacks."""
+    structs = with_class_defaults(record, type_).structs if is_python_type(type_) else record.structs
+    fields = (zip(own.fields, filled.fields, strict=True) for own, filled in zip(record.structs, structs, strict=True))
+    return any(field.notes.symbols and field != filled for pairs in fields for field, filled in pairs)
 
 
 def with_reader_defaults(record: Record, type_: object) -> Record:
@@ -109,7 +122,7 @@ def with_schema_nulls(record: Record, type_: object) -> Record:
     >>> import pyarrow as pa
     >>> schema = pa.schema({"v": pa.list_(pa.int32())})
     >>> print(with_schema_nulls(type_to_reader_type(schema), schema))
-    record?? {
+    record*? {
       v_count: int32
       v: (*int32)[v_count]
     }

@@ -297,8 +297,8 @@ def unwrap(value, containers):
     return value
 
 
-def retype_field(field, sort):
-    """Give the innermost field of `probed` a type that Arrow lacks. A wide decimal has stood in for characters."""
+def retype_field(field, sort, names=("probed", "value", "item")):
+    """Give a field with one of the names a type that Arrow lacks. A wide decimal has stood in for characters."""
 
     def retype(type_):
         match type_:
@@ -310,7 +310,7 @@ def retype_field(field, sort):
                 return Pointer(retype(target))
         return sort.core if isinstance(type_, Basic) else type_
 
-    if field.name not in ("probed", "value", "item") or retype(field.type) == field.type:
+    if field.name not in names or retype(field.type) == field.type:
         return field
     return replace(field, type=retype(field.type), notes=replace(field.notes, logical=None, symbols=sort.symbols))
 

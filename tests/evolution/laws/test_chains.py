@@ -1,0 +1,21 @@
+"""Chains: where each step in turn gives a value, reading across them gives the same.
+
+`PBIO_LONG=1 pytest -n 2 tests/evolution/laws/test_chains.py` draws 1,000 chains.
+"""
+
+import pytest
+
+from tests.evolution.laws.chain_reads import Reads
+from tests.evolution.laws.drawn_chains import Chain
+from tests.evolution.laws.runs import without_compiler
+from tests.selection import LONG, marked, sample
+
+REGRESSIONS = marked(pytest.mark.more, ())
+
+
+@pytest.mark.parametrize("seed", range(1000) if LONG else [*sample(range(40), in_ci=4), *REGRESSIONS])
+def test_a_read_across_steps_gives_what_each_step_in_turn_gives(seed, tmp_path):
+    chain = Chain(seed)
+    with without_compiler():
+        breaches = Reads(chain, tmp_path).compare().breaches
+    assert not breaches, "\n".join(map(str, (chain, *breaches[:5])))

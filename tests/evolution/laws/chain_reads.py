@@ -136,7 +136,7 @@ class Reads:
         return True
 
     def _is_excepted(self, id_, target, number, place, found, is_table):
-        """Return whether the manual lets a read differ from the steps in turn, by rounding once or by passing a field by name."""
+        """Return whether the manual lets a read differ: it rounds once, or passes a field by name."""
         source = id_ // 100
         route = range(source, target + 1) if source <= target else range(source, target - 1, -1)
         fields = [self._versions[index].fields[number] for index in route]

@@ -1,8 +1,8 @@
 """Draws histories of three to six versions, and rows of each version, for the law of chains.
 
 A record has `id`, and up to two levels of holders: structures, or lists or maps of them. The innermost has one to three
-fields. A step renames some holders and fields, and gives some fields another type, unit or scale. Most steps can be read
-in both directions. No name is used twice.
+fields. A step renames some holders and fields, and gives some fields another type, unit or scale. Most steps can be
+read in both directions. No name is used twice.
 """
 
 import random
@@ -16,7 +16,7 @@ import pbio_spark as pbio
 from ecode.types import Record, Struct
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from tests.evolution.laws import changes
-from tests.evolution.laws.changes import decimal
+from tests.evolution.laws.changes import Sort, decimal
 from tests.evolution.laws.runs import is_arrow, nest_field, retype_field, spell_path
 
 ROWS = 8
@@ -25,11 +25,8 @@ ROWS = 8
 SORTS = changes.SORTS | {
     "decimal(14,4)": decimal(14, 4, "1.2500", "-1.2351", "9999999999.9999"),
     "decimal(16,6)": decimal(16, 6, "1.250000", "-1.235001"),
-    **{
-        f"{name} {unit}": changes.SORTS[name].in_unit(unit)
-        for name, units in {"float64": ("km", "m", "degC", "degF"), "int64": ("s", "ms", "us")}.items()
-        for unit in units
-    },
+    **{f"float64 {unit}": changes.SORTS["float64"].in_unit(unit) for unit in ("km", "m", "degC", "degF")},
+    **{f"int64 {unit}": Sort(pa.int64(), (3, -5, 1999, 1_700_000_000), unit) for unit in ("s", "ms", "us")},
     "decimal(10,2) kg": changes.SORTS["decimal(10,2)"].in_unit("kg"),
     "decimal(14,2) g": changes.SORTS["decimal(14,2)"].in_unit("g"),
 }
@@ -50,7 +47,7 @@ class Move(NamedTuple):
     offset: int = 0
 
     def loses_digits(self):
-        """Return whether the new field is coarser than the old. Most such moves have no inverse, which ends the rows."""
+        """Return whether the new field is coarser than the old. Most such moves have no inverse."""
         old, new = (getattr(SORTS[name].arrow, "scale", 0) for name in (self.old, self.new))
         return not self.expression and "float" not in self.new and (new < old or self.factor > 1)
 
@@ -170,7 +167,11 @@ class Version:
 
 
 class Chain:
-    """The versions that a seed draws, and the rows of each. The `id` of a row is its version's index times 100, plus its own."""
+    """The versions that a seed draws, and the rows of each.
+
+    The `id` of a row is 100 times the index of its version, plus its own index. The first row of a version has no
+    nulls, and the odd rows have mild values.
+    """
 
     def __init__(self, seed):
         self._random = random.Random(seed)
@@ -208,7 +209,8 @@ class Chain:
     def _draw_first(self):
         choose = self._random.choice
         holders = [
-            self._draw_member(name, choose([(), ("list",), ("map",)])) for name in ("outer", "inner")[: choose((0, 0, 1, 1, 1, 2))]
+            self._draw_member(name, choose([(), ("list",), ("map",)]))
+            for name in ("outer", "inner")[: choose((0, 0, 1, 1, 1, 2))]
         ]
         fields = []
         for name in "abc"[: choose((1, 1, 2, 2, 3))]:
@@ -237,6 +239,8 @@ class Chain:
         moves = [move for move in MOVES if move.old == field.sort]
         if "list" in field.containers:  # There E-code converts no wide decimals, as the law of places says.
             moves = [move for move in moves if "decimal(38,6)" not in (move.old, move.new)]
+        if "map" in field.containers:  # `evolve` refuses to take a timestamp for a number with the unit of the map.
+            moves = [move for move in moves if move.new != "timestamp"]
         if not moves or self._random.random() < 0.4:
             return replace(field, move=None)
         (move,) = self._random.choices(moves, [1 if move.loses_digits() else 4 for move in moves])
@@ -248,7 +252,7 @@ class Chain:
         return {member.name: self._draw_value(version, depth, row, member) for member in members}
 
     def _draw_value(self, version, depth, row, member, level=0):
-        """Draw a member's value, or at level 1 an element of it. The first row has no nulls, and odd rows have mild values."""
+        """Draw a member's value, or at level 1 an element of it."""
         if row and member.nullable[level] and self._random.random() < 0.25:
             return None
         if level < len(member.containers):

@@ -1,13 +1,16 @@
-"""`make test-against RELEASE=commit`: jobs that were right on a release give the same values now.
+"""`make test-against RELEASE=commit`: what a release got right stays, and what it refused gives no wrong value now.
 
-Both play the same seeds of `tests.evolution.branches`, with and without `strict=true`. A run is compared up to its
-first step that was wrong on the release, or that the release refused and this code does not.
+The release and this code play the same seeds of `tests.evolution.branches`, with and without `strict=true`. A run is
+compared up to its first step that was wrong on the release, or that the release refused and this code does not.
 
 Both also draw the histories of `tests.evolution.hard_steps`. These must get the same IDs and numbers, and each value
 that the release gives under `strict=true`, and that the oracle accepts, must stay.
 
-Last, both run the changes of `tests.evolution.laws` on all types, in all places. These must get the same IDs, and each
+Both run the changes of `tests.evolution.laws` on all types, in all places. These must get the same IDs, and each
 value that the release also gives at the top of a record must stay, unless the changelog calls it wrong.
+
+Last, both run the reads of `tests.releases.risky_jobs` under `strict=all`. One that the release refused or doubted, and
+that now passes in silence, must give the value of that module's model. Each such job is listed, even if it is right.
 """
 
 import json
@@ -25,6 +28,7 @@ from packaging.version import Version
 
 ROOT = Path(__file__).parents[2]
 STEPS = 10
+RISKY = "risky job"
 CORRECTED = "|".join(
     (
         r".* \+ 0\.5.*; newer",  # a half that rounds
@@ -54,6 +58,20 @@ def print_runs(seeds):
                 print(json.dumps([f"hard history {seed}, {name}", [step]], default=str), flush=True)
     for seed in range(2 * seeds):
         print(json.dumps([f"typed change {seed}", describe_typed_change(seed)]), flush=True)
+    logging.disable(logging.NOTSET)  # A warning ends the silence of a risky job.
+    logging.getLogger("pbio_spark").addHandler(logging.NullHandler())
+    for seed in range(4 * seeds):
+        print(json.dumps(describe_risky_job(seed)), flush=True)
+
+
+def describe_risky_job(seed):
+    """Return the name of a drawn job, and its value beside that of the model."""
+    from tests.evolution.laws.runs import without_compiler
+    from tests.releases.risky_jobs import draw_job, to_text
+
+    job = draw_job(seed)
+    with without_compiler():
+        return f"{RISKY} {seed}, {job}", {"found": job.observe(), "expected": to_text(job.expected)}
 
 
 def describe_typed_change(seed):
@@ -130,20 +148,39 @@ def compare_run(released, current):
     return agreeing, None
 
 
+def compare_risky_job(released, current):
+    """Return a remark on a job, and what is wrong with it, or None. A new doubt is allowed under `strict=all`."""
+    from tests.releases.risky_jobs import NOTICED
+
+    before, now, expected = released["found"], current["found"], current["expected"]
+    if before == now:
+        return "the same", None
+    remark = f"was {before}, and is now {now}"
+    is_wrong = now not in (NOTICED, expected) and before in (NOTICED, expected)
+    return remark, f"{remark} in silence, where {expected} is right" if is_wrong else None
+
+
 def main(commit, seeds):
     with tempfile.TemporaryDirectory() as release:
         archive = subprocess.check_output(["git", "archive", commit, "ecode", "morph", "pbio_spark"], cwd=ROOT)
         subprocess.run(["tar", "-x", "-C", release], input=archive, check=True)
         steps = differences = 0
+        silent = []
         with start_runs(release, seeds) as released, start_runs(ROOT, seeds) as current:
             for lines in zip(released.stdout, current.stdout, strict=True):
                 (run, before), (_, now) = map(json.loads, lines)
+                if run.startswith(RISKY):
+                    remark, wrong = compare_risky_job(before, now)
+                    print(f"{run}: {remark}", flush=True)
+                    silent += [f"{run}: {wrong}"] if wrong else []
+                    continue
                 agreeing, difference = compare_run(before, now)
                 print(f"{run}: {difference or 'the same'}", flush=True)
                 steps += agreeing
                 differences += difference is not None
     print(f"{steps} steps that were right on {commit} give the same values; {differences} runs differ")
-    return bool(differences or released.returncode or current.returncode or not steps)
+    print(*silent, f"{len(silent)} risky jobs give a wrong value in silence that {commit} did not give", sep="\n")
+    return bool(differences or silent or released.returncode or current.returncode or not steps)
 
 
 if __name__ == "__main__":

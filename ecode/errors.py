@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from ecode.escaping import printable, valid_text
+from ecode.remedies import PackedHint, recall_hint, store_hint
 from ecode.tracebacks import CodedError
 
 CODES: dict[str, str] = {
@@ -76,7 +77,7 @@ class EcodeError(CodedError):
         return f"{printable(self.message)} ({self.code})"
 
     def __reduce__(self) -> tuple[object, ...]:
-        return type(self), (self.code, self.message, self.hint)
+        return type(self), (self.code, self.message, recall_hint(self))
 
 
 class ParameterError(EcodeError):
@@ -86,7 +87,7 @@ class ParameterError(EcodeError):
         super().__init__("ECODE_PARAMETER", message, hint)
 
     def __reduce__(self) -> tuple[object, ...]:
-        return type(self), (self.message, self.hint)
+        return type(self), (self.message, recall_hint(self))
 
 
 class BatchTooLarge(ParameterError):  # noqa: N818  (the name says what happened)
@@ -100,7 +101,7 @@ class CostError(EcodeError):
         super().__init__("ECODE_COST", message, hint)
 
     def __reduce__(self) -> tuple[object, ...]:
-        return type(self), (self.message, self.hint)
+        return type(self), (self.message, recall_hint(self))
 
 
 class NotCompilable(EcodeError):  # noqa: N818  (what it says)
@@ -112,7 +113,7 @@ class NotCompilable(EcodeError):  # noqa: N818  (what it says)
         super().__init__("ECODE_NOT_COMPILABLE", message, hint)
 
     def __reduce__(self) -> tuple[object, ...]:
-        return type(self), (self.message, self.hint)
+        return type(self), (self.message, recall_hint(self))
 
 
 @dataclass(frozen=True, slots=True)
@@ -125,6 +126,7 @@ class Diagnostic:
         excerpt: the source line.
         name: the name that is unknown, or for a mistake of type the parameter that can only be read; else empty.
         _is_about_brackets: whether brackets around an operand would end this warning.
+        _packed_hint: the parts of the hint, for `recall_hint`.
     """
 
     category: Category
@@ -136,6 +138,11 @@ class Diagnostic:
     hint: str = ""
     name: str = field(default="", compare=False, repr=False)
     _is_about_brackets: bool = field(default=False, compare=False, repr=False)
+    _packed_hint: PackedHint = field(default="", compare=False, repr=False)
+
+    def __post_init__(self) -> None:
+        if self.hint and type(self.hint) is not str:
+            store_hint(self, self.hint)
 
     @property
     def code(self) -> str:
@@ -180,7 +187,7 @@ class CompileError(EcodeError):
         self.category = min((d.category for d in self.diagnostics), key=list(Category).index)
         first = next(d for d in self.diagnostics if d.category is self.category)
         self.line, self.column = first.line, first.column
-        EcodeError.__init__(self, first.code, first.message, first.hint)
+        EcodeError.__init__(self, first.code, first.message, recall_hint(first))
         count = len(self.diagnostics)
         self.args = (f"[{self.code}] {count} mistake{'s' * (count > 1)}\n" + "\n".join(map(str, self.diagnostics)),)
 

@@ -10,6 +10,9 @@ command, can spell the options in its own way, and leave out the remedies that i
 'give --name=formatId'
 
 An f-string or `+` gives plain text, so build a longer hint with these classes too.
+
+Serialisers refuse subclasses of `str`, so the `hint` of an error, a `Diagnostic` or a `Rejection` is plain text. Each
+keeps the parts beside it, as nested tuples. To pass such a hint on, or to spell it, use `recall_hint(error)`.
 """
 
 from __future__ import annotations
@@ -17,7 +20,12 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Sequence
 from string import Formatter
-from typing import NamedTuple, Self
+from typing import Any, NamedTuple, Protocol, Self, TypeAlias, TypeVar, cast
+
+PackedHint: TypeAlias = str | tuple[Any, ...]
+"""Plain text, or the kind of a hint followed by the arguments that make it."""
+
+_Hint_co = TypeVar("_Hint_co", bound=str | None, covariant=True)
 
 _IN_SPARK = {"schema": ".schema(...)"}
 
@@ -85,6 +93,47 @@ class Remedies(str):
 
     def __getnewargs_ex__(self) -> tuple[tuple[str, ...], dict[str, str]]:
         return self.parts, {"by": self.by}
+
+
+class NearWord(str):
+    """A hint that suggests a word close to a wrong one."""
+
+
+class _HasHint(Protocol[_Hint_co]):
+    @property
+    def hint(self) -> _Hint_co: ...
+
+
+def store_hint(holder: object, hint: str) -> None:
+    """Set the `hint` of an error or a frozen dataclass to plain text, and keep its parts for `recall_hint`."""
+    object.__setattr__(holder, "hint", str(hint))
+    object.__setattr__(holder, "_packed_hint", _pack(hint))
+
+
+def recall_hint(holder: _HasHint[_Hint_co]) -> _Hint_co:
+    """Return the hint of an error or a dataclass as it was given, with the parts that an entry needs to spell it."""
+    hint = _unpack(getattr(holder, "_packed_hint", ""))
+    # The parts are stale if the hint was replaced by None, or by `dataclasses.replace`.
+    return cast(_Hint_co, hint) if hint == holder.hint else holder.hint
+
+
+def _pack(hint: str) -> PackedHint:
+    if isinstance(hint, Remedy):
+        return "remedy", hint.shell, hint.template, *map(_pack, hint.values)
+    if isinstance(hint, Remedies):
+        return "remedies", hint.by, *map(_pack, hint.parts)
+    return ("near word", str(hint)) if isinstance(hint, NearWord) else str(hint)
+
+
+def _unpack(packed: PackedHint) -> str:
+    match packed:
+        case ("remedy", shell, template, *values):
+            return Remedy(template, *map(_unpack, values), shell=shell)
+        case ("remedies", by, *parts):
+            return Remedies(*map(_unpack, parts), by=by)
+        case ("near word", text):
+            return NearWord(text)
+    return str(packed)
 
 
 def spell(hint: str, entries: Sequence[EntryOptions]) -> str:

@@ -6,15 +6,13 @@ import difflib
 import re
 from collections.abc import Iterable, Mapping
 
+from ecode.remedies import NearWord
+
 _LISTED, _NEAREST = 8, 4
 """How many names a hint lists in full, and how many it picks from more."""
 
 _ABBREVIATION = 3
 """The most letters of a word in which another letter gives another meaning."""
-
-
-class NearWord(str):
-    """A hint that suggests a word close to a wrong one."""
 
 
 def did_you_mean(word: str, known: Iterable[str], written: Mapping[str, str] | None = None) -> str:

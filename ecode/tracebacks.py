@@ -11,7 +11,12 @@ import sys
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
+from enum import Enum
+from numbers import Integral
 from types import FrameType, TracebackType
+from typing import TYPE_CHECKING
+
+from ecode.remedies import store_hint
 
 VARIABLE = "PBIO_TRACEBACK"
 
@@ -26,6 +31,9 @@ _PLACES = 2
 class CodedError(Exception):
     """The base of `PbioError`, `morph.MorphError` and `ecode.EcodeError`, so one `except` catches them all.
 
+    Its public attributes are plain values, which any serialiser takes. A subclass of `str`, or an integer of NumPy,
+    becomes a `str` or an `int` when it is assigned.
+
     Attributes:
         code: stable and searchable.
         hint: what to do about it, if that is known.
@@ -33,6 +41,20 @@ class CodedError(Exception):
 
     code: str
     hint: str | None = None
+
+    if not TYPE_CHECKING:  # A type checker that sees this method allows any attribute to be assigned.
+
+        def __setattr__(self, name: str, value: object) -> None:
+            if name == "hint":
+                vars(self).pop("_packed_hint", None)
+            if name.startswith("_") or type(value) in (str, int, bool) or isinstance(value, Enum):
+                super().__setattr__(name, value)
+            elif isinstance(value, str) and name == "hint":
+                store_hint(self, value)
+            elif isinstance(value, str):
+                super().__setattr__(name, str(value))
+            else:
+                super().__setattr__(name, int(value) if isinstance(value, Integral) else value)
 
     def _is_told_by(self, other: BaseException) -> bool:
         """Whether the text of another error gives the reason of this one."""

@@ -38,7 +38,7 @@ class JsonMethods:
 
 def _write(value: Any) -> Any:
     if is_dataclass(value):
-        return {f.name: _write(getattr(value, f.name)) for f in fields(value)}
+        return {f.name: _write(getattr(value, f.name)) for f in fields(value) if not f.name.startswith("_")}
     if isinstance(value, tuple):
         return [_write(item) for item in value]
     if isinstance(value, float) and not math.isfinite(value):
@@ -71,7 +71,7 @@ def json_to_value(kind: Any, data: Any, path: str) -> Any:
 def _read_object(kind: Any, data: Any, path: str) -> Any:
     if not isinstance(data, Mapping):
         raise _bad(path, "an object", data)
-    hints = get_type_hints(kind)
+    hints = {name: type_ for name, type_ in get_type_hints(kind).items() if not name.startswith("_")}
     values = {}
     for name, item in data.items():
         if name not in hints:

@@ -43,7 +43,7 @@ class MorphError(CodedError):
 
     def __init__(self, code: str, reason: str, at: str = "", hint: str = "") -> None:
         self.code, self.reason, self.at, self.hint = code, reason, at, hint
-        super().__init__(code, reason, at, hint)
+        super().__init__(self.code, self.reason, self.at, self.hint)
 
     def __str__(self) -> str:
         place = f"\n  at: {printable(self.at)}" if self.at else ""

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import cast
 
+from ecode.remedies import PackedHint, store_hint
 from morph.comparison.differences import Comparison
 from morph.deprecation import JsonMethods
 from morph.errors import Problem
@@ -108,10 +109,16 @@ class Rejection(_Answer):
     Attributes:
         reason: one sentence.
         hint: what would help; may be empty.
+        _packed_hint: the parts of the hint, for `recall_hint`.
     """
 
     reason: str
     hint: str = ""
+    _packed_hint: PackedHint = field(default="", kw_only=True, compare=False, repr=False)
+
+    def __post_init__(self) -> None:
+        if self.hint and type(self.hint) is not str:
+            store_hint(self, self.hint)
 
 
 def _explain(answer: Resolution | Rejection) -> Explanation:

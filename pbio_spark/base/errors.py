@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple, Self
 
 from ecode.escaping import printable, printable_lines
+from ecode.remedies import recall_hint
 from ecode.tracebacks import CodedError
 from pbio_spark.base.remedies import spell_hint
 
@@ -191,9 +192,9 @@ class PbioError(CodedError):
         field: str | None = None,
         hint: str | None = None,
     ) -> None:
-        super().__init__(code, reason)
         self.code = code
         self.reason = reason
+        super().__init__(self.code, self.reason)
         self.file = file
         self.offset = offset
         self.format = format
@@ -235,7 +236,7 @@ class PbioError(CodedError):
         reason = printable_lines(self.reason) if self.code.endswith(_QUOTING) else printable(self.reason)
         lines = [f"[{self.code}] {reason}"]
         lines += [f"  at: {printable(known)}"] if known else []
-        lines += [f"  hint: {printable(spell_hint(self.hint))}"] if self.hint else []
+        lines += [f"  hint: {printable(spell_hint(hint))}"] if (hint := recall_hint(self)) else []
         return "\n".join(lines)
 
     def __reduce__(self) -> tuple[Callable[..., PbioError], tuple[Any, ...]]:

@@ -20,6 +20,7 @@ from contextlib import suppress
 from typing import Any, Literal, TypeAlias, TypeVar
 
 from ecode.json_text import DuplicateKeyError
+from ecode.remedies import recall_hint
 from ecode.suggest import did_you_mean
 from ecode.text import TextError
 from pbio_spark.base.errors import PbioError
@@ -115,7 +116,7 @@ def _bad_value(name: str, value: str, what: str | None, error: Exception) -> Pbi
     """The error for an invalid value: with the reason if known, and with the valid values."""
     reason, hint = f"option {name!r} cannot be {value[:200]!r}", f"give {what}"
     if isinstance(error, PbioError):
-        reason, hint = f"{reason}: {error.reason}", error.hint or hint
+        reason, hint = f"{reason}: {error.reason}", recall_hint(error) or hint
         return PbioError("PBIO_BAD_OPTION", reason, file=error.file, field=error.field, hint=hint)
     if isinstance(error, json.JSONDecodeError):
         reason += f": {error.msg} at character {error.pos + 1}"

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TypeVar
 
-from ecode.remedies import EntryOptions, spell
+from ecode.remedies import EntryOptions, recall_hint, spell
 from ecode.tracebacks import CodedError
 
 R = TypeVar("R")
@@ -38,8 +38,8 @@ def hints_for(entry: EntryOptions) -> Iterator[None]:
     try:
         yield
     except CodedError as error:
-        if error.hint:
-            error.hint = spell_hint(error.hint)
+        if hint := recall_hint(error):
+            error.hint = spell_hint(hint)
         raise
     finally:
         _entries.reset(token)

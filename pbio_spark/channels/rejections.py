@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ecode.remedies import recall_hint
 from morph import Rejection
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import hints_for, spell_hint, without_options
@@ -14,5 +15,6 @@ def reject_events(rejection: Rejection) -> PbioError:
     """The error of a subscriber, a derivation, a publication or an evolution, none of which takes thresholds."""
     error = rejection_to_error(rejection)
     with hints_for(_WITHOUT_THRESHOLDS):
-        error.hint = error.hint and spell_hint(error.hint)
+        hint = recall_hint(error)
+        error.hint = hint and spell_hint(hint)
     return error

@@ -10,7 +10,7 @@ from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack
 
-from ecode.remedies import Remedy
+from ecode.remedies import Remedy, recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.base.keywords import check_keywords
@@ -457,7 +457,7 @@ class ChannelSpace:
             if error.code != "PBIO_CANNOT_EVOLVE":
                 raise
             reason = f"a channel {info.name!r} already exists, of another type; {error.reason}"
-            raise PbioError("PBIO_CHANNEL_EXISTS", reason, file=self.root, hint=error.hint) from error
+            raise PbioError("PBIO_CHANNEL_EXISTS", reason, file=self.root, hint=recall_hint(error)) from error
 
     def _exists(self, info: ChannelInfo, is_other: bool) -> PbioError:
         """PBIO_CHANNEL_EXISTS; with `is_other`, for a channel that differs from the one to be created."""

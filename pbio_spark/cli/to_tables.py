@@ -14,7 +14,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from ecode.remedies import Remedies
+from ecode.remedies import Remedies, recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
 from pbio_spark.cli.console import progress_bar, report
@@ -60,7 +60,7 @@ def _report_table(name: str, error: PbioError) -> None:
 
 
 def _stop_at_table(name: str, error: PbioError) -> None:
-    error.hint = Remedies(spell_hint(error.hint or ""), f"--skip-bad converts the tables other than {name!r}")
+    error.hint = Remedies(spell_hint(recall_hint(error) or ""), f"--skip-bad converts the tables other than {name!r}")
     raise error
 
 

@@ -8,7 +8,7 @@ from typing import Annotated, BinaryIO, cast
 
 import typer
 
-from ecode.remedies import Remedies
+from ecode.remedies import Remedies, recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, each_file, items, name_damage, name_record, printable, report
 from pbio_spark.storage.listing import find_entry
@@ -123,7 +123,7 @@ class Walk:
         said = [
             damage_to_text(self._damages[-1:]),
             f"valid items follow at offset {offset}" if place else "",
-            error.hint,
+            recall_hint(error),
         ]
         error.hint = Remedies(*said)
         scanner.offset, self._index.is_counted = offset, ordinal is not None

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
+from ecode.remedies import recall_hint
 from ecode.types import Record
 from morph import Problem, Rejection, Resolution, TransformGraph
 from morph.compatibility import Compatibility, compatibilities
@@ -91,7 +92,7 @@ def readings_by(
             tuple(".".join((*one.path[:-1], one.new.name)) for one in changes if one.new and one.kind in _UNREAD),
             _refusal(answer, found) if isinstance(answer, Rejection) else _acceptance(answer, writer is reader),
             tuple(dict.fromkeys(_problem(one, labels) for one in found.problems)),
-            _remedy(answer, reader, missing) if isinstance(answer, Rejection) else "",
+            str(_remedy(answer, reader, missing)) if isinstance(answer, Rejection) else "",
         )
 
 
@@ -99,7 +100,7 @@ def _remedy(rejection: Rejection, reader: Relative, missing: MissingSteps) -> st
     steps = missing.between(rejection.incoming, reader.key)
     if len(steps) > _MAX_ENTRIES:
         return "link the versions in between by transforms, which a read as this version suggests"
-    return with_entries(rejection.hint, steps, missing.history, {})
+    return with_entries(recall_hint(rejection), steps, missing.history, {})
 
 
 def _problem(problem: Problem, labels: Mapping[str, str]) -> str:
@@ -191,7 +192,7 @@ def as_read(
         format_to_plan(Format.of(reached), spec)
     except PbioError as error:
         said = answer.incoming, answer.name, answer.considered, answer.passed_over, answer.problems
-        return Rejection(*said, f"{error.field}: {error.reason}", error.hint or "", versions=answer.versions)
+        return Rejection(*said, f"{error.field}: {error.reason}", recall_hint(error) or "", versions=answer.versions)
     filling = {one.name: one.field.name for one in map_columns(reached, spec) if one.field is not None}
     top, *inner = answer.fields
     fields = tuple(replace(one, is_present=one.is_present or one.name in filling) for one in top.fields)

@@ -46,6 +46,7 @@ from decimal import Decimal
 from typing import Any, NoReturn
 
 from ecode.json_text import DuplicateKeyError, parse_json
+from ecode.remedies import recall_hint
 from ecode.suggest import did_you_mean
 from ecode.types import (
     CHAR,
@@ -228,7 +229,7 @@ def _noted_field(name: str, type_: Type, said: dict[str, Any]) -> Field:
             default = default_to_note(default, field)
         except PbioError as error:
             reason = f"`default` must be a value that the field can hold: {error.reason}"
-            raise PbioError("PBIO_BAD_OPT_INFO", reason, field=f"$.{name}", hint=error.hint) from None
+            raise PbioError("PBIO_BAD_OPT_INFO", reason, field=f"$.{name}", hint=recall_hint(error)) from None
     return replace(field, notes=replace(field.notes, default=default))
 
 

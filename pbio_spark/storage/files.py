@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, BinaryIO, cast
 
+from ecode.remedies import recall_hint
 from ecode.text import TextError, read_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.buckets import bucket_of
@@ -139,7 +140,7 @@ def saved_text(source: BinaryIO, name: str) -> str:
     try:
         return read_text(source)
     except TextError as error:
-        raise PbioError("PBIO_BAD_OPTION", str(error), file=name, hint=error.hint) from None
+        raise PbioError("PBIO_BAD_OPTION", str(error), file=name, hint=recall_hint(error)) from None
 
 
 class _WrittenFile:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 
-from ecode.remedies import Remedies
+from ecode.remedies import Remedies, recall_hint
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.storage.errors import translated
 
@@ -33,9 +33,10 @@ def suggest_sharing(error: PbioError) -> None:
     """
     path = (error.file or "").removeprefix("file://").removeprefix("file:")
     remedy = f"if the driver sees this path, {_SHARE}"
-    parts = error.hint.parts if isinstance(error.hint, Remedies) else (error.hint,)
+    hint = recall_hint(error)
+    parts = hint.parts if isinstance(hint, Remedies) else (hint,)
     is_suggested = _SHARE in parts or remedy in parts
     if not path or "://" in path or is_suggested:
         return
     if error.code == "PBIO_NO_SPACE" or (error.code in _OF_MISSING_FILES and not os.path.lexists(path)):
-        error.hint = Remedies(remedy, error.hint, by="; or else ")
+        error.hint = Remedies(remedy, hint, by="; or else ")

@@ -25,7 +25,7 @@ from enum import IntEnum
 from functools import partial
 from typing import NoReturn
 
-from ecode.remedies import Remedies, Remedy
+from ecode.remedies import Remedies, Remedy, recall_hint
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.lookup3 import id_length
@@ -328,7 +328,7 @@ class Scanner:
             return Format.from_body(body, item.format_id)
         except PbioError as error:
             if not isinstance(error, LimitError):
-                error.hint = Remedies(error.hint, Remedy("if the file is corrupt, {}", _REPLACE), by="; or, ")
+                error.hint = Remedies(recall_hint(error), Remedy("if the file is corrupt, {}", _REPLACE), by="; or, ")
             raise error.at(file=self.window.name, offset=item.offset) from None
 
     def _fail(self, offset: int, reason: str) -> NoReturn:

@@ -13,7 +13,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-from ecode.remedies import EntryOptions, Remedy, spell
+from ecode.remedies import EntryOptions, Remedy, recall_hint, spell
 from pbio_spark import ChannelSpace, Format, PbioError, evolve, read_arrow
 from pbio_spark.tables.options.options import Options, option_name
 from pbio_spark.wire.container import GO_ON
@@ -60,6 +60,17 @@ def test_no_hint_names_an_option_in_plain_text():
         for hint in find_hints(node)
         for text in ast.walk(hint)
         if isinstance(text, ast.Constant) and IN_SPARKS_WORDS.search(str(text.value))
+    }
+    assert plain == set()
+
+
+@pytest.mark.more
+def test_no_hint_is_passed_on_without_its_parts():
+    plain = {
+        (path, hint.lineno)
+        for path, node in list_nodes()
+        for hint in find_hints(node)
+        if re.match(r"(error|cause|rejection)\.hint\b", ast.unparse(hint))
     }
     assert plain == set()
 
@@ -198,7 +209,7 @@ def test_python_names_its_own_argument_for_the_schema(path, values):
 
 @pytest.mark.parametrize("clone", [copy.deepcopy, lambda error: pickle.loads(pickle.dumps(error))])
 def test_the_copy_of_an_error_has_a_hint_that_is_text_and_can_still_be_spelled(clone):
-    hint = clone(PbioError("PBIO_BAD_ITEM", "damage", hint=GO_ON)).hint
-    assert isinstance(hint, str)
-    assert hint == GO_ON
-    assert "RESYNC=true" in spell(hint, [EntryOptions(str.upper)])
+    error = clone(PbioError("PBIO_BAD_ITEM", "damage", hint=GO_ON))
+    assert type(error.hint) is str
+    assert error.hint == GO_ON
+    assert "RESYNC=true" in spell(recall_hint(error), [EntryOptions(str.upper)])

@@ -10,7 +10,7 @@ import ecode
 from ecode.errors import Category
 from ecode.limits import Limits
 from ecode.outcome import static_names
-from ecode.remedies import Remedy
+from ecode.remedies import Remedy, recall_hint
 from ecode.syntax.lexer import Lexer, Unreadable
 from ecode.types import INT64, Record
 from pbio_spark.base.errors import PbioError
@@ -171,7 +171,7 @@ def _hint(error: ecode.EcodeError, derivation: Derivation) -> str | None:
     for name, is_given, hint in lacking:
         if not is_given and name in unknown:
             return hint
-    return error.hint or None
+    return recall_hint(error) or None
 
 
 def _check_cost(programs: Mapping[str, ecode.Program], derivation: Derivation) -> None:
@@ -182,4 +182,4 @@ def _check_cost(programs: Mapping[str, ecode.Program], derivation: Derivation) -
         try:
             ecode.check_source(some, derivation.max_cost, raise_by="max_cost=")
         except ecode.CostError as error:
-            raise PbioError("PBIO_BAD_PROGRAM", error.message, hint=error.hint) from error
+            raise PbioError("PBIO_BAD_PROGRAM", error.message, hint=recall_hint(error)) from error

@@ -17,6 +17,7 @@ from cachetools import LRUCache
 import ecode
 from ecode.columns import loop_kernels
 from ecode.native import Kernel, adopt
+from ecode.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.channels.commits.derivation import NO_BLOCK, Derivation
@@ -235,7 +236,7 @@ class Deriver:
         try:
             functions = self.source.granted(how.services)
         except PbioError as error:
-            raise _NotGrantedError(error.code, error.reason, hint=error.hint) from None
+            raise _NotGrantedError(error.code, error.reason, hint=recall_hint(error)) from None
         most = self.source.max_cost
         # Only the types of the blocks matter: their values are arguments.
         parameters, state = (replace(block, text="") if block else NO_BLOCK for block in (how.parameters, how.state))

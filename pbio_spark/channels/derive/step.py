@@ -15,6 +15,7 @@ import numpy as np
 import pyarrow as pa
 
 import ecode
+from ecode.remedies import recall_hint
 from ecode.types import Record
 from morph import Rejection
 from pbio_spark.base.errors import PbioError
@@ -237,7 +238,7 @@ def _check_cost(route: RecordRoute, most: int) -> None:
     try:
         ecode.check_source({name: program for name, program in named if program is not None}, most)
     except ecode.CostError as error:
-        raise PbioError("PBIO_BAD_PROGRAM", f"at this source, {error.message}", hint=error.hint) from error
+        raise PbioError("PBIO_BAD_PROGRAM", f"at this source, {error.message}", hint=recall_hint(error)) from error
 
 
 @dataclass(frozen=True, slots=True)

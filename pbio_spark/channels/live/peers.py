@@ -13,6 +13,7 @@ from itertools import count
 import zmq
 
 from ecode.escaping import valid_text
+from ecode.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.live.descriptors import MORE_FILES, PER_LINK, count_spare
 from pbio_spark.channels.live.directory import Directory, Entry, Role
@@ -148,7 +149,7 @@ class Peers:
             self._warn_undialled(process, error)
         except PbioError as error:
             if error.code == "PBIO_NO_PERMISSION":  # its owner can mend that while it runs
-                error.hint = _UMASK if self._directory.folder.is_local else error.hint
+                error.hint = _UMASK if self._directory.folder.is_local else recall_hint(error)
             else:
                 self._shun(process)
             self._warn_undialled(process, error)

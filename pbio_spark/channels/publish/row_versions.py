@@ -20,7 +20,7 @@ import numpy as np
 import pyarrow as pa
 
 from ecode.caching import cached_property
-from ecode.remedies import Remedies, Remedy
+from ecode.remedies import Remedies, Remedy, recall_hint
 from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
 from pbio_spark.base.doubts import Doubt
@@ -238,7 +238,7 @@ class RowVersions:
             error = self._refuse(ambiguity)
             column = ".".join(ambiguity.paths[0])
             outcome = f"They are stored as {self._versions.label(versions[0])}"
-            doubt = Doubt("PBIO_AMBIGUOUS_VERSION", error.reason, error.hint or "", column, outcome=outcome)
+            doubt = Doubt("PBIO_AMBIGUOUS_VERSION", error.reason, recall_hint(error) or "", column, outcome=outcome)
             self._report(doubt, self._channel)
 
     def _decide(self, versions: Sequence[Format], paths: Collection[Path]) -> Format:

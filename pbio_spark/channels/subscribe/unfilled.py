@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NoReturn
 
+from ecode.remedies import recall_hint
 from ecode.types import Record
 from morph import Rejection
 from pbio_spark.base.doubts import Strict, resolve_strict
@@ -71,7 +72,7 @@ def refuse_unfilled(
     if rejection is None or lacking is not None:
         return None
     error = reject_events(rejection)
-    remedy = error.hint if rejection.hint else "ask for a type that events reach"
+    remedy = recall_hint(error) if rejection.hint else "ask for a type that events reach"
     error.hint = f"{remedy}; on_unfilled='warn' waits for an event that reaches the type"
     return error
 

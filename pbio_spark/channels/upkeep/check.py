@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from os import SEEK_END
 from typing import TYPE_CHECKING, BinaryIO
 
-from ecode.remedies import Remedies, Remedy
+from ecode.remedies import Remedies, Remedy, recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import LaterVersionError
 from pbio_spark.channels.commits.checked import COPY, PUT_BACK, VERIFY, bad
@@ -35,7 +35,7 @@ def problems(space: ChannelSpace) -> Iterator[PbioError]:
     Nothing is reported after an invalid commit, since nothing can be known there.
     """
     for problem in _problems(space):
-        problem.hint = {VERIFY: None, PUT_BACK: COPY}.get(problem.hint or "", problem.hint)  # verify is running
+        problem.hint = {VERIFY: None, PUT_BACK: COPY}.get(problem.hint or "", recall_hint(problem))  # verify is running
         yield problem
 
 

@@ -17,6 +17,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
+from ecode.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import boolean, parse_option
 from pbio_spark.base.quantities import Duration, span_to_microseconds
@@ -91,7 +92,7 @@ def vacuum(history: CommitHistory, folder: Folder, grace: Duration, linger: Dura
         if error.code == "PBIO_NO_ROOM":
             reason = f"{error.reason}, after {len(run.sizes)} files were removed ({sum(run.sizes)} bytes)"
             remedies = f"{_OTHER_ROOM}; or {_NO_LINGER}" if for_readers else _OTHER_ROOM
-            hint = remedies if error.hint == FREE_ROOM else error.hint
+            hint = remedies if error.hint == FREE_ROOM else recall_hint(error)
             raise PbioError(error.code, reason, file=error.file, hint=hint) from error.__cause__
         raise
 

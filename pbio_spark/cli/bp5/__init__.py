@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 import typer
 
+from ecode.remedies import recall_hint
 from pbio_spark.cli.console import assignments, printable, progress_bar, report, table
 
 if TYPE_CHECKING:
@@ -147,7 +148,7 @@ def verify(folders: Folders) -> None:
         for one in scan.datasets:
             wrong = 0
             for problem in problems(one, lambda steps: bar.track(steps, description="checking")):
-                problem.hint = None if problem.hint == VERIFY else problem.hint
+                problem.hint = None if problem.hint == VERIFY else recall_hint(problem)
                 report(problem)
                 wrong += 1
             failed |= wrong > 0

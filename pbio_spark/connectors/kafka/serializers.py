@@ -22,6 +22,7 @@ import pyarrow as pa
 from cachetools import FIFOCache
 
 from ecode.caching import cached_property
+from ecode.remedies import recall_hint
 from ecode.types import Record
 from morph import Rejection
 from morph.units import NO_UNITS
@@ -172,7 +173,8 @@ class PbioDeserializer:
             return self._reader(form, self._type).read(value)
         except PbioError as error:
             if error.code == "PBIO_BAD_VALUE":
-                error.record, error.hint = None, error.hint or "pbio_spark.decode gives the number that is stored"
+                error.record = None
+                error.hint = recall_hint(error) or "pbio_spark.decode gives the number that is stored"
             if error.hint == MODE_HINT:
                 error.hint = None  # a deserialiser has no modes
             topic = getattr(context, "topic", None)

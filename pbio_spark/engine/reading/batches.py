@@ -14,7 +14,7 @@ import pyarrow as pa
 
 from ecode.escaping import valid_text
 from ecode.native.table import address_of
-from ecode.remedies import Remedies, Remedy
+from ecode.remedies import Remedies, Remedy, recall_hint
 from morph import Rejection
 from pbio_spark.base.errors import PbioError, after_record
 from pbio_spark.base.remedies import spell_hint
@@ -324,7 +324,7 @@ class BatchMaker:
             return entries
         if self.plan.errors.mode == "FAILFAST":
             error = self._error(chunk, int(entries[are_bad][0]), bad)
-            error.hint = error.hint or MODE_HINT
+            error.hint = recall_hint(error) or MODE_HINT
             raise error
         if self.plan.errors.mode == "DROPMALFORMED":
             self._left_out.bad += int(are_bad.sum())

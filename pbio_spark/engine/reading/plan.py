@@ -11,7 +11,7 @@ import pyarrow as pa
 
 from ecode.native import Kernel
 from ecode.native.lazy import AnyKernel
-from ecode.remedies import Remedy
+from ecode.remedies import Remedy, recall_hint
 from morph import Rejection
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
@@ -181,5 +181,5 @@ def rejection_to_error(rejection: Rejection) -> PbioError:
         "PBIO_REJECTED",
         replace(rejection, hint="").explain(),
         format=f"{rejection.name} ({rejection.incoming})",
-        hint=rejection.hint or Remedy("the option {onReject} decides what becomes of such records"),
+        hint=recall_hint(rejection) or Remedy("the option {onReject} decides what becomes of such records"),
     )

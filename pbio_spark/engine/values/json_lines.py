@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Any, BinaryIO, NamedTuple
 
 from ecode.json_text import parse_json
+from ecode.remedies import recall_hint
 from ecode.text import TextError, read_lines
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.values.rules import value_to_json
@@ -33,11 +34,15 @@ def read_json_lines(source: BinaryIO, name: str) -> Iterator[JsonLine]:
                 if not isinstance(row, dict):
                     raise ValueError("expected one JSON object on each line")
             except ValueError as error:
-                hint = error.hint if isinstance(error, TextError) else 'give one object in each line, such as {"x": 1}'
+                hint = (
+                    recall_hint(error)
+                    if isinstance(error, TextError)
+                    else 'give one object in each line, such as {"x": 1}'
+                )
                 raise TextError(f"line {number} is not the JSON of a record: {error}", hint) from None
             yield JsonLine(name, number, len(line), row)
     except TextError as error:
-        raise PbioError("PBIO_BAD_VALUE", str(error), file=name, hint=error.hint) from None
+        raise PbioError("PBIO_BAD_VALUE", str(error), file=name, hint=recall_hint(error)) from None
 
 
 def row_to_line(row: Any) -> str:

@@ -8,6 +8,7 @@ from typing import Any
 
 import pyarrow as pa
 
+from ecode.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.arrow_to_ddl import INTERVALS, SPARK_NAMES
 from pbio_spark.formats.arrow.metadata import NOTE_KEYS, SPARK_KEY
@@ -35,7 +36,7 @@ def _field(said: Any) -> pa.Field:
         return _part(said["name"], said["type"], said["nullable"], said.get("metadata"))
     except PbioError as error:
         inner = (error.field or "$").removeprefix("$")
-        raise PbioError(error.code, error.reason, field=f"$.{said['name']}{inner}", hint=error.hint) from None
+        raise PbioError(error.code, error.reason, field=f"$.{said['name']}{inner}", hint=recall_hint(error)) from None
 
 
 def _part(name: str, said: Any, nullable: bool, of_spark: object = None) -> pa.Field:

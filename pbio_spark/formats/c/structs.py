@@ -13,7 +13,7 @@ from itertools import pairwise
 from math import prod
 from typing import NoReturn
 
-from ecode.remedies import Remedies, Remedy
+from ecode.remedies import Remedies, Remedy, recall_hint
 from ecode.semantics.layout import align
 from ecode.suggest import did_you_mean
 from ecode.types import CHAR, INT32, Array, Basic, Field, Kind, Notes, Ref, Type
@@ -80,7 +80,7 @@ def header_to_struct(header: CHeader, name: str | None = None, *, has_all_notes:
     size = declared.size if top.unpacking is None else top.unpacking.size
     struct = CStruct(form, size, top.unpacking, frozenset(walk.chosen), tuple(walk.paths), own, top.flexible)
     warning = chosen.warning
-    doubts = () if warning is None else (Doubt(warning.code, warning.reason, warning.hint or ""),)
+    doubts = () if warning is None else (Doubt(warning.code, warning.reason, recall_hint(warning) or ""),)
     struct = replace(struct, plain_chars=tuple(walk.plain_chars), doubts=doubts, spelling=chosen.spelling)
     return _with_count(struct, declared, header)
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
-from ecode.remedies import Remedies, Remedy
+from ecode.remedies import Remedies, Remedy, recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c_parser.compiler import OWN_TARGET, Compilation, Setting, system_folders
 from pbio_spark.formats.c_parser.cursors import Structs, struct_names
@@ -156,7 +156,7 @@ def _default(
 ) -> Declared | PbioError:
     """The only one of some structs that no other contains."""
     for cause in (lost[spelling] for spelling in candidates if spelling in lost):
-        hint: str = Remedies(cause.hint, Remedy("with {cStruct}, other structs may use unknown names"))
+        hint: str = Remedies(recall_hint(cause), Remedy("with {cStruct}, other structs may use unknown names"))
         return PbioError(cause.code, cause.reason, file=cause.file, hint=hint)
     records: dict[CRecord, str] = {}
     for spelling in candidates:  # a typedef is preferred to a tag

@@ -17,7 +17,7 @@ from typing import Any
 
 from cachetools import FIFOCache
 
-from ecode.remedies import Remedies, Remedy
+from ecode.remedies import Remedies, Remedy, recall_hint
 from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.engine.reading.planner import InputSummary
 from pbio_spark.engine.reading.planning.own_transforms import list_linked_names
@@ -389,7 +389,7 @@ class FileFollower:
             if origin is not None and origin.damaged is not None and step.to.offset == start.offset:
                 step = None  # already reported
             elif is_strict:
-                damage.hint = DAMAGE_HINT if damage.hint == GO_ON else damage.hint
+                damage.hint = DAMAGE_HINT if damage.hint == GO_ON else recall_hint(damage)
                 raise damage
             else:
                 log.warning("%s", damage)

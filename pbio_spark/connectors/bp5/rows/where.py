@@ -15,6 +15,7 @@ import ecode
 from ecode.analysis.bounds import program_to_bounds
 from ecode.columns import Column
 from ecode.escaping import valid_text
+from ecode.remedies import recall_hint
 from ecode.syntax.mentions import fields_named
 from ecode.types import STRING, Basic, Field, Kind, record
 from pbio_spark.base.errors import PbioError
@@ -99,7 +100,9 @@ def compile_where(source: str, given: Iterable[Given], step_column: str = "step"
         program, fields = _program(source, fields, missing)
         compiled = program.kernel()
     except ecode.EcodeError as error:
-        raise PbioError("PBIO_BAD_PROGRAM", f"where does not compile: {error.summary}", hint=error.hint) from error
+        raise PbioError(
+            "PBIO_BAD_PROGRAM", f"where does not compile: {error.summary}", hint=recall_hint(error)
+        ) from error
     if program.statics:
         reason = f"where keeps state ({', '.join(program.statics)}), which tasks do not share"
         raise PbioError("PBIO_BAD_PROGRAM", reason, hint="leave static variables out")

@@ -17,6 +17,7 @@ import numpy as np
 import ecode
 from ecode import Mode, Param
 from ecode.columns import BatchProgram
+from ecode.remedies import recall_hint
 from ecode.types import Record
 from morph.chains.assembly import assemble_chain
 from morph.chains.narrowing import narrow
@@ -59,7 +60,9 @@ def route_to_converter(
             fallback = replace(_compile_reader(form, retry, spec, inner), fallback=fallback)
         return replace(converter, fallback=fallback)
     except ecode.ParameterError as error:
-        raise PbioError("PBIO_INCOMPATIBLE_TYPE", error.message, format=form.name, hint=error.hint or None) from error
+        raise PbioError(
+            "PBIO_INCOMPATIBLE_TYPE", error.message, format=form.name, hint=recall_hint(error) or None
+        ) from error
 
 
 def _list_retries(route: RecordRoute, spec: ColumnSpec) -> list[RecordRoute]:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 
-from ecode.remedies import Remedies, Remedy
+from ecode.remedies import Remedies, Remedy, recall_hint
 from ecode.types import Record
 from morph import MorphError, Rejection
 from morph.evolution.missing_steps import MissingStep, MissingSteps, measure_nearness
@@ -29,7 +29,7 @@ _suggest_entry = lru_cache(maxsize=1 << 8)(suggest_entry)
 def suggest_for_rejection(rejection: Rejection, planner: FormatPlanner, request: BoundRequest) -> str:
     """The hint that leads a rejected format over its nearest version to the reader's type."""
     if not rejection.considered:  # No wanted type has its name.
-        return rejection.hint
+        return recall_hint(rejection)
     history = planner.history
     wanted = rejection.considered[0].wanted
     versions = rank_versions(history, request.reader, wanted, rejection.name)
@@ -39,7 +39,7 @@ def suggest_for_rejection(rejection: Rejection, planner: FormatPlanner, request:
     if is_own_type and isinstance(planner.plan(nearest).answer, Rejection):
         steps.append(MissingStep(nearest, wanted))
     types = dict(request.reader.types)
-    return with_entries(rejection.hint, steps, history, types, has_entries=bool(request.transforms))
+    return with_entries(recall_hint(rejection), steps, history, types, has_entries=bool(request.transforms))
 
 
 def suggest_for_merge(hint: str, formats: Sequence[Format], catalogue: Catalogue, request: BoundRequest) -> str:

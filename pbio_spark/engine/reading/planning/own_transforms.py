@@ -10,7 +10,7 @@ from itertools import starmap
 from typing import NamedTuple
 
 from ecode.errors import EcodeError
-from ecode.remedies import Remedies, Remedy
+from ecode.remedies import Remedies, Remedy, recall_hint
 from ecode.types import Record
 from morph import MorphError, Transform, compile_transform
 from morph.evolution.complete import StepWarning, complete_transform
@@ -144,7 +144,7 @@ def _find_ends(
             sources = [catalogue.find(source, formats)]  # the step itself is about nulls or names of values
     except PbioError as error:
         place = f"transforms, from {source!r} to {to!r}"
-        raise PbioError(error.code, error.reason, field=place, hint=error.hint or "") from None
+        raise PbioError(error.code, error.reason, field=place, hint=recall_hint(error) or "") from None
     yield from ((new, old) for new in sources)
 
 
@@ -179,7 +179,7 @@ def _link(
         )
     except MorphError as error:
         code = "PBIO_BAD_PROGRAM" if error.code == "MORPH_BAD_TRANSFORM" else "PBIO_BAD_OPTION"
-        raise PbioError(code, f"option 'transforms': {error.reason}", hint=error.hint) from None
+        raise PbioError(code, f"option 'transforms': {error.reason}", hint=recall_hint(error)) from None
     doubts = (*own.doubts, *starmap(_finding_to_doubt, links.findings))
     named = dict.fromkeys(by_key[key] for link in links.transforms for key in (link.source, link.target))
     return OwnTransforms((*own.transforms, *links.transforms), (*own.formats, *named), tuple(links.unused), doubts)
@@ -206,7 +206,7 @@ def _complete(text: TransformText, new: Format, old: Format) -> tuple[Transform,
     except MorphError as error:
         cause = error.__cause__
         reason = f"does not compile: {cause.summary}" if isinstance(cause, EcodeError) else f"is wrong: {error.reason}"
-        raise PbioError("PBIO_BAD_PROGRAM", f"the transform {what} {reason}", hint=error.hint) from error
+        raise PbioError("PBIO_BAD_PROGRAM", f"the transform {what} {reason}", hint=recall_hint(error)) from error
     if statics:
         raise PbioError(
             "PBIO_BAD_PROGRAM",

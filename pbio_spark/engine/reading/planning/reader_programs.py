@@ -10,6 +10,7 @@ from functools import partial
 
 import ecode
 from ecode.defaults import shown_default
+from ecode.remedies import recall_hint
 from ecode.typed import StringPointer, walk
 from ecode.types import Default, Record
 from morph.in_place import in_place
@@ -122,7 +123,7 @@ def _program(
             return program
     assert reason is not None
     text = f"the {what} does not compile: {reason.summary}"
-    raise PbioError("PBIO_BAD_PROGRAM", text, hint=reason.hint or None) from reason
+    raise PbioError("PBIO_BAD_PROGRAM", text, hint=recall_hint(reason) or None) from reason
 
 
 def _characters(program: ecode.Program) -> int:

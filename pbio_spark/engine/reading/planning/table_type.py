@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 
+from ecode.remedies import recall_hint
 from ecode.types import Record
 from morph.planning.columns import fold, record_to_folded
 from morph.planning.format_plan import FormatPlan
@@ -56,7 +57,7 @@ def merge_formats(
             path = next((path for path in paths if f"{error.field}.".replace("[]", "").startswith(f"$.{path[0]}.")), ())
             if not path or is_needed is None or is_needed(path[0]):
                 time_hint = suggest_time_transforms(formats)
-                error.hint = time_hint or suggest_for_merge(error.hint or "", formats, catalogue, request)
+                error.hint = time_hint or suggest_for_merge(recall_hint(error) or "", formats, catalogue, request)
                 raise
             records = [without_fields(record, [path]) for record in records]
 

@@ -17,7 +17,7 @@ import numpy as np
 from ecode.caching import cached_property
 from ecode.native import Kernel, Table
 from ecode.native.table import address_of
-from ecode.remedies import Remedies, Remedy
+from ecode.remedies import Remedies, Remedy, recall_hint
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
@@ -333,7 +333,7 @@ class RawLayout:
         error.file = error.offset = None
         if (error.reason, error.hint) == beyond_to_text(None, is_named=True):
             error.hint = Remedy("{cEnumsAs}=number reads the numbers")
-        error.hint = Remedies(error.hint, Remedy("if the record should be valid, {}", SIZE_HINT))
+        error.hint = Remedies(recall_hint(error), Remedy("if the record should be valid, {}", SIZE_HINT))
         return error
 
 

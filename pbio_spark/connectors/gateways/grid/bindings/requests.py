@@ -9,6 +9,7 @@ from typing import Any, Final
 
 import ecode
 from ecode.limits import Limits
+from ecode.remedies import recall_hint
 from ecode.suggest import did_you_mean
 from ecode.types import Record
 from pbio_spark.base.errors import PbioError
@@ -143,4 +144,4 @@ def check_filter(source: str, record: Record, settings: GridSettings) -> None:
         ecode.check_source({"Filter": program}, settings.filter_cost, raise_by="[grid] filter_cost =")
     except ecode.EcodeError as error:
         reason = f"the Filter does not compile: {error.summary}"
-        raise PbioError("PBIO_BAD_PROGRAM", reason, hint=error.hint or None) from None
+        raise PbioError("PBIO_BAD_PROGRAM", reason, hint=recall_hint(error) or None) from None

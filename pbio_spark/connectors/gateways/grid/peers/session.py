@@ -10,6 +10,7 @@ from typing import Any
 
 from cachetools import FIFOCache
 
+from ecode.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.gateways.grid.peers.answers import Answers, Role
 from pbio_spark.connectors.gateways.grid.peers.subscriptions import Incoming, Outgoing
@@ -236,7 +237,9 @@ class Session:
             asked = self._asked.get(error.request_id or "")
             if asked is not None and asked[0].__name__ == error.name and not asked[1].done():
                 # The peer has answered, and will not do so again.
-                asked[1].set_exception(PbioError(error.code, error.reason, file=self.link.address, hint=error.hint))
+                asked[1].set_exception(
+                    PbioError(error.code, error.reason, file=self.link.address, hint=recall_hint(error))
+                )
             elif not await self._answers.refuse(error):
                 if error.name in ("", Event.__name__):
                     self._drop_event(error.reason)

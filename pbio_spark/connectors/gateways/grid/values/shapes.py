@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import Any
 from xml.parsers.expat import ExpatError, ParserCreate
 
+from ecode.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.gateways.grid.protocol.codec import node_to_message
 from pbio_spark.connectors.gateways.grid.protocol.messages import Event, Message
@@ -138,7 +139,7 @@ class EventError(PbioError):
     """
 
     def __init__(self, error: PbioError, subscription_id: str) -> None:
-        super().__init__(error.code, error.reason, field=error.field, hint=error.hint)
+        super().__init__(error.code, error.reason, field=error.field, hint=recall_hint(error))
         self.subscription_id = subscription_id
 
 

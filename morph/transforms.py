@@ -28,6 +28,7 @@ from functools import lru_cache
 from typing import Any, TypeAlias
 
 import ecode
+from ecode.remedies import recall_hint
 from ecode.suggest import did_you_mean
 from ecode.types import INT32, Field, Record, Struct, references, referring_to
 from morph.analysis.slots import FOR_NULLABLE_TWINS, list_declared_empty
@@ -195,7 +196,7 @@ def compile_transform(text: str, new: Record, old: Record, *, is_own: bool = Fal
         f"the transform does not compile: {cause.summary}",
         f"the transform from {new.name} to {old.name}",
         _explain_direction(text, source, new, target, old)
-        or cause.hint
+        or recall_hint(cause)
         or f"`{source}` is the record that arrives, `{target}` the record to fill",
     ) from cause
 

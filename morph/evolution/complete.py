@@ -21,6 +21,7 @@ from typing import NamedTuple
 from ecode import EcodeError, Program
 from ecode.limits import Limits
 from ecode.passes.written_fields import written_fields
+from ecode.remedies import recall_hint
 from ecode.syntax.lexer import Lexer
 from ecode.types import Record
 from morph.errors import MorphError
@@ -134,7 +135,7 @@ def _blame_expression(
                 assert isinstance(cause, EcodeError)
                 text = changes[name] or ""
                 reason = f"the expression {text[:200]!r} does not compile: {cause.message} ({cause.code})"
-                hint = explain_expression(text, source, cause.hint) or "write it as in C: a > 0 && !b ? x : y"
+                hint = explain_expression(text, source, recall_hint(cause)) or "write it as in C: a > 0 && !b ? x : y"
                 raise MorphError(error.code, reason, f"{argument}[{name!r}]", hint) from None
         raise
 

@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
+from ecode.remedies import recall_hint
 from ecode.types import FLOAT64, INT64, STRING, Array, Field, Notes, Record, references
 from morph.comparison.convertible import shape
 from morph.errors import MorphError
@@ -57,7 +58,7 @@ def parse_rules(entries: Sequence[Entry], records: Sequence[Record]) -> Iterator
                         () if text is None else ("", text) if text in paths else split_names(text, prefix, constants)
                     )
                 except NotExpressibleError as error:
-                    raise MorphError("MORPH_BAD_CHANGES", error.reason, name, error.hint) from None
+                    raise MorphError("MORPH_BAD_CHANGES", error.reason, name, recall_hint(error)) from None
                 if kept := next((read for read in parts[1::2] if read in changes), None):
                     reason = (
                         f"{kept!r} keeps its name and changes its meaning, so its fields do not show which a type has"

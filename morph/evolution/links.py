@@ -38,6 +38,7 @@ from hashlib import sha256
 from itertools import combinations, permutations, product
 from typing import NamedTuple
 
+from ecode.remedies import recall_hint
 from ecode.types import Basic, Field, Kind, Record, Struct, references
 from morph.analysis.slots import list_fields, list_prefixes
 from morph.comparison.convertible import shape
@@ -360,7 +361,7 @@ class _Linker:
             written = complete_transform(old.record, new.record, changes, None, upgrade or None, warnings.append)
         except MorphError as error:
             reason = f"the step for {', '.join(map('.'.join, down)) or self._name} is wrong: {error.reason}"
-            raise MorphError("MORPH_BAD_TRANSFORM", reason, self._name, error.hint) from error
+            raise MorphError("MORPH_BAD_TRANSFORM", reason, self._name, recall_hint(error)) from error
         transform = Transform(new.key, old.key, written.ecode, is_own=True, upgrade=written.upgrade)
         self._written[transform] = step
         self._warnings += ((transform, _ask_for_types(warning, new)) for warning in warnings)

@@ -16,6 +16,7 @@ from itertools import accumulate, pairwise
 
 from ecode import library
 from ecode.limits import Limits
+from ecode.remedies import recall_hint
 from ecode.suggest import did_you_mean
 from ecode.syntax.lexer import Lexeme, Lexer, Unreadable
 from ecode.types import Field, Record, Struct, references
@@ -197,7 +198,7 @@ def tokenize(text: str) -> list[Lexeme]:
     try:
         tokens = list(Lexer(text, (), Limits().nesting).rest())
     except Unreadable as error:
-        raise NotExpressibleError(error.message, error.hint or hint) from None
+        raise NotExpressibleError(error.message, recall_hint(error) or hint) from None
     awaited: list[str] = []
     for token in tokens:
         is_unpaired = token.kind in _CLOSING.values() and (not awaited or awaited.pop() != token.kind)

@@ -6,7 +6,8 @@ import json
 from collections.abc import Callable, Mapping
 from typing import TypeAlias, TypeVar
 
-from ecode.suggest import NearWord, did_you_mean
+from ecode.remedies import NearWord, recall_hint
+from ecode.suggest import did_you_mean
 from ecode.syntax.foreign import explain_foreign
 from ecode.types import Record
 from morph.errors import MorphError
@@ -81,7 +82,7 @@ def _read_entries(
             fills[path] = None if text is None else parse(text, path)
         except NotExpressibleError as error:
             assert text is not None
-            hint = explain_expression(text, source, error.hint) or example
+            hint = explain_expression(text, source, recall_hint(error)) or example
             raise MorphError("MORPH_BAD_CHANGES", f"{error.reason}, in {text[:200]!r}", place, hint) from None
     return fills
 

@@ -20,6 +20,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 import ecode
+from ecode.remedies import recall_hint
 from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Record, Struct, references
 from morph.analysis.assignments import program_to_writes
 from morph.analysis.samples import build_record, list_samples, list_values
@@ -114,7 +115,7 @@ def compile_upgrade(draft: ProgramDraft, source: Record, new: Record, empty: Col
     try:
         return ecode.compile(declare_empty(draft.render(), empty), params, None, limits=STEP_LIMITS)
     except ecode.EcodeError as error:
-        hint = error.hint or "`from` is the old record, `to` the new one"
+        hint = recall_hint(error) or "`from` is the old record, `to` the new one"
         reason = f"the upgrade does not compile: {error.summary}"
         raise MorphError("MORPH_BAD_TRANSFORM", reason, new.name, hint) from error
 

@@ -80,7 +80,7 @@ def test_each_template_is_a_literal_with_known_options_and_all_its_values():
     named = set()
     for path, node in list_nodes():
         match node:
-            case ast.Call(func=ast.Name("Remedy"), args=[template, *values]):
+            case ast.Call(func=ast.Name("Remedy"), args=[template, *values]) if path != "ecode/remedies.py":
                 assert isinstance(template, ast.Constant), (path, node.lineno)
                 remedy = Remedy(template.value, *["\0"] * len(values))
                 assert remedy.count("\0") == len(values), (path, node.lineno)

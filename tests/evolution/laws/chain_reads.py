@@ -12,7 +12,7 @@ import math
 from datetime import UTC, datetime, timedelta
 from enum import Enum
 from fractions import Fraction
-from itertools import pairwise
+from itertools import combinations, pairwise
 from pathlib import Path
 from typing import NamedTuple
 
@@ -145,15 +145,19 @@ class Reads:
             return False
         if is_rounded_once(fields, values, found, is_table):
             return True
-        # A field that has the reader's path and meaning may skip the remaining steps. Only the table skips a last
-        # step alone, since it shows values that its oldest version cannot hold.
-        skipping = range(len(route) - (1 if is_table else 2))
-        return any(
-            self._spell(route[stop], number) == self._spell(target, number)
-            and (fields[stop].factor, fields[stop].offset) == (fields[-1].factor, fields[-1].offset)
-            and is_same(values[stop], found)
-            for stop in skipping
-        )
+        # A field may pass by name between two versions on the route that give it one path and one meaning. It then
+        # keeps what a step between them would have cut. Only the table skips a single step, which is then the last.
+        names = [
+            (self._spell(index, number), field.factor, field.offset) for index, field in zip(route, fields, strict=True)
+        ]
+        for start, end in combinations(range(len(route)), 2):
+            may_skip = end - start > 1 or (is_table and end == len(route) - 1)
+            if may_skip and names[start] == names[end]:
+                if is_same(values[start], found) and names[start][1:] == names[-1][1:]:
+                    return True
+                if is_converted(fields[start], values[start], fields[-1], found):
+                    return True
+        return False
 
     def _flatten(self, row, index, number):
         return dict(flatten(row, self._versions[index].list_members(number)))
@@ -223,6 +227,12 @@ def measure_last_digit(field, value):
         digits = 22 if type_ == pa.float32() else 50
         return (abs(Fraction(value)) * field.factor + abs(field.offset)) / 2**digits
     return field.factor / 10 ** getattr(type_, "scale", 0)
+
+
+def is_converted(source, value, target, found):
+    """Return whether two fields have the same amount, up to the last digit of the second."""
+    amounts = to_amount(source, value), to_amount(target, found)
+    return None not in amounts and abs(amounts[0] - amounts[1]) < measure_last_digit(target, found)
 
 
 def is_rounded_once(fields, values, found, is_table):

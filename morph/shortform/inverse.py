@@ -78,13 +78,13 @@ def invert_transform(
         if gap is not NO_SOURCE and fills_by_name(*noted, path):
             reason = f"its inverse cannot copy {'.'.join(path)}: {gap.reason}"
             raise MorphError("MORPH_BAD_TRANSFORM", reason, new.name, "write a transform to the newer type")
-    inverse = compile_upgrade(draft, source, new)
+    inverse = compile_upgrade(draft, source, noted[1])
     strict = draft.find_lost_nulls(inverse)
     if strict:
         draft, source = draft_upgrade(*noted, fills, strict)
-        inverse = compile_upgrade(draft, source, new)
+        inverse = compile_upgrade(draft, source, noted[1])
     lost = list_unfilled(inverse)  # they share a count with other arrays, and would get that many zeros
-    return compile_upgrade(draft, source, new, lost) if lost else inverse
+    return compile_upgrade(draft, source, noted[1], lost) if lost else inverse
 
 
 def draft_upgrade(

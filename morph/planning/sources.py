@@ -242,6 +242,8 @@ class SourceFinder:
         wanted = _to_number(column)
         if stored is None or wanted is None or _to_number(bound) is None:
             return None
+        if stored.kind is Kind.FLOAT and wanted.kind is not Kind.FLOAT:
+            return None  # only a step makes an integer of a float
         if all(holds(type_, stored) or holds(type_, wanted) for type_ in types):
             return None
         if source.route and self._find_original(path, source.route, source.effect) is None:

@@ -157,3 +157,19 @@ def test_a_container_that_a_step_lacks_inside_a_structure_is_null_and_not_empty(
     with pbio.open_writer(tmp_path / "new", new) as writer:
         writer.write({"x": {"b": 1}})
     assert pbio.read_arrow(tmp_path / "new", readerFormat=old).to_pylist() == [{"x": {"a": 1, "more": None}}]
+
+
+def test_a_float_that_became_an_integer_reaches_a_wider_integer_of_another_name(folder):
+    new = pbio.evolve({"probe": {"id": "int32", "a": "float64"}}, typed("int32"), changes={"a": "x"})
+    folder.send([{"id": 1, "a": 3.0}], {"probe": {"id": "int32", "a": "float64"}})
+    new = pbio.evolve(new, {"probe": {"id": "int32", "y": "int32"}}, changes={"x": "y"})
+    new = pbio.evolve(new, {"probe": {"id": "int32", "y": "int64"}}, changes={})
+    assert folder.read(new) == [{"id": 1, "y": 3}]
+
+
+def test_a_step_has_its_inverse_beside_a_map_with_a_unit(folder):
+    lengths = pa.field("lengths", pa.map_(pa.string(), pa.float64()), metadata={"units": "m"})
+    schema = pa.schema({"x": pa.struct([("heat", pa.float64()), lengths])})
+    folder.write(pa.table({"x": [{"heat": 41.0, "lengths": {"a": 2.0}}, None]}, schema))
+    new = pbio.evolve(schema, schema, changes={"x.heat": "x.heat * 1.8 + 32"})
+    assert read_x(folder, new, strict="all") == [{"heat": 5.0, "lengths": [("a", 2.0)]}, None]

@@ -5,14 +5,16 @@ step gives no value: it makes a bad record, a null of a value, or a value that t
 Up to there, a read across the steps must give the same. So must the table of all versions, in which a column is that
 of the oldest version with its path. `Reads._is_excepted` has the exceptions.
 
-A fault of one step would be the same in both. So each single step must also leave nulls and empty containers in place.
+A fault of one step would be the same in both. So each single step must also compile, and leave nulls and empty
+containers in place.
 """
 
 import math
+import re
 from datetime import UTC, datetime, timedelta
 from enum import Enum
 from fractions import Fraction
-from itertools import combinations, pairwise
+from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
@@ -22,6 +24,7 @@ import pyarrow as pa
 import pbio_spark as pbio
 from tests.evolution.laws.drawn_chains import SORTS
 from tests.evolution.laws.runs import BAD
+from tests.evolution.places import collect_warnings
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -37,7 +40,7 @@ class Breach(NamedTuple):
     """A field of a row that a reader gets wrong. Its values are spelled as `flatten` gives them."""
 
     reader: str
-    row: int
+    row: int | None
     path: str
     expected: object
     found: object
@@ -77,7 +80,10 @@ class Reads:
             writer.write(rows)
 
     def _read(self, name, reader):
-        table = pbio.read_arrow(self._folder / name, readerFormat=reader, mode="DROPMALFORMED", onUnfilled="ignore")
+        with collect_warnings() as warnings:
+            table = pbio.read_arrow(self._folder / name, readerFormat=reader, mode="DROPMALFORMED", onUnfilled="ignore")
+        if failures := [text for text in warnings if re.search("does not compile|cannot be compiled", text)]:
+            self.breaches.append(Breach(name, None, "", "steps that compile", failures[0]))
         return {row["id"]: row for row in table.to_pylist(maps_as_pydicts="strict")}
 
     def _read_in_turn(self, indices):
@@ -88,9 +94,14 @@ class Reads:
             self._store(name, source, list(sent.values()))
             received = self._read(name, self._formats[target])
             carried = []
-            # The first row has a mild value in each field. If even that is lost, the step has no inverse.
-            if (first := 100 * source) in received and self._check_step(sent[first], source, received[first], target):
+            # The first row has a mild value in each field. Only a step without an inverse may lose even that.
+            first = 100 * source
+            if first in received and self._check_step(sent[first], source, received[first], target):
                 carried = [row for id_, row in received.items() if self._check_step(sent[id_], source, row, target)]
+            elif target < source or not any(
+                field.move and field.move.loses_digits() for field in self._versions[target].fields
+            ):
+                self.breaches.append(Breach(name_step(source, target), first, "", "a value", received.get(first, BAD)))
             self._in_turn |= {(row["id"], target): row for row in carried}
 
     def _check_step(self, sent, source, received, target):
@@ -102,7 +113,7 @@ class Reads:
             if not all(can_store(field, value) for value in values.values()):
                 is_whole = False
             elif after != before | values:
-                reader = f"record@{target + 1} from record@{source + 1}"
+                reader = name_step(source, target)
                 self.breaches.append(Breach(reader, sent["id"], self._spell(target, number), before | values, after))
                 is_whole = False
         return is_whole
@@ -145,18 +156,14 @@ class Reads:
             return False
         if is_rounded_once(fields, values, found, is_table):
             return True
-        # A field may pass by name between two versions on the route that give it one path and one meaning. It then
-        # keeps what a step between them would have cut. Only the table skips a single step, which is then the last.
-        names = [
-            (self._spell(index, number), field.factor, field.offset) for index, field in zip(route, fields, strict=True)
-        ]
-        for start, end in combinations(range(len(route)), 2):
-            may_skip = end - start > 1 or (is_table and end == len(route) - 1)
-            if may_skip and names[start] == names[end]:
-                if is_same(values[start], found) and names[start][1:] == names[-1][1:]:
-                    return True
-                if is_converted(fields[start], values[start], fields[-1], found):
-                    return True
+        # A field that keeps its meaning may pass a step that would cut its value, and then arrives whole. But only the
+        # table passes the last step, since a reader of the older version gets that step's result.
+        for stop in range(len(route) - (1 if is_table else 2)):
+            before, after = fields[stop : stop + 2]
+            keeps_meaning = (before.factor, before.offset) == (after.factor, after.offset)
+            is_cut = not is_converted(before, values[stop], after, values[stop + 1])
+            if keeps_meaning and is_cut and is_converted(before, values[stop], fields[-1], found):
+                return True
         return False
 
     def _flatten(self, row, index, number):
@@ -164,6 +171,10 @@ class Reads:
 
     def _spell(self, index, number):
         return ".".join(member.name for member in self._versions[index].list_members(number))
+
+
+def name_step(source, target):
+    return f"record@{target + 1} from record@{source + 1}"
 
 
 def flatten(holder, members, place=()):
@@ -230,9 +241,11 @@ def measure_last_digit(field, value):
 
 
 def is_converted(source, value, target, found):
-    """Return whether two fields have the same amount, up to the last digit of the second."""
+    """Return whether two fields have the same name or amount. A float may differ in its last digit."""
     amounts = to_amount(source, value), to_amount(target, found)
-    return None not in amounts and abs(amounts[0] - amounts[1]) < measure_last_digit(target, found)
+    if None in amounts:
+        return is_same(value, found)
+    return abs(amounts[0] - amounts[1]) <= (measure_last_digit(target, found) if isinstance(found, float) else 0)
 
 
 def is_rounded_once(fields, values, found, is_table):

@@ -212,13 +212,15 @@ class Chain:
             self._draw_member(name, choose([(), ("list",), ("map",)]))
             for name in ("outer", "inner")[: choose((0, 0, 1, 1, 1, 2))]
         ]
+        is_deep = sum(len(holder.containers) for holder in holders) > 1  # A third loop takes many seconds to plan.
         fields = []
         for name in "abc"[: choose((1, 1, 2, 2, 3))]:
             sort = choose(_FIRST_SORTS)
             if not is_arrow(SORTS[sort]):  # Names cannot lie behind pointers.
                 fields.append(Member(name, (), (False,), sort))
             else:
-                fields.append(self._draw_member(name, choose([(), (), (), (), ("list",), ("map",)]), sort))
+                containers = choose([(), (), (), (), ("list",), ("map",)])
+                fields.append(self._draw_member(name, () if is_deep else containers, sort))
         return Version(tuple(holders), tuple(fields), choose(("mask", "pointer")))
 
     def _draw_member(self, name, containers, sort=None):

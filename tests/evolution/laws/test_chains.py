@@ -10,12 +10,13 @@ from tests.evolution.laws.drawn_chains import Chain
 from tests.evolution.laws.runs import without_compiler
 from tests.selection import LONG, marked, sample
 
-REGRESSIONS = marked(pytest.mark.more, ())
+REGRESSIONS = marked(pytest.mark.more, (3, 7, 23, 39, 42, 50, 52))
 
 
-@pytest.mark.parametrize("seed", range(1000) if LONG else [*sample(range(40), in_ci=4), *REGRESSIONS])
+@pytest.mark.parametrize("seed", range(1000) if LONG else [*sample(range(1, 1000, 25), in_ci=4), *REGRESSIONS])
 def test_a_read_across_steps_gives_what_each_step_in_turn_gives(seed, tmp_path):
     chain = Chain(seed)
     with without_compiler():
-        breaches = Reads(chain, tmp_path).compare().breaches
-    assert not breaches, "\n".join(map(str, (chain, *breaches[:5])))
+        reads = Reads(chain, tmp_path).compare()
+    assert not reads.breaches, "\n".join(map(str, (chain, *reads.breaches[:5])))
+    assert reads.agreeing

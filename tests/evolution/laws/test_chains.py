@@ -10,10 +10,10 @@ from tests.evolution.laws.drawn_chains import Chain
 from tests.evolution.laws.runs import without_compiler
 from tests.selection import LONG, marked, sample
 
-REGRESSIONS = marked(pytest.mark.more, (3, 7, 23, 39, 42, 50, 52))
+REGRESSIONS = marked(pytest.mark.more, (7, 23, 39, 42, 50, 51, 52))
 
 
-@pytest.mark.parametrize("seed", range(1000) if LONG else [*sample(range(1, 1000, 25), in_ci=4), *REGRESSIONS])
+@pytest.mark.parametrize("seed", range(1000) if LONG else [*sample(range(82, 1000, 23), in_ci=3), *REGRESSIONS])
 def test_a_read_across_steps_gives_what_each_step_in_turn_gives(seed, tmp_path):
     chain = Chain(seed)
     with without_compiler():

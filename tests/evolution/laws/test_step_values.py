@@ -173,3 +173,17 @@ def test_a_step_has_its_inverse_beside_a_map_with_a_unit(folder):
     folder.write(pa.table({"x": [{"heat": 41.0, "lengths": {"a": 2.0}}, None]}, schema))
     new = pbio.evolve(schema, schema, changes={"x.heat": "x.heat * 1.8 + 32"})
     assert read_x(folder, new, strict="all") == [{"heat": 5.0, "lengths": [("a", 2.0)]}, None]
+
+
+@pytest.mark.more
+def test_a_table_has_a_null_field_beside_a_computed_one_in_a_renamed_list_of_a_map(folder):
+    def stock(name, count, **others):
+        entries = {"type": "entry[]", "logical": "map"}
+        parts = {"entry": {"key": "string", "value": "shop"}, "shop": {name: "line[]"}, "line": {"n": count, **others}}
+        return typed(entries) | parts
+
+    old = stock("items", "int32")
+    new = pbio.evolve(old, stock("lines", "int16", added="int32"), changes={"x.value.items": "x.value.lines"})
+    folder.send([{"id": 1, "x": {"k": {"items": [{"n": 3}]}}}], old)
+    folder.send([{"id": 2, "x": {}}], new)
+    assert read_x(folder, None)[0] == [("k", {"items": [{"n": 3}], "lines": [{"n": 3, "added": None}]})]

@@ -189,6 +189,10 @@ def _find_leaves(node: Mapped, field: Path, keys: dict[Path, Path]) -> Iterator[
 
 def _choose_group(plan: FormatPlan, route: RecordRoute, field: Path, may_have_null_items: bool) -> _GroupKey:
     """Group a field by its chain. An optional one that may trap stays alone, so that it makes no other null."""
+    if field in plan.unwritten:
+        # It has no chain, but needs the lengths and nulls of what is around it. So it joins the nearest computed field.
+        while len(field) > 1 and plan.select([field]).is_direct:
+            field = field[:-1]
     plan = plan.select([field])
     source = max(plan.foreign.values(), key=lambda source: source.is_optional, default=None)
     if plan.route or source is None:

@@ -70,8 +70,24 @@ class Reads:
         for index in indices:
             self._compare_read(self._formats[index], [(index, number) for number in numbers])
         oldest = {self._spell(index, number): (index, number) for index in indices[::-1] for number in numbers}
-        self._compare_read(None, oldest.values())
+        try:
+            self._compare_read(None, oldest.values())
+        except pbio.PbioError as error:
+            if error.code != "PBIO_CANNOT_MERGE" or not any(map(self._has_three_kinds, numbers)):
+                raise
         return self
+
+    def _has_three_kinds(self, number):
+        """Return whether a float and a decimal pass by name into the column of an integer, which cannot hold both."""
+        kinds = {}
+        for index, version in enumerate(self._versions):
+            kinds.setdefault(self._spell(index, number), []).append(SORTS[version.fields[number].sort].arrow)
+        return any(
+            pa.types.is_integer(first)
+            and any(map(pa.types.is_floating, later))
+            and any(map(pa.types.is_decimal, later))
+            for first, *later in kinds.values()
+        )
 
     def _store(self, name, index, rows):
         path = self._folder / name

@@ -110,6 +110,11 @@ class FormatPlan:
                 nullable.append(path)
             if any(map(is_nullable, origins)):
                 nullable += (part for part in list_values_in_containers(donor) if part[: len(path)] == path != part)
+            # A list or map on the way that the record lacks comes from the donor, without its bit in a mask of nulls.
+            for outer in (path[:depth] for depth in range(2, len(path))):
+                given = field_at(source.reference, (source.field or path)[: len(outer)])
+                if given and given.notes.null_bit is not None and field_at(self.record, outer) is None:
+                    nullable.append(outer)
         reached = graft(self.record, donors) if donors else self.record
         for path in nullable:  # inside arrays, a program passes on only the nulls that it can write
             if (column := field_at(reached, path)) and not (is_nullable(column) or column.type == STRING):

@@ -7,7 +7,8 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from tests.evolution.laws.runs import BAD, Run
+from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
+from tests.evolution.laws.runs import BAD, Run, without_compiler
 from tests.evolution.places import Folder
 
 
@@ -187,3 +188,27 @@ def test_a_table_has_a_null_field_beside_a_computed_one_in_a_renamed_list_of_a_m
     folder.send([{"id": 1, "x": {"k": {"items": [{"n": 3}]}}}], old)
     folder.send([{"id": 2, "x": {}}], new)
     assert read_x(folder, None)[0] == [("k", {"items": [{"n": 3}], "lines": [{"n": 3, "added": None}]})]
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("nulls", ["mask", "pointer"])
+def test_renamed_maps_in_a_map_stay_null_where_one_is_computed(folder, nulls):
+    def record_of(outer, **inner):
+        maps = {name: pa.map_(pa.string(), pa.field("value", type_, False)) for name, type_ in inner.items()}
+        field = pa.field(outer, pa.map_(pa.string(), pa.field("value", pa.struct(maps), False)), False)
+        return arrow_to_record(pa.schema([field]), "record", nulls)
+
+    first = record_of("w", a=pa.int32(), b=pa.float64())
+    second = pbio.evolve(
+        first, record_of("w", a=pa.int16(), b=pa.float64()), changes={"w.value.b.value": "w.value.b.value / 100.0"}
+    )
+    changes = {
+        "w": "x",
+        "w.value.a": "x.value.c",
+        "w.value.a.value": "(short) x.value.c.value",
+        "w.value.b": "x.value.d",
+    }
+    third = pbio.evolve(second, record_of("x", c=pa.int32(), d=pa.decimal128(10, 2)), changes=changes)
+    folder.send([{"w": {"k": {"a": None, "b": {"n": 1.5}}, "l": {"a": {"n": 7}, "b": None}}}], first)
+    with without_compiler():
+        assert read_x(folder, third) == [[("k", {"c": None, "d": [("n", 150)]}), ("l", {"c": [("n", 7)], "d": None})]]

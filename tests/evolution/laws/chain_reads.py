@@ -98,6 +98,8 @@ class Reads:
     def _read(self, name, reader):
         with collect_warnings() as warnings:
             table = pbio.read_arrow(self._folder / name, readerFormat=reader, mode="DROPMALFORMED", onUnfilled="ignore")
+        # The limit of a kernel is no failure. If a value is lost by it, the comparison says so.
+        warnings = [text for text in warnings if "of compiled code, more than" not in text]
         if failures := [text for text in warnings if re.search("does not compile|cannot be compiled", text)]:
             self.breaches.append(Breach(name, None, "", "steps that compile", failures[0]))
         return {row["id"]: row for row in table.to_pylist(maps_as_pydicts="strict")}

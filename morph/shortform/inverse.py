@@ -20,6 +20,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 import ecode
+from ecode.remedies import recall_hint
 from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Record, Struct, references
 from morph.analysis.assignments import program_to_writes
 from morph.analysis.roundings import list_lines
@@ -79,13 +80,13 @@ def invert_transform(
         if gap is not NO_SOURCE and fills_by_name(*noted, path):
             reason = f"its inverse cannot copy {'.'.join(path)}: {gap.reason}"
             raise MorphError("MORPH_BAD_TRANSFORM", reason, new.name, "write a transform to the newer type")
-    inverse = compile_upgrade(draft, source, new)
+    inverse = compile_upgrade(draft, source, noted[1])
     strict = draft.find_lost_nulls(inverse)
     if strict:
         draft, source = draft_upgrade(*noted, fills, strict)
-        inverse = compile_upgrade(draft, source, new)
+        inverse = compile_upgrade(draft, source, noted[1])
     lost = list_unfilled(inverse)  # they share a count with other arrays, and would get that many zeros
-    return compile_upgrade(draft, source, new, lost) if lost else inverse
+    return compile_upgrade(draft, source, noted[1], lost) if lost else inverse
 
 
 def draft_upgrade(
@@ -116,7 +117,7 @@ def compile_upgrade(draft: ProgramDraft, source: Record, new: Record, empty: Col
     try:
         return ecode.compile(declare_empty(draft.render(), empty), params, None, limits=STEP_LIMITS)
     except ecode.EcodeError as error:
-        hint = error.hint or "`from` is the old record, `to` the new one"
+        hint = recall_hint(error) or "`from` is the old record, `to` the new one"
         reason = f"the upgrade does not compile: {error.summary}"
         raise MorphError("MORPH_BAD_TRANSFORM", reason, new.name, hint) from error
 

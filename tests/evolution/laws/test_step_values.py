@@ -7,7 +7,8 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from tests.evolution.laws.runs import BAD, Run
+from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
+from tests.evolution.laws.runs import BAD, Run, without_compiler
 from tests.evolution.places import Folder
 
 
@@ -304,3 +305,57 @@ def test_a_container_that_a_step_lacks_inside_a_structure_is_null_and_not_empty(
     with pbio.open_writer(tmp_path / "new", new) as writer:
         writer.write({"x": {"b": 1}})
     assert pbio.read_arrow(tmp_path / "new", readerFormat=old).to_pylist() == [{"x": {"a": 1, "more": None}}]
+
+
+def test_a_float_that_became_an_integer_reaches_a_wider_integer_of_another_name(folder):
+    new = pbio.evolve({"probe": {"id": "int32", "a": "float64"}}, typed("int32"), changes={"a": "x"})
+    folder.send([{"id": 1, "a": 3.0}], {"probe": {"id": "int32", "a": "float64"}})
+    new = pbio.evolve(new, {"probe": {"id": "int32", "y": "int32"}}, changes={"x": "y"})
+    new = pbio.evolve(new, {"probe": {"id": "int32", "y": "int64"}}, changes={})
+    assert folder.read(new) == [{"id": 1, "y": 3}]
+
+
+def test_a_step_has_its_inverse_beside_a_map_with_a_unit(folder):
+    lengths = pa.field("lengths", pa.map_(pa.string(), pa.float64()), metadata={"units": "m"})
+    schema = pa.schema({"x": pa.struct([("heat", pa.float64()), lengths])})
+    folder.write(pa.table({"x": [{"heat": 41.0, "lengths": {"a": 2.0}}, None]}, schema))
+    new = pbio.evolve(schema, schema, changes={"x.heat": "x.heat * 1.8 + 32"})
+    assert read_x(folder, new, strict="all") == [{"heat": 5.0, "lengths": [("a", 2.0)]}, None]
+
+
+@pytest.mark.more
+def test_a_table_has_a_null_field_beside_a_computed_one_in_a_renamed_list_of_a_map(folder):
+    def stock(name, count, **others):
+        entries = {"type": "entry[]", "logical": "map"}
+        parts = {"entry": {"key": "string", "value": "shop"}, "shop": {name: "line[]"}, "line": {"n": count, **others}}
+        return typed(entries) | parts
+
+    old = stock("items", "int32")
+    new = pbio.evolve(old, stock("lines", "int16", added="int32"), changes={"x.value.items": "x.value.lines"})
+    folder.send([{"id": 1, "x": {"k": {"items": [{"n": 3}]}}}], old)
+    folder.send([{"id": 2, "x": {}}], new)
+    assert read_x(folder, None)[0] == [("k", {"items": [{"n": 3}], "lines": [{"n": 3, "added": None}]})]
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("nulls", ["mask", "pointer"])
+def test_renamed_maps_in_a_map_stay_null_where_one_is_computed(folder, nulls):
+    def record_of(outer, **inner):
+        maps = {name: pa.map_(pa.string(), pa.field("value", type_, False)) for name, type_ in inner.items()}
+        field = pa.field(outer, pa.map_(pa.string(), pa.field("value", pa.struct(maps), False)), False)
+        return arrow_to_record(pa.schema([field]), "record", nulls)
+
+    first = record_of("w", a=pa.int32(), b=pa.float64())
+    second = pbio.evolve(
+        first, record_of("w", a=pa.int16(), b=pa.float64()), changes={"w.value.b.value": "w.value.b.value / 100.0"}
+    )
+    changes = {
+        "w": "x",
+        "w.value.a": "x.value.c",
+        "w.value.a.value": "(short) x.value.c.value",
+        "w.value.b": "x.value.d",
+    }
+    third = pbio.evolve(second, record_of("x", c=pa.int32(), d=pa.decimal128(10, 2)), changes=changes)
+    folder.send([{"w": {"k": {"a": None, "b": {"n": 1.5}}, "l": {"a": {"n": 7}, "b": None}}}], first)
+    with without_compiler():
+        assert read_x(folder, third) == [[("k", {"c": None, "d": [("n", 150)]}), ("l", {"c": [("n", 7)], "d": None})]]

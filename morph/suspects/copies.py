@@ -18,13 +18,30 @@ from __future__ import annotations
 
 import json
 import re
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
 from ecode import Mode, Program
 from ecode.passes.written_fields import field_path
-from ecode.typed import AddressOf, Assign, Convert, CopyRecord, Parameter, Place, Read, root, walk
+from ecode.typed import (
+    AddressOf,
+    Assign,
+    CompoundAssign,
+    Convert,
+    CopyRecord,
+    Element,
+    FieldOf,
+    Local,
+    Parameter,
+    Place,
+    Read,
+    Target,
+    Variable,
+    root,
+    walk,
+)
 from ecode.types import Field, Record
 from morph.analysis.assignments import find_input_path
 from morph.analysis.pointees import without_pointees
@@ -91,23 +108,36 @@ def _is_decimal(field: Field) -> bool:
 
 
 def _list_plain_copies(program: Program) -> Iterator[tuple[int, Path, Path]]:
-    """Give the place in the text, the field of the input and the field of the output of each copy without a cast."""
-    for node in walk(without_pointees(program.checked.body)):
-        if not isinstance(node, Assign | CopyRecord) or (read := _find_copied(node)) is None:
+    """Give the place in the text, the field of the input and the field of the output of each copy without a cast.
+
+    A copy may lead through variables that get no other value.
+    """
+    nodes = list(walk(without_pointees(program.checked.body)))
+    places = (node.place for node in nodes if isinstance(node, Assign | CompoundAssign | AddressOf))
+    writes = Counter(place.variable for place in places if isinstance(place, Local))
+    held: dict[Variable, Path] = {}
+    for node in nodes:
+        if not isinstance(node, Assign | CopyRecord) or (read := _find_copied(node, program.source)) is None:
             continue
-        if (source := find_input_path(read)) is not None and isinstance(root(node.place), Parameter):
-            start = min(part.at for part in walk(read) if isinstance(part, Parameter))
-            if not _AFTER_CAST.search(program.source, min(node.at, start), start):
-                yield node.at, source, field_path(node.place)
+        source = held.get(read.variable) if isinstance(read, Local) else find_input_path(read)
+        if source is None:
+            continue
+        if isinstance(root(node.place), Parameter):
+            yield node.at, source, field_path(node.place)
+        elif isinstance(node.place, Local) and writes[node.place.variable] == 1:
+            held[node.place.variable] = source
 
 
-def _find_copied(node: Assign | CopyRecord) -> Place | None:
-    if isinstance(node, CopyRecord):
-        return node.source
-    value = node.value
+def _find_copied(node: Assign | CopyRecord, text: str) -> Place | None:
+    """Return the place whose value an assignment takes without a cast."""
+    value = node.source if isinstance(node, CopyRecord) else node.value
     while isinstance(value, Convert) and not value.is_cast:
         value = value.value
-    return value.place if isinstance(value, Read | AddressOf) else None
+    read = value.place if isinstance(value, Read | AddressOf) else value
+    if not isinstance(read, Local | Parameter | FieldOf | Element | Target):
+        return None
+    start = min((part.at for part in walk(read) if isinstance(part, Parameter | Local)), default=read.at)
+    return None if _AFTER_CAST.search(text, min(node.at, start), start) else read
 
 
 def _compare(source: Field, target: Field) -> tuple[tuple[int, ...], str] | None:

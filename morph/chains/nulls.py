@@ -171,7 +171,9 @@ class NullPropagation:
             # A structure is null with the one that all its parts come from, but not with a member of that one.
             for cause in shared_by_parts.get(path, _NONE):
                 structure = slot_to_path(cause.path)
-                is_member = bool(own_origins) and own_origins <= {*list_prefixes(structure[:-1])}
+                # Other parts may come from a second copy of that structure, under another name.
+                near = {origin for origin in own_origins if origin[:1] in ((), structure[:1])}
+                is_member = bool(near) and near <= {*list_prefixes(structure[:-1])}
                 if structure in input_structures and not is_member:
                     causes |= {cause}
             self.null_with[path] = causes

@@ -71,8 +71,20 @@ class FormatPlan:
         return {
             path: source
             for path, source in self.sources.items()
-            if source.reference is not None and (not isinstance(source.effect, Unwritten) or fold(path) in stored)
+            if source.reference is not None
+            and (not isinstance(source.effect, Unwritten) or fold(path) in stored or self._completes_map(path, source))
         }
+
+    def _completes_map(self, path: Path, source: ColumnSource) -> bool:
+        """Whether an empty column lies in the values of a map that the record lacks, and of which it fills only keys."""
+        assert source.reference is not None
+        values = list_values_in_containers(source.reference) if len(path) > 1 else {}
+        for value in (path[:depth] for depth in range(2, len(path) + 1) if path[:depth] in values):
+            inside = [other for other in self.sources if other[: len(value) - 1] == value[:-1]]
+            filled = [other for other in inside if not isinstance(self.sources[other].effect, Unwritten)]
+            if filled and all(other[: len(value)] != value for other in filled):
+                return field_at(self.record, value[:-1]) is None
+        return False
 
     @property
     def is_direct(self) -> bool:

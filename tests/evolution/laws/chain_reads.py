@@ -170,6 +170,8 @@ class Reads:
         route = range(source, target + 1) if source <= target else range(source, target - 1, -1)
         fields = [self._versions[index].fields[number] for index in route]
         values = [self._flatten(self._in_turn[id_, index], index, number)[place] for index in route]
+        if is_table and found is None and self._is_beyond_floats(target, number, values[-1]):
+            return True
         if not (is_value(found) and is_value(values[-1])):
             return False
         if is_rounded_once(fields, values, found, is_table):
@@ -183,6 +185,15 @@ class Reads:
             if keeps_meaning and is_cut and is_converted(before, values[stop], fields[-1], found):
                 return True
         return False
+
+    def _is_beyond_floats(self, target, number, value):
+        """Return whether a later version has made floats of a table's column, which then refuses a long integer."""
+        path = self._spell(target, number)
+        later = (index for index in range(target, len(self._versions)) if self._spell(index, number) == path)
+        has_floats = any(
+            pa.types.is_floating(SORTS[self._versions[index].fields[number].sort].arrow) for index in later
+        )
+        return has_floats and isinstance(value, int) and float(value) != value
 
     def _flatten(self, row, index, number):
         return dict(flatten(row, self._versions[index].list_members(number)))

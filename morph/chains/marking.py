@@ -18,9 +18,11 @@ from enum import Enum, auto
 from functools import partial, reduce
 from typing import NamedTuple
 
+from ecode.caching import cached_property
 from ecode.passes.written_fields import field_path
-from ecode.semantics.arithmetic import is_floating, is_signed, limits, plain
+from ecode.semantics.arithmetic import is_floating, limits
 from ecode.typed import (
+    AddressOf,
     Arithmetic,
     Assign,
     Block,
@@ -32,27 +34,31 @@ from ecode.typed import (
     Convert,
     CopyRecord,
     Declare,
+    Element,
     Evaluate,
     Expression,
+    FieldOf,
     If,
     Local,
     Logical,
     Loop,
     Not,
-    Parameter,
-    Present,
+    Place,
     Read,
     Sequence,
     Statement,
     Typed,
     TypedProgram,
     Variable,
+    is_of_input,
     place_text,
     rewritten,
     root,
+    static_path,
     walk,
 )
-from ecode.types import FLOAT64, INT32, INT64, Basic, Kind
+from ecode.types import FLOAT64, INT32, INT64, UINT8, Basic, Kind
+from morph.analysis.ranges import find_limits, find_range, find_unwrapped
 from morph.chains.unknown_names import is_stand_in
 from morph.refusals import find_refusal_at
 from morph.suspects.copies import CAST, NumberCopy
@@ -101,7 +107,9 @@ def mark_changes(
     marker = _Marker(program, copies, is_derived)
     body = rewritten(program.body, marker.mark_statement)
     added = marker.variables[len(program.variables) :]
-    declarations = [Declare(0, variable, ()) for variable in added if not variable.is_static]
+    declarations: list[Statement] = [Declare(0, variable, ()) for variable in added if not variable.is_static]
+    for mark, saved in marker.saved.items():
+        declarations.append(Evaluate(0, Assign(0, mark.type, saved, Read(0, mark.type, Local(0, mark.type, mark)))))
     statements = body.statements if isinstance(body, Block) else (body,)
     marked = replace(program, variables=tuple(marker.variables), body=Block(body.at, (*declarations, *statements)))
     return marked, marker.sites
@@ -111,6 +119,9 @@ class _Marker:
     def __init__(self, program: TypedProgram, copies: Collection[NumberCopy], is_derived: bool) -> None:
         self.variables = list(program.variables)
         self.sites: dict[str, Site] = {}
+        self.saved: dict[Variable, Local] = {}
+        """For each mark that may be taken back, the variable with its value before the record."""
+        self._revocable: dict[tuple[str, ...], list[Local]] = {}
         self._counts = Counter[int]()
         self._program = program
         self._copies = copies
@@ -142,11 +153,55 @@ class _Marker:
                 mark = self._set_mark(Site(Change.NAME_TO_DEFAULT, statement))
                 return replace(node, otherwise=Sequence(node.at, node.type, (mark,), node.otherwise))
             case Assign() | CopyRecord():
+                resets = self._reset_marks(node)
                 copies = [copy for copy in self._copies if copy.at == node.at]
-                marks = tuple(self._mark_copy(statement, node, copy) for copy in copies)
+                marks = (*resets, *(self._mark_copy(statement, node, copy) for copy in copies))
                 marked = node if self._is_derived or isinstance(node, CopyRecord) else self._mark_range(statement, node)
                 return Sequence(node.at, node.type, marks, marked) if marks else marked
+            case CompoundAssign() if resets := self._reset_marks(node):
+                return Sequence(node.at, node.type, resets, node)
         return node
+
+    def _reset_marks(self, node: Assign | CompoundAssign | CopyRecord) -> tuple[Expression, ...]:
+        """Take back the marks of earlier assignments to a field, which this one corrects."""
+        resets = []
+        for mark in self._revocable.get(static_path(node.place) or (), ()):
+            assert isinstance(mark.type, Basic)
+            if mark.variable not in self.saved:
+                self.saved[mark.variable] = self._declare("mark before", mark.type)
+            resets.append(Assign(node.at, mark.type, mark, Read(node.at, mark.type, self.saved[mark.variable])))
+        return tuple(resets)
+
+    def _allow_reset(self, node: Assign | CopyRecord) -> None:
+        """Let later assignments to a field outside arrays take back the newest mark."""
+        if (path := static_path(node.place)) is not None:
+            mark = next(variable for variable in reversed(self.variables) if variable.is_static)
+            self._revocable.setdefault(path, []).append(Local(0, mark.type, mark))
+
+    @cached_property
+    def _read_fields(self) -> set[tuple[str, ...] | None]:
+        nodes = walk(self._program.body)
+        return {static_path(node.place) for node in nodes if isinstance(node, Read | CompoundAssign | AddressOf)}
+
+    def _unless_null(self, node: Assign, test: Expression) -> Expression:
+        """Skip a test where the value is made of a null element, if the field's element is then null too."""
+        if not self._find_null_mark(node.place):
+            return test
+        reads = (part.place for part in walk(node.value) if isinstance(part, Read) and is_of_input(part.place))
+        for is_null in filter(None, map(self._find_null_mark, reads)):
+            test = Logical(node.at, INT32, "||", is_null, test)
+        return test
+
+    def _find_null_mark(self, place: Place) -> Expression | None:
+        """Return what says whether an element of a list is null, if its type has such marks."""
+        if not (isinstance(place, Element) and isinstance(array := place.array, FieldOf)) or _has_effects(place):
+            return None
+        struct = self._program.structs[array.struct]
+        field = struct.find(array.name)
+        marks = struct.find(field.notes.null_items) if field and field.notes.null_items else None
+        if marks is None:
+            return None
+        return Read(place.at, UINT8, replace(place, type=UINT8, array=replace(array, type=marks.type, name=marks.name)))
 
     def _mark_misfit(self, statement: int, misfit: Expression, has_default: bool) -> Expression:
         """Extend the test whether a float does not fit its decimal. A default for NaN changes no number."""
@@ -160,22 +215,23 @@ class _Marker:
     def _mark_copy(self, statement: int, node: Assign | CopyRecord, copy: NumberCopy) -> Expression:
         """A copy of a whole structure, or of a pointer, is marked whatever its values are."""
         mark = self._set_mark(Site(Change.RENUMBERED, statement, copy=copy))
+        self._allow_reset(node)
         if not (isinstance(node, Assign) and isinstance(node.type, Basic)) or _has_effects(node.value):
             return mark
         at, value = node.at, node.value
         numbers = (Convert(at, node.type, Constant(at, INT64, number)) for number in copy.numbers)
         tests: list[Expression] = [Compare(at, INT32, "==", value, number) for number in numbers]
         is_changed = reduce(partial(Logical, at, INT32, "||"), tests) if tests else value
-        return Logical(at, INT32, "&&", is_changed, mark)
+        return self._unless_null(node, Logical(at, INT32, "&&", is_changed, mark))
 
     def _mark_range(self, statement: int, node: Assign) -> Assign:
         at, type_ = node.at, node.place.type
         if not (isinstance(type_, Basic) and isinstance(node.type, Basic) and self._is_plain_assignment(node)):
             return node
-        value = _find_unwrapped(node)
+        value = find_unwrapped(node)
         assert isinstance(value.type, Basic)
-        low, high = _find_limits(type_)
-        least, most = _find_range(value)
+        low, high = limits(node.type) if isinstance(node.place, Local) else find_limits(type_)
+        least, most = find_range(value)
         if low <= least and most <= high:
             return node
         assigned = root(node.place)
@@ -184,6 +240,8 @@ class _Marker:
             value = Convert(at, FLOAT64, value)
         assert isinstance(value.type, Basic)
         mark = self._add_mark(Site(Change.WRAPPED, statement, f"{target} ({type_})"), value.type)
+        if static_path(node.place) not in self._read_fields:  # Otherwise the wrapped value may have had its effect.
+            self._allow_reset(node)
         kept = self._declare("value", value.type)
         read = Read(at, value.type, kept)
         bounds: list[tuple[str, float]]
@@ -193,17 +251,20 @@ class _Marker:
             bounds = [(">=", max(low, limits(value.type)[0])), ("<=", min(high, limits(value.type)[1]))]
         tests: list[Expression] = [Compare(at, INT32, op, read, Constant(at, value.type, to)) for op, to in bounds]
         fits = reduce(partial(Logical, at, INT32, "&&"), tests)
-        check = Logical(at, INT32, "||", fits, Assign(at, value.type, mark, read))
+        check = self._unless_null(node, Logical(at, INT32, "||", fits, Assign(at, value.type, mark, read)))
         before = Assign(at, value.type, kept, value), check
         return replace(node, value=Sequence(at, node.type, before, Convert(at, node.type, read)))
 
     def _is_plain_assignment(self, node: Assign) -> bool:
         """Whether an assignment is to an integer, and has neither a cast nor a generated check.
 
-        Characters are bytes of any sign. A variable that is computed from itself, as a checksum is, may wrap.
+        The characters of an array are bytes. An unsigned variable that is computed from itself, as a checksum is, may
+        wrap.
         """
         place, source = node.place, self._program.source
-        if not isinstance(place.type, Basic) or place.type.kind in (Kind.FLOAT, Kind.STRING, Kind.CHAR):
+        if not isinstance(place.type, Basic) or place.type.kind in (Kind.FLOAT, Kind.STRING):
+            return False
+        if place.type.kind is Kind.CHAR and isinstance(place, Element):
             return False
         if not isinstance(node.value, Convert | Arithmetic):
             return False
@@ -211,7 +272,8 @@ class _Marker:
             return False
         base = root(place)
         reads = (part.variable for part in walk(node.value) if isinstance(part, Local))
-        return not (isinstance(base, Local) and base.variable in reads) and not find_refusal_at(source, node.at)
+        is_checksum = place.type.kind is Kind.UNSIGNED and isinstance(base, Local) and base.variable in reads
+        return not is_checksum and not find_refusal_at(source, node.at)
 
     def _set_mark(self, site: Site) -> Expression:
         """Return an expression that marks a site, and has the value 1."""
@@ -247,8 +309,6 @@ def _expand(node: Expression) -> Expression:
         return node
     if not (isinstance(node.type, Basic) and isinstance(node.common, Basic)) or _has_effects(node.place):
         return node
-    if not isinstance(root(node.place), Parameter):
-        return node
     at = node.at
     result = Arithmetic(at, node.common, node.op, Convert(at, node.common, Read(at, node.type, node.place)), node.value)
     return Assign(at, node.type, node.place, Convert(at, node.type, result))
@@ -260,52 +320,3 @@ def _find_digits(test: Expression) -> Expression | None:
         case Not(value=Compare(op="<", left=Call(arguments=(Call() as digits,)) as size, right=Constant())):
             return digits if (size.function.name, digits.function.name) == ("fabs", "round") else None
     return None
-
-
-def _find_unwrapped(node: Assign) -> Expression:
-    """Return the value of an assignment before it is converted. C lets only unsigned arithmetic wrap."""
-    value = node.value.value if isinstance(node.value, Convert) and not node.value.is_cast else node.value
-    is_small_field = isinstance(root(node.place), Parameter) and isinstance(node.type, Basic) and node.type.size <= 4
-    return _widen(value) if is_small_field and _is_signed_sum(value) else value
-
-
-def _is_signed_sum(value: Expression) -> bool:
-    return isinstance(value, Arithmetic) and value.type == INT32 and value.op in ("+", "-", "*")
-
-
-def _widen(value: Expression) -> Expression:
-    if isinstance(value, Arithmetic) and _is_signed_sum(value):
-        return replace(value, type=INT64, left=_widen(value.left), right=_widen(value.right))
-    return Convert(value.at, INT64, value)
-
-
-def _find_limits(type_: Basic) -> tuple[int, int]:
-    """Programs give an enumeration a sign, and readers do not."""
-    low, high = limits(plain(type_) or type_)
-    return low, 2 * high + 1 if type_.kind is Kind.ENUMERATION else high
-
-
-def _find_range(value: Expression) -> tuple[float, float]:
-    """Return bounds of a value. They only spare probes that could find nothing."""
-    assert isinstance(value.type, Basic)
-    if is_floating(value.type):
-        return float("-inf"), float("inf")
-    low, high = limits(value.type)
-    found: tuple[float, float] = low, high
-    match value:
-        case Constant(value=int(number)):
-            found = number, number
-        case Compare() | Logical() | Not() | Present():
-            found = 0, 1
-        case Convert():
-            found = _find_range(value.value)
-        case Choice():
-            ends = *_find_range(value.then), *_find_range(value.otherwise)
-            found = min(ends), max(ends)
-        case Arithmetic(op="&", right=Constant(value=int(mask))) if mask >= 0:
-            found = 0, mask
-        case Arithmetic(op="+" | "-" | "*") if is_signed(value.type):
-            corners = [(left, right) for left in _find_range(value.left) for right in _find_range(value.right)]
-            results = [{"+": a + b, "-": a - b, "*": a * b}[value.op] for a, b in corners]
-            found = min(results), max(results)
-    return found if low <= found[0] and found[1] <= high else (low, high)

@@ -29,6 +29,7 @@ from morph.chains.marking import Change, Site, mark_changes
 from morph.chains.record_route import NamedProgram, RecordRoute
 from morph.chains.steps import ChainStep, route_to_steps
 from morph.effects import can_trap, effect_at, program_to_dependences, programs_to_effects
+from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.suspects.copies import NumberCopy, find_number_copies
 from morph.transforms import Route, Transform, TransformGraph
 from morph.units import Path
@@ -51,6 +52,7 @@ class Mark(NamedTuple):
 
     site: Site
     step: str
+    is_derived: bool
     column: Path
 
 
@@ -87,13 +89,18 @@ class _Group(NamedTuple):
     alone: Path
 
 
+def list_computed(plan: FormatPlan) -> Mapping[Path, ColumnSource]:
+    """List the columns that steps fill. Where one chain fills all, even a copied array has the length that it gives."""
+    return plan.sources if plan.route else plan.foreign
+
+
 def plan_probes(route: RecordRoute, graph: TransformGraph, uses: Mapping[Path, ColumnUse]) -> Iterator[ProbePlan]:
     """Give the probes for some columns of a route. Raises MORPH_TOO_COMPLEX."""
     assert route.plan is not None
     found = ((step, _find_step_sites(step, named.program, graph)) for step, named in route.steps.items())
     marked = {step: sites for step, sites in found if sites}
     groups: dict[_Group, dict[Path, Path]] = {}
-    for column, source in route.plan.foreign.items() if marked else ():
+    for column, source in list_computed(route.plan).items() if marked else ():
         if column in uses and source.route and not marked.keys().isdisjoint(source.route):
             field = source.field or column
             is_alone = source.is_optional and can_trap([route.steps[step].program for step in source.route], [field])
@@ -116,12 +123,14 @@ def _plan_probe(
     marks: dict[str, Mark] = {}
     markers: dict[int, Callable[[Program], Program]] = {}
     for column, field in fields.items():
+        # A column that is its stored field again has lost nothing by being renumbered on the way.
+        ignored = uses[column].ordered if column in route.plan.foreign else set(Change) - {Change.WRAPPED}
         for number, needed in _trace_back(route, group.steps, field):
             if (step := group.steps[number]) not in marked:
                 continue
             for name, (site, dependants) in marked[step].sites.items():
-                if site.change not in uses[column].ordered and _overlap(needed, dependants):
-                    marks.setdefault(f"{number}.{name}", Mark(site, route.steps[step].name, column))
+                if site.change not in ignored and _overlap(needed, dependants):
+                    marks.setdefault(f"{number}.{name}", Mark(site, route.steps[step].name, step.is_derived, column))
                     markers[number] = marked[step].mark
     if not marks:
         return None

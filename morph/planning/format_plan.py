@@ -76,7 +76,7 @@ class FormatPlan:
         }
 
     def _completes_map(self, path: Path, source: ColumnSource) -> bool:
-        """Whether an empty column lies in the values of a map that the record lacks, and of which it fills only keys."""
+        """Whether an empty column lies in the values of a map that the record lacks, and gives only keys."""
         assert source.reference is not None
         values = list_values_in_containers(source.reference) if len(path) > 1 else {}
         for value in (path[:depth] for depth in range(2, len(path) + 1) if path[:depth] in values):

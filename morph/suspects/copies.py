@@ -72,6 +72,10 @@ class NumberCopy(NamedTuple):
     numbers: tuple[int, ...]
     reason: str
 
+    def reverse(self) -> NumberCopy:
+        """Return the copy between the same fields in the other direction, for its hint."""
+        return self._replace(target=self.source, source=self.target)
+
     @property
     def hint(self) -> str:
         entry = json.dumps({".".join(self.target): ".".join(self.source)}, ensure_ascii=False)

@@ -71,6 +71,10 @@ WRAPS = {
     "branch": ("if (new.x >= 0) old.x = new.x;", "int16", "int32", [-70000], 70000, 4464),
     "pointer": ("short n; if (new.x) { n = *new.x; old.x = &n; }", "*int16", "*int32", [None, 7], 70000, 4464),
     "elements": (EACH, "int16[]", "int32[]", [[], [1, 2]], [1, 70000], [1, 4464]),
+    "character": (COPY, "char", "int32", [200, -3], 300, 44),
+    "sum in a variable": ("int s = 0; s += new.x; old.x = s;", "int64", "int64", [-5], 2**40 + 7, 7),
+    "corrected in part": (COPY + "if (new.x < 0) old.x = 0;", "int16", "int32", [-70000], 70000, 4464),
+    "corrected too late": (COPY + "if (old.x < 0) old.x = 0;", "int16", "int32", [-3], 40000, 0),
     "sum": (SUM, "int16", "int16[]", [[30000, 2767]], [30000, 30000, 10000], 4464),
 }
 
@@ -97,6 +101,7 @@ def test_a_plain_assignment_is_doubted_only_where_it_changes_a_value(folder, cas
         ("old.x = new.x & 255;", "uint8", 112),
         ("old.x = new.x > 255 ? 255 : new.x;", "uint8", 255),
         ("unsigned char sum = 1; sum = sum + new.x; sum += new.x; old.x = sum;", "uint8", 225),
+        (COPY + "if (new.x > 32767) old.x = 32767;", "int16", 32767),
         ("short unused = new.x; old.x = 1;", "int16", 1),
     ],
 )
@@ -114,6 +119,38 @@ def test_a_null_is_no_value_that_could_wrap(folder):
     pbio.write(pa.table({"id": [1, 2], "x": [None, 3]}, schema=new), folder.path / "1.ffs")
     step = {"from": new, "to": old, "ecode": evolved.transforms[0].ecode}
     assert read_x(folder, old, transforms=[step]) == ([None, 2], [])
+
+
+@pytest.mark.more
+def test_a_null_element_is_no_value_that_could_wrap(folder):
+    old, new = (pa.schema({"id": pa.int32(), "x": pa.list_(type_)}) for type_ in (pa.uint16(), pa.int32()))
+    evolved = pbio.evolve(old, new, f"{{ old.id = new.id; {EACH.replace('new.x[i]', 'new.x[i] - 1900')} }}")
+    send(folder, [[2001, None]], evolved)
+    assert read_x(folder, evolved.history[0]) == ([[101, None]], [])
+    send(folder, [[0]], evolved)
+    assert read_x(folder, evolved.history[0]) == ([[101, None], [63636]], [BEYOND])
+
+
+@pytest.mark.more
+def test_a_correction_takes_back_only_the_mark_of_its_own_record(folder):
+    old, new = evolve_by(COPY + "if (new.x < 0) old.x = 0;", typed("int16"), typed("int32"))
+    send(folder, [70000, -70000], new)
+    assert read_x(folder, old) == ([4464, 0], [BEYOND])
+
+
+@pytest.mark.more
+def test_a_copy_of_digits_that_the_program_then_corrects_is_not_doubted(folder):
+    old, new = evolve_by(COPY + "old.x /= 100;", typed("decimal(10,2)"), typed("decimal(12,4)"))
+    send(folder, [Decimal("1.25")], new)
+    assert read_x(folder, old) == ([Decimal("1.25")], [])
+
+
+@pytest.mark.more
+def test_an_array_whose_count_wraps_is_doubted_without_that_count(folder):
+    program = "int i; old.n = new.n; for (i = 0; i < old.n; i++) old.x[i] = new.x[i];"
+    old, new = evolve_by(program, typed("int32[n]", n="uint8"), typed("int32[n]", n="int32"))
+    send(folder, [list(range(258))], new)
+    assert read_x(folder, old, columns=["x"]) == ([[0, 1]], [BEYOND])
 
 
 @pytest.mark.more

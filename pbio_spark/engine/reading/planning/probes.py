@@ -9,7 +9,7 @@ import ecode
 from ecode.remedies import Remedy
 from morph import MorphError
 from morph.chains.marking import Change
-from morph.chains.probes import ColumnUse, Mark, plan_probes
+from morph.chains.probes import ColumnUse, Mark, list_computed, plan_probes
 from morph.planning.columns import fold
 from morph.planning.format_plan import FormatPlan
 from morph.units import Path, path_to_column
@@ -60,7 +60,7 @@ def _list_uses(plan: ReadPlan, route: RecordRoute, sources: FormatPlan) -> dict[
     defaulted = _with_aliases(plan, [tuple(column.split(".")) for column in selection.defaults if route.seen])
     names = frozenset() if request.has_class_defaults else frozenset({Change.NAME_TO_DEFAULT})
     uses = {}
-    for field in sources.foreign:
+    for field in list_computed(sources):
         column = fold(path_to_column(sources.reached, field))
         is_tested = _is_among(column, tested) or all(is_mentioned(programs, name) for name in (field[0], field[-1]))
         if is_tested or _is_among(column, shown):
@@ -90,14 +90,13 @@ def _mark_to_doubt(mark: Mark, sources: FormatPlan) -> Doubt:
     match site.change:
         case Change.WRAPPED:
             reason = f"{step} changes the column {column!r}: it assigns {site.target} a value beyond that range"
-            hint = f"{_READ_AS_SENT}; or let the program limit the value, or cast it to say that it may wrap"
+            hint = f"{_READ_AS_SENT}; or let the program limit the value, or cast it to that type if it may wrap"
             return Doubt(_BEYOND_TYPE, reason, hint, column)
         case Change.RENUMBERED:
             assert site.copy is not None
             code = "PBIO_DOUBTFUL_CODE" if site.copy.numbers else "PBIO_DOUBTFUL_SCALE"
-            hint = f"{_READ_AS_SENT}; or correct the step: {site.copy.hint}"
-            if mark.step.endswith("(derived)"):
-                hint = f"{_READ_AS_SENT}; or give the step an `upgrade` for this field"
+            written = site.copy.reverse() if mark.is_derived else site.copy
+            hint = f"{_READ_AS_SENT}; or correct the step, also by an entry with `from` and `to`: {written.hint}"
             return Doubt(code, f"{step} changes the column {column!r}: {site.copy.reason}", hint, column)
         case Change.NAME_TO_DEFAULT:
             reason = f"the column {column!r} has the default of the reader's class for a name that the class lacks"

@@ -148,6 +148,8 @@ def with_null_elements(record: Record, paths: Collection[Path] | None = None) ->
         fields: list[Field] = []
         for field in struct.fields:
             array, marks = field.type, f"nulls of {field.name}"
+            while struct.find(marks) and not has_null_elements(field):
+                marks += "'"
             is_chosen = chosen is None or (struct.name, field.name) in chosen
             is_open = is_chosen and not (field.notes.hidden or has_null_elements(field))
             if is_open and isinstance(array, Array) and _may_mark(array, field.notes) and not any(references(array)):

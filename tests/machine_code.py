@@ -21,11 +21,11 @@ from tests.selection import LONG
 FOLDERS = [Path(__file__).with_name(name) for name in ("ecode", "engine", "ffs", "guarded")]
 EVERYWHERE = LONG or bool(os.environ.get("PBIO_MACHINE_CODE"))
 
-_PRODUCT_THRESHOLD = lazy.FEW_BYTES
+PRODUCT_THRESHOLD = lazy.FEW_BYTES
 
 
 @pytest.hookimpl(tryfirst=True)  # so that the test's fixtures read in the same way
 def pytest_runtest_setup(item):
     is_in_folder = any(map(item.path.is_relative_to, FOLDERS))
     compiles_all = EVERYWHERE or is_in_folder or item.get_closest_marker("machine_code")
-    lazy.FEW_BYTES = 0 if compiles_all else _PRODUCT_THRESHOLD
+    lazy.FEW_BYTES = 0 if compiles_all else PRODUCT_THRESHOLD

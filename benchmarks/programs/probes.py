@@ -24,6 +24,7 @@ def rows() -> Iterator[Row]:
         fields = {f"f{number}": "float64" for number in range(others)}
         table = pa.table({name: np.arange(RECORDS, dtype=np.float64) for name in fields})
         yield from _compare(fields, table)
+    yield _compare_loops()
 
 
 def _compare(fields: dict[str, str], table: pa.Table) -> Iterator[Row]:
@@ -35,15 +36,12 @@ def _compare(fields: dict[str, str], table: pa.Table) -> Iterator[Row]:
             writer.write(table.append_column("x", pa.array((np.arange(RECORDS) % 1000).astype(type_))))
         return path
 
-    def scan(path: str, **options: Any) -> int:
-        return sum(batch.num_rows for batch in pbio.read_batches(path, **options))
-
     with tempfile.TemporaryDirectory() as folder:
         old = typed("int16")
         scans = []
         for number, cast in enumerate(("", "(short)")):
             new = pbio.evolve(old, typed("int32"), f"{{ old.x = {cast} new.x; }}", changes={})
-            scans.append(partial(scan, store(f"{folder}/{number}.ffs", new, np.int32), readerFormat=old))
+            scans.append(partial(_scan, store(f"{folder}/{number}.ffs", new, np.int32), readerFormat=old))
         yield Row(
             f"{1 + len(fields)} numbers, one is narrowed",
             "with a cast",
@@ -53,6 +51,28 @@ def _compare(fields: dict[str, str], table: pa.Table) -> Iterator[Row]:
         )
 
         new = pbio.evolve(typed("float64"), typed(["decimal(8,2)", 0]), changes={})
-        probed = partial(scan, store(f"{folder}/floats.ffs", typed("float64"), np.float64), readerFormat=new)
+        probed = partial(_scan, store(f"{folder}/floats.ffs", typed("float64"), np.float64), readerFormat=new)
         times = side_by_side(probed, partial(probed, defaults={"x": 0}), 9)
         yield Row(f"{1 + len(fields)} numbers, one becomes a decimal", "with `defaults`", *times, RECORDS, goal=0.95)
+
+
+def _compare_loops() -> Row:
+    count = RECORDS // 10
+    values = pa.array(np.arange(RECORDS, dtype=np.int32) % 1000)
+    table = pa.table({"x": pa.ListArray.from_arrays(np.arange(0, RECORDS + 1, 10, dtype=np.int32), values)})
+    old = pbio.Format.of({"probe": {"x": "int16[]"}})
+    with tempfile.TemporaryDirectory() as folder:
+        scans = []
+        for number, cast in enumerate(("", "(short)")):
+            loop = f"for (i = 0; i < new.x_count; i++) old.x[i] = {cast} new.x[i];"
+            new = pbio.evolve(old, {"probe": {"x": "int32[]"}}, f"{{ int i; old.x_count = new.x_count; {loop} }}")
+            with pbio.open_writer(path := f"{folder}/{number}.ffs", new) as writer:
+                writer.write(table)
+            scans.append(partial(_scan, path, readerFormat=old))
+        return Row(
+            "only a list of 10, all narrowed", "with a cast", *side_by_side(scans[0], scans[1], 9), count, goal=0.95
+        )
+
+
+def _scan(path: str, **options: Any) -> int:
+    return sum(batch.num_rows for batch in pbio.read_batches(path, **options))

@@ -45,6 +45,7 @@ from ecode.typed import (
     Not,
     Place,
     Read,
+    Return,
     Sequence,
     Statement,
     Typed,
@@ -140,6 +141,8 @@ class _Marker:
                 return replace(node, condition=Not(node.at, INT32, self._mark_misfit(node.at, misfit, has_default)))
             case If():
                 return replace(node, condition=rewritten(node.condition, mark))
+            case Return(value=value) if value is not None:
+                return replace(node, value=rewritten(value, mark))
             case Loop():
                 condition, step = (part and rewritten(part, mark) for part in (node.condition, node.step))
                 return replace(node, condition=condition, step=step)
@@ -205,12 +208,15 @@ class _Marker:
 
     def _mark_misfit(self, statement: int, misfit: Expression, has_default: bool) -> Expression:
         """Extend the test whether a float does not fit its decimal. A default for NaN changes no number."""
-        at, digits = misfit.at, _find_digits(misfit)
-        assert digits is not None
+        at, found = misfit.at, _find_digits(misfit)
+        assert found is not None
+        # The same test without `round`, which would take most of a probe's time.
+        size, digits, limit = found
+        fits = Compare(at, INT32, "<", replace(size, arguments=(digits,)), Constant(at, FLOAT64, limit - 0.5))
         of_nan = Constant(at, INT32, 1) if has_default else self._set_mark(Site(Change.NAN_TO_NULL, statement))
         of_large = self._set_mark(Site(Change.LARGE_TO_DEFAULT if has_default else Change.LARGE_TO_NULL, statement))
         marks = Choice(at, INT32, Compare(at, INT32, "!=", digits, digits), of_nan, of_large)
-        return Logical(at, INT32, "&&", misfit, marks)
+        return Logical(at, INT32, "&&", Not(at, INT32, fits), marks)
 
     def _mark_copy(self, statement: int, node: Assign | CopyRecord, copy: NumberCopy) -> Expression:
         """A copy of a whole structure, or of a pointer, is marked whatever its values are."""
@@ -314,9 +320,10 @@ def _expand(node: Expression) -> Expression:
     return Assign(at, node.type, node.place, Convert(at, node.type, result))
 
 
-def _find_digits(test: Expression) -> Expression | None:
-    """Return `round(x)` if a test is `!(fabs(round(x)) < limit)`, as `shortform.read_upgrades` writes it."""
+def _find_digits(test: Expression) -> tuple[Call, Expression, float] | None:
+    """Return the call of `fabs`, `x` and the limit of `!(fabs(round(x)) < limit)`, which `read_upgrades` writes."""
     match test:
-        case Not(value=Compare(op="<", left=Call(arguments=(Call() as digits,)) as size, right=Constant())):
-            return digits if (size.function.name, digits.function.name) == ("fabs", "round") else None
+        case Not(value=Compare(op="<", left=Call(arguments=(Call() as inner,)) as size, right=Constant(value=limit))):
+            if (size.function.name, inner.function.name) == ("fabs", "round") and isinstance(limit, float):
+                return size, inner.arguments[0], limit
     return None

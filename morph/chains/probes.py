@@ -24,6 +24,7 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from ecode import Program
+from ecode.passes.drop_stores import drop_stores
 from ecode.program import replace_tree
 from morph.chains.marking import Change, Site, mark_changes
 from morph.chains.record_route import NamedProgram, RecordRoute
@@ -141,6 +142,8 @@ def _plan_probe(
     chain = RecordRoute(transforms=tuple(named)[: last + 1])
     names = {path[0] for path in wanted}
     steps = route_to_steps(route.plan.record, chain, names, fills_columns=False, parts=wanted, markers=markers)
+    final = steps[-1].program
+    steps[-1] = ChainStep(steps[-1].name, replace_tree(final, drop_stores(final.checked)), {})
     return ProbePlan(steps, marks, group.is_tested)
 
 

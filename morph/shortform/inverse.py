@@ -50,7 +50,7 @@ from morph.shortform.numbers import count_decimals
 from morph.shortform.shared_counts import list_unfilled
 from morph.shortform.writer import NO_SOURCE, STEP_LIMITS, ElementList, Fill, ProgramDraft, Take, fill_to_mentions
 from morph.twins import to_nullable_twin
-from morph.units import Path, field_at, units_differ, with_inner_units
+from morph.units import Path, field_at, same_unit, units_differ, with_inner_units
 
 _NAMES = ("from", "to")
 """The two records; `new` and `old` would mislead."""
@@ -144,8 +144,11 @@ def invert_effects(effects: Effects, old: Record, new: Record) -> dict[Path, Tak
                 takes.setdefault(effect.source, Take(path, scale))
         elif (is_forgotten or is_conditional) and fills_by_name(old, new, path):
             # A program copies stored numbers, so 115 cents that came from 1.15 must not go back as 115.00.
-            decimals = {count_decimals(find_field(record, path).notes) for record in (old, new)}
-            takes.setdefault(path, Take(path, SAME if is_conditional and len(decimals) > 1 else None))
+            # Two fields that state one unit have one amount, though.
+            before, after = (find_field(record, path).notes for record in (old, new))
+            has_one_unit = bool(before.units and after.units and same_unit(before.units, after.units))
+            is_recounted = is_conditional and count_decimals(before) != count_decimals(after) and not has_one_unit
+            takes.setdefault(path, Take(path, SAME if is_recounted else None))
     return takes
 
 

@@ -71,6 +71,7 @@ WRAPS = {
     "branch": ("if (new.x >= 0) old.x = new.x;", "int16", "int32", [-70000], 70000, 4464),
     "pointer": ("short n; if (new.x) { n = *new.x; old.x = &n; }", "*int16", "*int32", [None, 7], 70000, 4464),
     "elements": (EACH, "int16[]", "int32[]", [[], [1, 2]], [1, 70000], [1, 4464]),
+    "returned": ("return old.x = new.x;", "int16", "int32", [7], 70000, 4464),
     "character": (COPY, "char", "int32", [200, -3], 300, 44),
     "sum in a variable": ("int s = 0; s += new.x; old.x = s;", "int64", "int64", [-5], 2**40 + 7, 7),
     "corrected in part": (COPY + "if (new.x < 0) old.x = 0;", "int16", "int32", [-70000], 70000, 4464),

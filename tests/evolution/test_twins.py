@@ -159,6 +159,33 @@ def test_a_schema_as_reader_format_takes_null_elements_through_a_step(tmp_path):
 
 
 @pytest.mark.more
+def test_a_schema_in_a_list_of_types_keeps_its_name_and_its_column_types(tmp_path):
+    table = pa.table({"q": [1], "v": [[1, 2]]})
+    pbio.write(table, tmp_path / "1.ffs")
+    write(tmp_path / "2.ffs", {"A": {"k": "int32"}}, {"k": 1})
+    types = [table.schema.append(pa.field("extra", pa.string())), {"A": {"k": "int32"}}]
+    found = pbio.read_arrow(tmp_path, readerFormat=types, onUnfilled="ignore")
+    assert found["v"].to_pylist() == [[1, 2], None]
+    assert not found.schema.field("v").type.value_field.nullable
+
+
+@pytest.mark.more
+def test_a_schema_keeps_a_column_that_is_named_like_the_marks_of_a_list(tmp_path):
+    table = pa.table({"v": [[1, None]], "nulls of v": [7]})
+    pbio.write(table, tmp_path / "1.ffs")
+    assert read_as_schema(tmp_path, table.schema).to_pylist() == table.to_pylist()
+
+
+@pytest.mark.more
+def test_present_is_refused_where_a_pointer_would_repeat_the_effect_of_its_index(tmp_path):
+    pbio.write(pa.table({"id": [1], "l": [[{"v": 1}, {"v": None}]]}), tmp_path / "1.ffs")
+    program = "{ int i = 0; long *p = &input.id; return *p && present(input.l[INDEX].v); }"
+    assert len(read(tmp_path, filter=program.replace("INDEX", "i"))) == 1
+    with pytest.raises(pbio.PbioError, match="cannot compile 'present'"):
+        read(tmp_path, filter=program.replace("INDEX", "i++"))
+
+
+@pytest.mark.more
 def test_the_null_elements_of_a_schema_do_not_choose_its_version(tmp_path):
     changes = {"v": "present(v) ? v : -1"}
     nullable = pbio.evolve({"m": {"v": "int32[]"}}, {"m": {"v": "(*int32)[]"}}, changes=changes)

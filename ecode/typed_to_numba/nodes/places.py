@@ -9,6 +9,8 @@ from ecode.errors import TrapKind
 from ecode.semantics.layout import MEMORY_LAYOUT
 from ecode.typed import (
     AddressOf,
+    Assign,
+    CompoundAssign,
     Element,
     FieldOf,
     Local,
@@ -19,6 +21,7 @@ from ecode.typed import (
     is_of_input,
     place_text,
     static_path,
+    walk,
 )
 from ecode.typed_to_numba.bindings import Reader, Site
 from ecode.typed_to_numba.code import Code, Parts, in_order
@@ -49,8 +52,10 @@ def located(code: Code, place: Place) -> tuple[Reader, Site]:
 def locate_original(code: Code, place: Place) -> tuple[Reader, Site] | None:
     """Finds a place of a copied input in the input itself, which still has the nulls that the copy has as zeros.
 
-    Returns None for a place that is not known to lie in such an input.
+    Returns None for a place that is not known to lie in such an input, or whose index would have its effect again.
     """
+    if any(isinstance(node, Assign | CompoundAssign) for node in walk(place)):
+        return None
     emitter = code.emitter
     match place:
         case Parameter():

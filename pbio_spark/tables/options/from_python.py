@@ -71,10 +71,10 @@ def _list_names(table: type) -> tuple[str, ...]:
     return (STORAGE_OPTIONS, *(option_name(entry.name) for entry in fields(table)))
 
 
-def _option_to_string(name: str, value: Any, formats: list[Format]) -> str:
-    """The text of a value; `formats` receives those that it names as types by their IDs."""
+def _option_to_string(name: str, value: Any, formats: list[Format], *, is_part: bool = False) -> str:
+    """The text of a value, or of a part of one; `formats` receives those that it names as types by their IDs."""
     if name in _OF_TYPES and is_spelling(value) and not isinstance(value, str | Mapping):
-        return _type_to_string(name, value, formats)
+        return _type_to_string(name, value, formats, is_part=is_part)
     if name in ("filter", "transform", "where", "predicate") and not isinstance(value, str):
         hint = "give its text: path.read_text()" if isinstance(value, os.PathLike) else ""
         hint = hint or ("give SQL text, such as x > 3" if name == "predicate" else "")
@@ -112,7 +112,7 @@ def _option_to_string(name: str, value: Any, formats: list[Format]) -> str:
                     value = {path: to_json_scalar(default) for path, default in value.items()}
                 elif name in _OF_TYPES:
                     value = _spell_defaults(value)
-                return json.dumps(value, default=lambda part: _option_to_string(name, part, formats))
+                return json.dumps(value, default=lambda part: _option_to_string(name, part, formats, is_part=True))
             except (TypeError, ValueError, RecursionError) as error:
                 raise PbioError(
                     "PBIO_BAD_OPTION",
@@ -135,7 +135,7 @@ def _spell_defaults(value: Any, key: object = None) -> Any:
     return to_json_scalar(value) if key == "default" else value
 
 
-def _type_to_string(name: str, type_: RecordType, formats: list[Format]) -> str:
+def _type_to_string(name: str, type_: RecordType, formats: list[Format], *, is_part: bool) -> str:
     """A type as JSON; or the ID of its format, if JSON would lose its transforms or the offsets to write."""
     is_written = name == "writeFormat"
     if isinstance(type_, Format) or (is_written and is_python_type(type_) and not is_dataclass(type_)):
@@ -145,4 +145,8 @@ def _type_to_string(name: str, type_: RecordType, formats: list[Format]) -> str:
     is_named = is_written and not isinstance(type_, Record)
     is_read = name == "readerFormat"
     record = type_to_format(type_).record if is_named else type_to_reader_type(type_, may_be_stored=not is_read)
-    return record_to_json(with_schema_nulls(marks_to_pointers(record), type_) if is_read else record)
+    if not is_read:
+        return record_to_json(record)
+    record = marks_to_pointers(record)
+    # A type in a list is looked up as a name is, which allows the nulls of the formats that are read.
+    return record_to_json(record if is_part else with_schema_nulls(record, type_))

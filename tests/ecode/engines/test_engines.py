@@ -108,7 +108,12 @@ def test_engines_agree_on_other_shapes(part: int, seed: int) -> None:
     source = "#include <string.h>\n#include <math.h>\n" + maker.program()
     program = ecode.compile(source, shapes.PARAMS, limits=ecode.Limits(budget=50_000, output_bytes=1 << 20))
     events = [maker.event() for _ in range(12)]
-    batch = program.kernel(ecode.Keep.ALL)
+    try:
+        batch = program.kernel(ecode.Keep.ALL)
+    except ecode.NotCompilable as error:  # rare: an index inside `present` has an effect
+        assert seed != 574
+        assert "cannot compile 'present' for a parameter into which" in str(error), source  # noqa: PT017
+        return
     assert compiled(program, events, batch) == interpreted(program, events), source
     for event in events[:2]:
         try:

@@ -5,16 +5,20 @@
 
 import pytest
 
+from ecode.native import lazy
 from tests.evolution.laws.chain_reads import Reads
 from tests.evolution.laws.drawn_chains import Chain
 from tests.evolution.laws.runs import without_compiler
+from tests.machine_code import PRODUCT_THRESHOLD
 from tests.selection import LONG, marked, sample
 
 REGRESSIONS = marked(pytest.mark.more, (7, 23, 39, 42, 50, 51, 52, 977, 999))
 
 
 @pytest.mark.parametrize("seed", range(1000) if LONG else [*sample(range(82, 1000, 23), in_ci=3), *REGRESSIONS])
-def test_a_read_across_steps_gives_what_each_step_in_turn_gives(seed, tmp_path):
+def test_a_read_across_steps_gives_what_each_step_in_turn_gives(seed, tmp_path, monkeypatch):
+    if LONG:  # Other long forms compile each kernel, which would take hours here.
+        monkeypatch.setattr(lazy, "FEW_BYTES", PRODUCT_THRESHOLD)
     chain = Chain(seed)
     with without_compiler():
         reads = Reads(chain, tmp_path).compare()

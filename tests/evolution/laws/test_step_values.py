@@ -134,6 +134,12 @@ def test_a_decimal_that_becomes_cents_keeps_its_amount(folder, step):
     assert read_x(folder, pbio.evolve(typed("decimal(8,2)"), typed("int32"), **step, strict="all")) == [115]
 
 
+def test_an_integer_keeps_its_amount_in_a_decimal_of_the_same_unit(folder):
+    old, new = (typed({"type": type_, "units": "m"}) for type_ in ("int32", "decimal(12,2)"))
+    folder.send([{"id": 1, "x": 115}], old)
+    assert read_x(folder, pbio.evolve(old, new, changes={"x": "(long) x"})) == [115]
+
+
 def rename_and_change(folder, value, old, new, **step):
     """Store a value as `w`, and return the version after a rename to `x` and a further step."""
     first = {"probe": {"id": "int32", "w": old}}

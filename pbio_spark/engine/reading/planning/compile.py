@@ -83,6 +83,7 @@ def with_checked_columns(plan: ReadPlan, formats: Iterable[Format]) -> ReadPlan:
     needs_checks = may_need_checks(plan.selection)
     for format_ in formats:
         route = find_route(plan, format_)  # Compiling may have replaced the route that matching found.
+        probes.pop(format_.id, None)  # An ID that is no hash may have meant another format before.
         if isinstance(route, Rejection) or route.plan is None:
             continue
         if needs_checks:

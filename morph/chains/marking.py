@@ -67,7 +67,7 @@ from morph.suspects.copies import CAST, NumberCopy
 _ASSIGNS_CAST = re.compile(rf"[^=;]*=\s*{CAST}")
 
 
-class Change(Enum):
+class ValueChange(Enum):
     """What happens to a value at a site."""
 
     WRAPPED = auto()
@@ -90,7 +90,7 @@ class Site(NamedTuple):
         copy: for `RENUMBERED`, the copy.
     """
 
-    change: Change
+    change: ValueChange
     statement: int
     target: str = ""
     copy: NumberCopy | None = None
@@ -153,7 +153,7 @@ class _Marker:
             case Choice() if self._is_derived and _find_digits(node.condition):
                 return replace(node, condition=self._mark_misfit(statement, node.condition, has_default=True))
             case Choice(type=Basic()) if is_stand_in(self._program.source, node.otherwise.at):
-                mark = self._set_mark(Site(Change.NAME_TO_DEFAULT, statement))
+                mark = self._set_mark(Site(ValueChange.NAME_TO_DEFAULT, statement))
                 return replace(node, otherwise=Sequence(node.at, node.type, (mark,), node.otherwise))
             case Assign() | CopyRecord():
                 resets = self._reset_marks(node)
@@ -213,14 +213,16 @@ class _Marker:
         # The same test without `round`, which would take most of a probe's time.
         size, digits, limit = found
         fits = Compare(at, INT32, "<", replace(size, arguments=(digits,)), Constant(at, FLOAT64, limit - 0.5))
-        of_nan = Constant(at, INT32, 1) if has_default else self._set_mark(Site(Change.NAN_TO_NULL, statement))
-        of_large = self._set_mark(Site(Change.LARGE_TO_DEFAULT if has_default else Change.LARGE_TO_NULL, statement))
+        of_nan = Constant(at, INT32, 1) if has_default else self._set_mark(Site(ValueChange.NAN_TO_NULL, statement))
+        of_large = self._set_mark(
+            Site(ValueChange.LARGE_TO_DEFAULT if has_default else ValueChange.LARGE_TO_NULL, statement)
+        )
         marks = Choice(at, INT32, Compare(at, INT32, "!=", digits, digits), of_nan, of_large)
         return Logical(at, INT32, "&&", Not(at, INT32, fits), marks)
 
     def _mark_copy(self, statement: int, node: Assign | CopyRecord, copy: NumberCopy) -> Expression:
         """A copy of a whole structure, or of a pointer, is marked whatever its values are."""
-        mark = self._set_mark(Site(Change.RENUMBERED, statement, copy=copy))
+        mark = self._set_mark(Site(ValueChange.RENUMBERED, statement, copy=copy))
         self._allow_reset(node)
         if not (isinstance(node, Assign) and isinstance(node.type, Basic)) or _has_effects(node.value):
             return mark
@@ -245,7 +247,7 @@ class _Marker:
         if is_floating(value.type) and value.type != FLOAT64:
             value = Convert(at, FLOAT64, value)
         assert isinstance(value.type, Basic)
-        mark = self._add_mark(Site(Change.WRAPPED, statement, f"{target} ({type_})"), value.type)
+        mark = self._add_mark(Site(ValueChange.WRAPPED, statement, f"{target} ({type_})"), value.type)
         if static_path(node.place) not in self._read_fields:  # Otherwise the wrapped value may have had its effect.
             self._allow_reset(node)
         kept = self._declare("value", value.type)

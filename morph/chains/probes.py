@@ -26,7 +26,7 @@ from typing import NamedTuple
 from ecode import Program
 from ecode.passes.drop_stores import drop_stores
 from ecode.program import replace_tree
-from morph.chains.marking import Change, Site, mark_changes
+from morph.chains.marking import Site, ValueChange, mark_changes
 from morph.chains.record_route import NamedProgram, RecordRoute
 from morph.chains.steps import ChainStep, route_to_steps
 from morph.effects import can_trap, effect_at, program_to_dependences, programs_to_effects
@@ -45,10 +45,10 @@ class ColumnUse(NamedTuple):
     """
 
     is_tested: bool = False
-    ordered: frozenset[Change] = frozenset()
+    ordered: frozenset[ValueChange] = frozenset()
 
 
-class Mark(NamedTuple):
+class ProbeMark(NamedTuple):
     """A site, with the name of its step and the first column that depends on it."""
 
     site: Site
@@ -66,7 +66,7 @@ class ProbePlan(NamedTuple):
     """
 
     steps: list[ChainStep]
-    marks: dict[str, Mark]
+    marks: dict[str, ProbeMark]
     is_tested: bool
 
 
@@ -121,17 +121,19 @@ def _plan_probe(
 ) -> ProbePlan | None:
     """`fields` has the field at the end of the group's steps that each column shows."""
     assert route.plan is not None
-    marks: dict[str, Mark] = {}
+    marks: dict[str, ProbeMark] = {}
     markers: dict[int, Callable[[Program], Program]] = {}
     for column, field in fields.items():
         # A column that is its stored field again has lost nothing by being renumbered on the way.
-        ignored = uses[column].ordered if column in route.plan.foreign else set(Change) - {Change.WRAPPED}
+        ignored = uses[column].ordered if column in route.plan.foreign else set(ValueChange) - {ValueChange.WRAPPED}
         for number, needed in _trace_back(route, group.steps, field):
             if (step := group.steps[number]) not in marked:
                 continue
             for name, (site, dependants) in marked[step].sites.items():
                 if site.change not in ignored and _overlap(needed, dependants):
-                    marks.setdefault(f"{number}.{name}", Mark(site, route.steps[step].name, step.is_derived, column))
+                    marks.setdefault(
+                        f"{number}.{name}", ProbeMark(site, route.steps[step].name, step.is_derived, column)
+                    )
                     markers[number] = marked[step].mark
     if not marks:
         return None

@@ -89,16 +89,22 @@ def bind_request(
         described=(*own.formats, *catalogue.find_stored(types), *Catalogue(versions.values()).formats),
         read=(*earlier, *read),
         table=_find_table_type(request) if columns is None and not targets else None,
-        has_class_defaults=request.has_class_defaults or any(map(_is_of_class, request.reader_types)),
+        has_class_defaults=_has_class_defaults(request),
     )
     if not has_program or targets or not formats or request.is_stream:
         return bound
-    is_needed = partial(is_mentioned, f"{request.filter} {request.transform}")
+    return _with_input_type(bound, formats, catalogue)
+
+
+def _with_input_type(bound: BoundRequest, formats: Sequence[Format], catalogue: Catalogue) -> BoundRequest:
+    """Let programs see the fields of all formats that they mention."""
+    is_needed = partial(is_mentioned, f"{bound.filter} {bound.transform}")
     return replace(bound, input_type=merge_formats(bound, formats, catalogue, is_needed))
 
 
-def _is_of_class(type_: object) -> bool:
-    return isinstance(type_, Record) and type_.name.endswith(OF_CLASS)
+def _has_class_defaults(request: ReadRequest) -> bool:
+    records = (type_ for type_ in request.reader_types if isinstance(type_, Record))
+    return request.has_class_defaults or any(record.name.endswith(OF_CLASS) for record in records)
 
 
 def find_reader_types(request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format]) -> list[ReaderType]:

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 import ecode
 from ecode.remedies import Remedy
 from morph import MorphError
-from morph.chains.marking import Change
-from morph.chains.probes import ColumnUse, Mark, list_computed, plan_probes
+from morph.chains.marking import ValueChange
+from morph.chains.probes import ColumnUse, ProbeMark, list_computed, plan_probes
 from morph.planning.columns import fold
 from morph.planning.format_plan import FormatPlan
 from morph.units import Path, path_to_column
@@ -58,13 +58,13 @@ def _list_uses(plan: ReadPlan, route: RecordRoute, sources: FormatPlan) -> dict[
     mentioned = [tuple(column.split(".")) for column in selection.aliases if is_mentioned(programs, column)]
     tested |= _with_aliases(plan, mentioned)
     defaulted = _with_aliases(plan, [tuple(column.split(".")) for column in selection.defaults if route.seen])
-    names = frozenset() if request.has_class_defaults else frozenset({Change.NAME_TO_DEFAULT})
+    names = frozenset() if request.has_class_defaults else frozenset({ValueChange.NAME_TO_DEFAULT})
     uses = {}
     for field in list_computed(sources):
         column = fold(path_to_column(sources.reached, field))
         is_tested = _is_among(column, tested) or all(is_mentioned(programs, name) for name in (field[0], field[-1]))
         if is_tested or _is_among(column, shown):
-            uses[field] = ColumnUse(is_tested, names | {Change.LARGE_TO_DEFAULT} if column in defaulted else names)
+            uses[field] = ColumnUse(is_tested, names | {ValueChange.LARGE_TO_DEFAULT} if column in defaulted else names)
     return uses
 
 
@@ -83,31 +83,31 @@ def _is_among(column: Path, others: Collection[Path]) -> bool:
     return column in others or any(column[: len(other)] == other[: len(column)] for other in others)
 
 
-def _mark_to_doubt(mark: Mark, sources: FormatPlan) -> Doubt:
+def _mark_to_doubt(mark: ProbeMark, sources: FormatPlan) -> Doubt:
     column = ".".join(path_to_column(sources.reached, mark.column))
     site, step = mark.site, f"the {mark.step}"
     too_large = f"{step} meets a float that is too large for the decimal {column!r}"
     match site.change:
-        case Change.WRAPPED:
+        case ValueChange.WRAPPED:
             reason = f"{step} changes the column {column!r}: it assigns {site.target} a value beyond that range"
             hint = f"{_READ_AS_SENT}; or let the program limit the value, or cast it to that type if it may wrap"
             return Doubt(_BEYOND_TYPE, reason, hint, column)
-        case Change.RENUMBERED:
+        case ValueChange.RENUMBERED:
             assert site.copy is not None
             code = "PBIO_DOUBTFUL_CODE" if site.copy.numbers else "PBIO_DOUBTFUL_SCALE"
             written = site.copy.reverse() if mark.is_derived else site.copy
             hint = f"{_READ_AS_SENT}; or correct the step, also by an entry with `from` and `to`: {written.hint}"
             return Doubt(code, f"{step} changes the column {column!r}: {site.copy.reason}", hint, column)
-        case Change.NAME_TO_DEFAULT:
+        case ValueChange.NAME_TO_DEFAULT:
             reason = f"the column {column!r} has the default of the reader's class for a name that the class lacks"
             hint = "add the sender's names to the class; or give the type as JSON, in which a `default` orders this"
             return Doubt(_BEYOND_TYPE, reason, hint, column)
-        case Change.LARGE_TO_DEFAULT:
+        case ValueChange.LARGE_TO_DEFAULT:
             hint = Remedy("read the older version; or order that default with the option {defaults}")
             return Doubt(_BEYOND_TYPE, f"{too_large}, and gives the default in its place", hint, column)
-        case Change.LARGE_TO_NULL:
+        case ValueChange.LARGE_TO_NULL:
             hint = "read the older version to see those floats"
             return Doubt(_BEYOND_TYPE, f"{too_large}, and gives null in its place", hint, column, error_from="never")
-        case Change.NAN_TO_NULL:
+        case ValueChange.NAN_TO_NULL:
             reason = f"{step} meets NaN, and gives the decimal {column!r} null in its place"
             return Doubt(_BEYOND_TYPE, reason, "read the older version to see those floats", column, error_from="never")

@@ -385,7 +385,8 @@ in the option `defaults`: `["decimal(10,2)", 1.5]`, `["date", "2024-01-01"]`.
 | --- | --- |
 | Dates, timestamps, intervals | A whole number counts days for a date, and otherwise microseconds. |
 | Binary | Text stands for its bytes in UTF-8, and is not hexadecimal. |
-| Enumerations | The default is a name or its number. It also replaces the names that a step finds no number for; if only a dataclass states it, that is [a doubt](versions.md#values-that-change-without-an-order). |
+| Enumerations | The default is a name or its number. It also replaces the names that a step finds no number for. |
+| An enumeration of a dataclass | If its default replaces a name, that is [a doubt](versions.md#doubts). |
 | A `float32` that becomes a `float64` | The column shows the default as it is spelled: 0.1, and not 0.10000000149. |
 | Pointers, lists, maps, structures | They have no default. The fields of a structure may have one, wherever it is. |
 | A dict that leaves a field out | It gives a null, and not the default. |

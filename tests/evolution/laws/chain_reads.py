@@ -170,7 +170,7 @@ class Reads:
         route = range(source, target + 1) if source <= target else range(source, target - 1, -1)
         fields = [self._versions[index].fields[number] for index in route]
         values = [self._flatten(self._in_turn[id_, index], index, number)[place] for index in route]
-        if is_table and found is None and self._is_beyond_floats(target, number, values[-1]):
+        if is_table and found is Gap.NULL and self._is_beyond_floats(target, number, values[-1]):
             return True
         if not (is_value(found) and is_value(values[-1])):
             return False

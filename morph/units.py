@@ -177,6 +177,11 @@ def count_paths(record: Record) -> int:
     return count(record.name)
 
 
+def overlaps(path: Path, others: Iterable[Path]) -> bool:
+    """Whether a field is one of some others, a part of one, or the structure around one."""
+    return any(path[: len(other)] == other[: len(path)] for other in others)
+
+
 def field_at(record: Record, path: Path) -> Field | None:
     """The field of exactly that path."""
     field, inner = None, record.name

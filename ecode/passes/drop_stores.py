@@ -4,24 +4,21 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ecode.environment import Mode
 from ecode.passes.written_fields import field_path
 from ecode.typed import (
     AddressOf,
     Assign,
     CompoundAssign,
     CopyRecord,
-    Parameter,
-    Place,
     Present,
     Read,
     Typed,
     TypedProgram,
     Unset,
     rewritten,
-    root,
     walk,
 )
+from ecode.typed.walking import has_assignment, is_of_output
 
 
 def drop_stores(program: TypedProgram) -> TypedProgram:
@@ -30,18 +27,14 @@ def drop_stores(program: TypedProgram) -> TypedProgram:
     for node in walk(program.body):
         if isinstance(node, Read | AddressOf | Present | CompoundAssign | CopyRecord | Unset):
             places = (node.place, node.source) if isinstance(node, CopyRecord) else (node.place,)
-            used.update(field_path(place)[:1] for place in places if _is_in_output(place))
-        elif isinstance(node, Assign) and any(isinstance(part, Assign | CompoundAssign) for part in walk(node.place)):
+            used.update(field_path(place)[:1] for place in places if is_of_output(place))
+        elif isinstance(node, Assign) and has_assignment(node.place):
             used.add(field_path(node.place)[:1])  # its index has an effect
 
     def drop(node: Typed) -> Typed:
-        if not (isinstance(node, Assign) and _is_in_output(node.place)) or () in used:
+        if not (isinstance(node, Assign) and is_of_output(node.place)) or () in used:
             return node
         is_used = field_path(node.place)[:1] in used or (node.resizes and used)
         return node if is_used else node.value
 
     return replace(program, body=rewritten(program.body, drop))
-
-
-def _is_in_output(place: Place) -> bool:
-    return isinstance(base := root(place), Parameter) and base.param.mode is Mode.OUT

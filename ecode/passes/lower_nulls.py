@@ -30,6 +30,7 @@ from ecode.typed import (
     rewritten,
     walk,
 )
+from ecode.typed.walking import has_assignment
 from ecode.types import INT32, INT64, STRING, UINT8, Array, Basic, Kind, Pointer, Ref
 
 
@@ -67,7 +68,7 @@ def _may_move(node: Assign | CompoundAssign) -> bool:
     """Whether its place, if repeated, may be another one."""
     indexes = (part.index for part in walk(node.place) if isinstance(part, Element))
     are_plain = all(isinstance(part, Constant | Convert | Read | Local) for index in indexes for part in walk(index))
-    return not are_plain or any(isinstance(part, Assign | CompoundAssign) for part in walk(node.value))
+    return not are_plain or has_assignment(node.value)
 
 
 class _Lowering:

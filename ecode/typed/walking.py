@@ -7,7 +7,7 @@ from dataclasses import fields, replace
 from typing import Any, TypeVar, cast
 
 from ecode.environment import Mode
-from ecode.typed.expressions import AddressOf, Expression, Read
+from ecode.typed.expressions import AddressOf, Assign, CompoundAssign, Expression, Read
 from ecode.typed.places import Element, FieldOf, Local, Parameter, Place, Target, Typed, Variable
 
 _PLAIN = frozenset({"at", "type", "op", "name", "struct", "param", "variable", "resizes"})
@@ -87,6 +87,16 @@ def is_of_input(place: Place) -> bool:
             case _:
                 return False
     return place.param.mode is not Mode.OUT
+
+
+def is_of_output(place: Place) -> bool:
+    """Whether a place is in the output itself, and not behind one of its pointers."""
+    return isinstance(base := root(place), Parameter) and base.param.mode is Mode.OUT
+
+
+def has_assignment(node: Typed) -> bool:
+    """Whether evaluating a node assigns something, so that it must not be evaluated twice."""
+    return any(isinstance(part, Assign | CompoundAssign) for part in walk(node))
 
 
 def root(place: Place) -> Place:

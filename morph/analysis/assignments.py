@@ -51,10 +51,10 @@ from ecode.typed import (
     Unset,
     Variable,
     pointed_variables,
-    root,
     static_path,
     walk,
 )
+from ecode.typed.walking import is_of_output
 from ecode.types import FLOAT32, STRING, Array, Basic, Kind, Pointer
 from morph.analysis.marks import find_nulled, find_tested
 from morph.analysis.pointees import Pointing, without_pointees
@@ -184,7 +184,7 @@ class _Writes:
                     yield from () if branch is None else self.of_statement(branch, known.inner())
             case Loop() if (counter := self._counter(before, statement, scope)) is not None:
                 yield from self.of_statement(statement.body, replace(scope, loops={**scope.loops, **counter}).inner())
-            case Evaluate(expression=Assign() | CompoundAssign() | CopyRecord() | Unset() as node) if _is_output(
+            case Evaluate(expression=Assign() | CompoundAssign() | CopyRecord() | Unset() as node) if is_of_output(
                 node.place
             ):
                 yield from self._of_assignment(node, scope)
@@ -301,10 +301,6 @@ def keeps_index(place: Place, source: Place) -> bool:
     to = _key(place, Mode.OUT)
     from_ = _key(source, Mode.IN)
     return to is not None and from_ is not None and _indexes(to) == _indexes(from_)
-
-
-def _is_output(place: Place) -> bool:
-    return isinstance(base := root(place), Parameter) and base.param.mode is Mode.OUT
 
 
 def _copied_keys(node: Typed) -> tuple[_Key, _Key] | None:

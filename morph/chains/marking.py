@@ -58,6 +58,7 @@ from ecode.typed import (
     static_path,
     walk,
 )
+from ecode.typed.walking import has_assignment
 from ecode.types import FLOAT64, INT32, INT64, UINT8, Basic, Kind
 from morph.analysis.ranges import find_limits, find_range, find_unwrapped
 from morph.chains.unknown_names import is_stand_in
@@ -197,7 +198,7 @@ class _Marker:
 
     def _find_null_mark(self, place: Place) -> Expression | None:
         """Return what says whether an element of a list is null, if its type has such marks."""
-        if not (isinstance(place, Element) and isinstance(array := place.array, FieldOf)) or _has_effects(place):
+        if not (isinstance(place, Element) and isinstance(array := place.array, FieldOf)) or has_assignment(place):
             return None
         struct = self._program.structs[array.struct]
         field = struct.find(array.name)
@@ -224,7 +225,7 @@ class _Marker:
         """A copy of a whole structure, or of a pointer, is marked whatever its values are."""
         mark = self._set_mark(Site(ValueChange.RENUMBERED, statement, copy=copy))
         self._allow_reset(node)
-        if not (isinstance(node, Assign) and isinstance(node.type, Basic)) or _has_effects(node.value):
+        if not (isinstance(node, Assign) and isinstance(node.type, Basic)) or has_assignment(node.value):
             return mark
         at, value = node.at, node.value
         numbers = (Convert(at, node.type, Constant(at, INT64, number)) for number in copy.numbers)
@@ -300,10 +301,6 @@ class _Marker:
         return Local(0, type_, self.variables[-1])
 
 
-def _has_effects(node: Typed) -> bool:
-    return any(isinstance(part, Assign | CompoundAssign) for part in walk(node))
-
-
 def _fills_one_place(*branches: Statement | None) -> bool:
     """Whether all branches assign the same field. One that makes it null assigns nothing, or a hidden field."""
     nodes = [branch.expression if isinstance(branch, Evaluate) else None for branch in branches]
@@ -315,7 +312,7 @@ def _expand(node: Expression) -> Expression:
     """Spell `old.sum += x` as `old.sum = old.sum + x`."""
     if not isinstance(node, CompoundAssign) or node.op not in ("+", "-", "*") or node.resizes:
         return node
-    if not (isinstance(node.type, Basic) and isinstance(node.common, Basic)) or _has_effects(node.place):
+    if not (isinstance(node.type, Basic) and isinstance(node.common, Basic)) or has_assignment(node.place):
         return node
     at = node.at
     result = Arithmetic(at, node.common, node.op, Convert(at, node.common, Read(at, node.type, node.place)), node.value)

@@ -19,7 +19,7 @@ A probe runs the steps that some columns need, up to the last one that may chang
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -33,7 +33,7 @@ from morph.effects import can_trap, effect_at, program_to_dependences, programs_
 from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.suspects.copies import NumberCopy, find_number_copies
 from morph.transforms import Route, Transform, TransformGraph
-from morph.units import Path
+from morph.units import Path, overlaps
 
 
 class ColumnUse(NamedTuple):
@@ -130,7 +130,7 @@ def _plan_probe(
             if (step := group.steps[number]) not in marked:
                 continue
             for name, (site, dependants) in marked[step].sites.items():
-                if site.change not in ignored and _overlap(needed, dependants):
+                if site.change not in ignored and any(overlaps(path, dependants) for path in needed):
                     marks.setdefault(
                         f"{number}.{name}", ProbeMark(site, route.steps[step].name, step.is_derived, column)
                     )
@@ -158,11 +158,6 @@ def _trace_back(route: RecordRoute, steps: Route, field: Path) -> Iterator[tuple
             needed = {path for path in effects if len(path) == 1}
         yield number, needed
         needed = {source for path in needed for source in effect_at(effects, path).sources}
-
-
-def _overlap(paths: Collection[Path], others: Collection[Path]) -> bool:
-    """Whether one of some fields is among others, or inside one, or around one."""
-    return any(path[: len(other)] == other[: len(path)] for path in paths for other in others)
 
 
 def _find_step_sites(step: Transform, program: Program, graph: TransformGraph) -> _StepSites | None:

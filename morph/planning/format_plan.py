@@ -17,7 +17,7 @@ from morph.grafts import Donor, graft
 from morph.planning.columns import fold, record_to_folded
 from morph.transforms import Route
 from morph.twins import has_null_elements, is_nullable, list_values_in_containers, with_null_bit, with_null_elements
-from morph.units import Path, field_at, record_to_fields
+from morph.units import Path, field_at, overlaps, record_to_fields
 
 
 class ColumnSource(NamedTuple):
@@ -173,11 +173,7 @@ class FormatPlan:
 
     def select(self, paths: Collection[Path]) -> FormatPlan:
         """The plan for some fields of `reached`, with their parts."""
-        sources = {
-            path: source
-            for path, source in self.sources.items()
-            if any(path[: len(other)] == other[: len(path)] for other in paths)
-        }
+        sources = {path: source for path, source in self.sources.items() if overlaps(path, paths)}
         return replace(self, sources=sources)
 
     def without(self, paths: Collection[Path]) -> FormatPlan:

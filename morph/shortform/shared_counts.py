@@ -30,7 +30,7 @@ from morph.effects import parameter_type
 from morph.linear import is_exact
 from morph.shortform.recovery import ends_in_block
 from morph.shortform.writer import NO_SOURCE, ProgramDraft, Take
-from morph.units import Path, field_at, record_to_fields
+from morph.units import Path, field_at, overlaps, record_to_fields
 
 _BLOCK = "\n    {"
 """How a user's program begins behind the statements that `evolve` generates for `changes`."""
@@ -44,7 +44,7 @@ def list_unfilled(program: Program) -> list[Path]:
     writes = program_to_writes(program.checked)
     filled = {write.path for write in writes if not write.is_resize and write.null_with is None and not write.marks}
     visible = (path for path in dict.fromkeys(_list_resized(program)) if path in record_to_fields(target))
-    return [path for path in visible if not any(path[: len(other)] == other[: len(path)] for other in filled)]
+    return [path for path in visible if not overlaps(path, filled)]
 
 
 def _list_resized(program: Program) -> Iterator[Path]:

@@ -9,8 +9,6 @@ from ecode.errors import TrapKind
 from ecode.semantics.layout import MEMORY_LAYOUT
 from ecode.typed import (
     AddressOf,
-    Assign,
-    CompoundAssign,
     Element,
     FieldOf,
     Local,
@@ -21,8 +19,8 @@ from ecode.typed import (
     is_of_input,
     place_text,
     static_path,
-    walk,
 )
+from ecode.typed.walking import has_assignment
 from ecode.typed_to_numba.bindings import Reader, Site
 from ecode.typed_to_numba.code import Code, Parts, in_order
 from ecode.typed_to_numba.stored import InMemory
@@ -54,7 +52,7 @@ def locate_original(code: Code, place: Place) -> tuple[Reader, Site] | None:
 
     Returns None for a place that is not known to lie in such an input, or whose index would have its effect again.
     """
-    if any(isinstance(node, Assign | CompoundAssign) for node in walk(place)):
+    if has_assignment(place):
         return None
     emitter = code.emitter
     match place:

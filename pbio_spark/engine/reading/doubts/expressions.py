@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterator
 from morph.effects import effect_at
 from morph.suspects.find import Concern
 from morph.transforms import Route, Transform, TransformGraph
-from morph.units import Path
+from morph.units import Path, overlaps
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 
@@ -52,12 +52,7 @@ def _is_used(graph: TransformGraph, step: Transform, concern: Concern | None, us
     if concern is None:
         return bool(old_fields or new_fields)
     if concern.is_upgrade:
-        return _overlaps(concern.field, new_fields)
+        return overlaps(concern.field, new_fields)
     if concern.is_inherited and new_fields:
         old_fields = old_fields | _list_inputs(graph, step.invert(), new_fields)
-    return _overlaps(concern.field, old_fields)
-
-
-def _overlaps(field: Path, others: Collection[Path]) -> bool:
-    """Whether a field is one of some others, a part of one, or the structure around one."""
-    return any(field[: len(other)] == other[: len(field)] for other in others)
+    return overlaps(concern.field, old_fields)

@@ -19,7 +19,7 @@ from morph.evolution.complete import complete_transform
 from morph.evolution.entries import EntryRule, parse_rules
 from morph.planning.conflicts import find_differences
 from morph.transforms import Key, Route, Transform, TransformGraph, find_priors
-from morph.units import Path, record_to_fields
+from morph.units import Path, overlaps, record_to_fields
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.entries import UNKNOWN, route_to_changes
 from pbio_spark.engine.reading.doubts.query import ReadQuery
@@ -164,7 +164,7 @@ def find_reached(graph: TransformGraph, fields: Collection[Path], rest: Route, c
     effects = graph.effects(rest) if fields else {}
     for column in columns if fields else ():
         sources = effects[column].sources if column in effects else [column]
-        if any(field[: len(source)] == source[: len(field)] for field in fields for source in sources):
+        if any(overlaps(field, sources) for field in fields):
             return ".".join(column)
     return None
 

@@ -12,7 +12,7 @@ from morph.chains.marking import ValueChange
 from morph.chains.probes import ColumnUse, ProbeMark, list_computed, plan_probes
 from morph.planning.columns import fold
 from morph.planning.format_plan import FormatPlan
-from morph.units import Path, path_to_column
+from morph.units import Path, overlaps, path_to_column
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.pushdown.pruning import leaves
@@ -62,8 +62,8 @@ def _list_uses(plan: ReadPlan, route: RecordRoute, sources: FormatPlan) -> dict[
     uses = {}
     for field in list_computed(sources):
         column = fold(path_to_column(sources.reached, field))
-        is_tested = _is_among(column, tested) or all(is_mentioned(programs, name) for name in (field[0], field[-1]))
-        if is_tested or _is_among(column, shown):
+        is_tested = overlaps(column, tested) or all(is_mentioned(programs, name) for name in (field[0], field[-1]))
+        if is_tested or overlaps(column, shown):
             uses[field] = ColumnUse(is_tested, names | {ValueChange.LARGE_TO_DEFAULT} if column in defaulted else names)
     return uses
 
@@ -76,11 +76,6 @@ def _with_aliases(plan: ReadPlan, columns: Collection[Path]) -> set[Path]:
         for column in columns
     )
     return {fold(path) for path in (*columns, *stored)}
-
-
-def _is_among(column: Path, others: Collection[Path]) -> bool:
-    """Whether a column is one of some others, a part of one, or the structure around one."""
-    return column in others or any(column[: len(other)] == other[: len(column)] for other in others)
 
 
 def _mark_to_doubt(mark: ProbeMark, sources: FormatPlan) -> Doubt:

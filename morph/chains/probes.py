@@ -12,7 +12,7 @@ A probe runs the steps that some columns need, up to the last one that may chang
 >>> graph = TransformGraph({"v1": old, "v2": new}, [step])
 >>> plan = FormatPlanner(History(graph), ReaderSpec(types=(("old", old),))).plan("v2").plan
 >>> route = RecordRoute(plan=plan, steps={step: NamedProgram("v2 -> v1", graph.program(step))})
->>> (probe,) = plan_probes(route, graph, {("count",): ColumnUse()})
+>>> (probe,) = plan_probes(route, graph, lambda: {("count",): ColumnUse()})
 >>> [(mark.column, mark.site.change.name, mark.site.target) for mark in probe.marks.values()]
 [(('count',), 'WRAPPED', 'count (int16)')]
 """
@@ -95,13 +95,21 @@ def list_computed(plan: FormatPlan) -> Mapping[Path, ColumnSource]:
     return plan.sources if plan.route else plan.foreign
 
 
-def plan_probes(route: RecordRoute, graph: TransformGraph, uses: Mapping[Path, ColumnUse]) -> Iterator[ProbePlan]:
-    """Give the probes for some columns of a route. Raises MORPH_TOO_COMPLEX."""
+def plan_probes(
+    route: RecordRoute, graph: TransformGraph, list_uses: Callable[[], Mapping[Path, ColumnUse]]
+) -> Iterator[ProbePlan]:
+    """Give the probes for the columns that a reader uses, which are listed only if a step may change a value.
+
+    Raises MORPH_TOO_COMPLEX.
+    """
     assert route.plan is not None
     found = ((step, _find_step_sites(step, named.program, graph)) for step, named in route.steps.items())
     marked = {step: sites for step, sites in found if sites}
+    if not marked:
+        return
+    uses = list_uses()
     groups: dict[_Group, dict[Path, Path]] = {}
-    for column, source in list_computed(route.plan).items() if marked else ():
+    for column, source in list_computed(route.plan).items():
         if column in uses and source.route and not marked.keys().isdisjoint(source.route):
             field = source.field or column
             is_alone = source.is_optional and can_trap([route.steps[step].program for step in source.route], [field])

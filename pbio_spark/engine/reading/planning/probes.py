@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from functools import partial
 from typing import TYPE_CHECKING
 
 import ecode
@@ -30,12 +31,12 @@ _READ_AS_SENT = "read the records as their sender's version"
 
 def compile_probes(plan: ReadPlan, format_: Format, route: RecordRoute) -> tuple[Probe, ...]:
     """Return the probes for the records of a format that take a route."""
-    planner = find_router(plan).planner_for([format_]) if route.steps else None
+    planner = find_router(plan).planner_for([format_])
     if planner is None or route.plan is None:
         return ()
     probes = []
     try:
-        for planned in plan_probes(route, planner.history.graph, _list_uses(plan, route, route.plan)):
+        for planned in plan_probes(route, planner.history.graph, partial(_list_uses, plan, route, route.plan)):
             from pbio_spark.engine.columns import compile_probe  # It loads the compiler of E-code.
 
             doubts = {name: _mark_to_doubt(mark, route.plan) for name, mark in planned.marks.items()}

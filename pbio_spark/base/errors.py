@@ -138,6 +138,7 @@ CODES: dict[str, str] = {
     "PBIO_NO_SCHEMA": "The columns are unknown: no schema is given and no format is found.",
     "PBIO_PATH_EXISTS": "A write in the default save mode finds that its path already exists.",
     "PBIO_PATH_NOT_FOUND": "The file or folder does not exist.",
+    "PBIO_READ_AGAIN": "A file has records that a stream has delivered before, and would deliver again.",
     "PBIO_ROWS_GONE": "Rows that were seen in a file are gone: it was removed, truncated or overwritten meanwhile.",
     "PBIO_SCAN_CUT": "The adapter has ended a scan early, as for a limit, but the query needs more of its rows.",
     "PBIO_SEVERAL_FORMATS": "Several formats or record types fit, and none of them was chosen.",

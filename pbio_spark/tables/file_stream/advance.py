@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 import numpy as np
 
@@ -43,6 +43,9 @@ class Advance:
         junk: the bytes of a framed log after it that are no record, and that none follows so far.
         hole: the zeros that `cut` takes for an unfinished tail, if they are damage.
         stale_count: the doubt about records after those that the file's header counts.
+        samples: those of the digest, as far as this walk has passed them.
+        record_size: of each record, if the file has structs of one size; otherwise 0.
+        is_provisional: whether a later walk may get farther although the file has not changed.
     """
 
     start: Mark
@@ -56,6 +59,9 @@ class Advance:
     junk: int = 0
     hole: range | None = None
     stale_count: Doubt | None = None
+    samples: Mapping[int, str] = field(default_factory=dict)
+    record_size: int = 0
+    is_provisional: bool = False
 
     @property
     def is_empty(self) -> bool:

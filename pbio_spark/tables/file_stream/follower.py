@@ -36,10 +36,10 @@ from pbio_spark.tables.file_stream.omissions import DAMAGE_HINT, Omissions, name
 from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, read_to
 from pbio_spark.tables.file_stream.queue import FileQueue
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_files
+from pbio_spark.tables.file_stream.struct_doubts import StructDoubts
 from pbio_spark.tables.file_stream.walks import FileWalk
 from pbio_spark.tables.files.chunking import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
-from pbio_spark.tables.files.raw import check_finished
 from pbio_spark.tables.files.splits import FILE_ERRORS, is_corrupt_file
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.schema import announce, is_wanted, new_format, several_formats
@@ -111,7 +111,7 @@ class FileFollower:
         """The formats with records in that batch that the options do not select."""
         self.left_out: dict[str, str] = {}
         """By key, the files that this run has passed over, each with the name of its metric."""
-        self._omissions = Omissions(options)
+        self._omissions, self._structs = Omissions(options), StructDoubts(options)
         self._were_found: dict[tuple[str, Mark], bool] = {}
         """Whether the files of the last batch were there when its tasks were planned."""
 
@@ -142,6 +142,7 @@ class FileFollower:
         stats, matched = survey.stats, survey.matched
         taken = self._take(survey, max_files, max_bytes)
         self._omissions.report_rests(stats)
+        self._structs.check_batch(stats, taken)
         gone = {(file.key, file.to.digest) for file in matched.gone}
         # Of files in a folder that is gone nothing is known; a file that has returned is missed no longer.
         self._missed = self._missed & gone if self.folders.absent else gone
@@ -161,8 +162,7 @@ class FileFollower:
         began = time.monotonic()
         start = self._take_back_missed(given)
         stats, matched = self._look(start)
-        if not start.files:
-            check_finished([stat.file for stat in stats if time.time() - stat.file.modified > ABANDONED], self._options)
+        self._structs.check_files(start, stats, matched.origins)
         for file in (file for file in matched.gone if file.has_more):
             refuse_loss(replace(file, start=None), options=self._options)
             self.left_out[file.key] = "missingFiles"
@@ -393,7 +393,7 @@ class FileFollower:
                 raise damage
             else:
                 log.warning("%s", damage)
-        if (step is None or step.is_all) and not stat.is_fresh and end == stat.file.size:
+        if (step is None or (step.is_all and not step.is_provisional)) and not stat.is_fresh and end == stat.file.size:
             to = start if step is None else step.to
             self._seen[stat.stamp, to.offset] = cut is not None or junk > 0
         return None if step is None or step.is_empty else step
@@ -440,7 +440,7 @@ class FileFollower:
         A file that ends inside a record is being written, so its time proves nothing; its path must differ until that
         has been reported.
         """
-        if origin.is_gone or origin.id != stat.id:
+        if origin.is_gone or origin.id != stat.id or origin.record_size != self._structs.keep_size(stat, origin):
             return True
         offset = origin.to.offset
         is_whole = stat.file.size == offset or self._seen.get((stat.stamp, offset)) is False
@@ -458,6 +458,7 @@ class FileFollower:
             start=None,
             folders=(),
             is_gone=False,
+            record_size=self._structs.keep_size(stat, origin),
         )
         is_all = stat.file.size == origin.to.offset or (stat.stamp, origin.to.offset) in self._seen
         if is_all and not stat.is_fresh and stat.path not in self._comparer.still_open:
@@ -470,7 +471,8 @@ class FileFollower:
             self._formats[step.to.digest] = step.formats
         has_more = not step.is_all
         # Data after the fixed sizes has not been looked for.
-        is_known = step.is_all and (self._fixed is None or self._fixed[stat.id or stat.path] >= stat.file.size)
+        is_within = self._fixed is None or self._fixed[stat.id or stat.path] >= stat.file.size
+        is_known = step.is_all and is_within and not step.is_provisional
         return FileProgress(
             stat.key,
             step.to,
@@ -484,6 +486,7 @@ class FileFollower:
             stat.is_fresh,
             has_more,
             stat.file.size if step.damage is not None else None,
+            record_size=step.record_size,
         )
 
     def _names(

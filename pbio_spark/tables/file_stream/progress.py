@@ -55,6 +55,7 @@ class FileProgress:
         has_more: whether the file is known to hold complete records after `to`.
         damaged: the size of a file that is damaged after `to`; None if it is sound.
         is_gone: whether the file had disappeared before this offset.
+        record_size: of each record, if the file has structs of one size; otherwise, or if it is unknown, 0.
     """
 
     key: str
@@ -70,6 +71,7 @@ class FileProgress:
     has_more: bool = False
     damaged: int | None = None
     is_gone: bool = False
+    record_size: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,6 +118,7 @@ class _File(msgspec.Struct, rename={"start": "from"}):
     fresh: bool = False
     more: bool = False
     damaged: int | None = None
+    size: int = 0
 
 
 class _Stored(msgspec.Struct):
@@ -192,6 +195,8 @@ def _file_to_json(file: FileProgress) -> dict[str, Any]:
         entry["more"] = True
     if file.damaged is not None:
         entry["damaged"] = file.damaged
+    if file.record_size:
+        entry["size"] = file.record_size
     return entry
 
 
@@ -250,7 +255,8 @@ def parsing(offset: Mapping[str, Any]) -> AbstractContextManager[None]:
 
 def _file_from_json(path: str, stored: _File) -> FileProgress:
     known = key_of(path), stored.to, stored.head, short_id(stored.id), stored.stamp, stored.modified
-    return FileProgress(*known, path, stored.start, stored.folders, stored.fresh, stored.more, stored.damaged)
+    state = stored.fresh, stored.more, stored.damaged
+    return FileProgress(*known, path, stored.start, stored.folders, *state, record_size=stored.size)
 
 
 def read_to(file: FileProgress, mark: Mark) -> FileProgress:

@@ -498,6 +498,13 @@ class Options:
         "this time, and a file of that age that has disappeared is forgotten. With `pbio.schemaLocation`, no file is "
         "ignored unless this option is given; otherwise, a file that the default ignores is a doubt.",
     )
+    accept_doubts: tuple[str, ...] = option(
+        values.doubt_names,
+        (),
+        Scope.STREAM,
+        doc="The doubts about arriving files that neither warn nor stop the stream, also under `strict=all`. It then "
+        "delivers what it would have delivered with the warning.",
+    )
     on_new_format: Literal["ignore", "log", "fail"] = option(
         values.one_of("ignore", "log", "fail"),
         "log",

@@ -80,6 +80,11 @@ def names(value: str) -> tuple[str, ...]:
     return tuple(name.strip() for name in value.split(",") if name.strip())
 
 
+def doubt_names(value: str) -> tuple[str, ...]:
+    """some of `repeats`, `vanished`, `zeros` and `lengths`, with commas between"""
+    return tuple(dict.fromkeys(map(one_of("repeats", "vanished", "zeros", "lengths"), names(value))))
+
+
 def services(value: str) -> tuple[Function | str, ...]:
     """names of services with commas between: `clock`, `load`, `process`, and as `module:name` those that a module has \
 from `ecode.service`"""

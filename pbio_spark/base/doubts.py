@@ -36,6 +36,7 @@ Strict: TypeAlias = bool | Literal["all"]
 
 _log = logging.getLogger("pbio_spark.source")
 _collected: ContextVar[dict[Strict, PbioError] | None] = ContextVar("collected", default=None)
+_noted: ContextVar[set[tuple[Doubt, str | None]] | None] = ContextVar("noted", default=None)
 _held: ContextVar[list[HeldDoubt] | None] = ContextVar("held", default=None)
 
 
@@ -124,6 +125,8 @@ def report_doubt(
     if held is not None:
         held.append(HeldDoubt(doubt, place, log))
         return
+    if (noted := _noted.get()) is not None:
+        noted.add((doubt, place))
     where = f"{place}: " if place else ""
     outcome = f". {doubt.outcome}" if doubt.outcome else ""
     log.log(
@@ -144,6 +147,16 @@ def hold_doubts() -> Iterator[list[HeldDoubt]]:
         yield held
     finally:
         _held.reset(token)
+
+
+@contextmanager
+def note_doubts(noted: set[tuple[Doubt, str | None]]) -> Iterator[None]:
+    """Add the doubts of which a block warns to a set, each with its place."""
+    token = _noted.set(noted)
+    try:
+        yield
+    finally:
+        _noted.reset(token)
 
 
 @contextmanager

@@ -105,6 +105,7 @@ FILE_OFFSET = StoredFormat("offset of a file stream", 4, "PBIO_BAD_OFFSET")
 """Version 1 identifies a file by its last record read; version 2 lacks the IDs of packed files. Up to version 3, all
 digests are of SHA-256."""
 STORED_SCHEMA = StoredFormat("stored schema of a stream", 1, "PBIO_BAD_SCHEMA_LOCATION")
+FORGOTTEN = StoredFormat("list of forgotten files", 1, "PBIO_BAD_SCHEMA_LOCATION")
 CHANNEL_OFFSET = StoredFormat("offset of a channel stream", 1, "PBIO_BAD_OFFSET")
 BP5_OFFSET = StoredFormat("offset of a BP5 stream", 1, "PBIO_BAD_OFFSET")
 RELAY_PROGRESS = StoredFormat("progress of a Kafka relay", 1, "PBIO_BAD_OFFSET")

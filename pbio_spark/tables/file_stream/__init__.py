@@ -1,11 +1,21 @@
 """Reading a growing folder as a stream.
 
 stat            the identity of a file object, and whether it may have changed
+samples         short digests of a few records
 digest          a digest of what was read of a file
 indexed         the digests that sidecar indexes and summaries have
 packed_offsets  many files -> few bytes
 progress        the offsets of a stream
+outcomes        the table that says what an existing file is to the stream
+ties            the read files that an existing one may be, by its path or name
+candidates      the same by its samples
+comparer        reads files to compare them
 matching        files that were read <-> existing files
+likeness        which records a file shares with a read one
+kinship         the outcome for a file that matching has not found
+arrivals        the files that wait, or repeat records; `arrival_doubts` reports them
+accepted        the option `acceptDoubts`
+forgotten       the vanished files that offsets no longer remember
 archives        a log that is being compressed beside its original
 queue           whose turn it is, under a limit
 advance         how far one file can be read now

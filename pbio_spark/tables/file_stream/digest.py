@@ -10,11 +10,11 @@ The hash is XXH3, which costs a writer little. Releases up to 1.3.0 used SHA-256
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from copy import copy
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import BinaryIO
+from typing import Annotated, BinaryIO
 
 import msgspec
 import numpy as np
@@ -23,6 +23,14 @@ import xxhash
 from ecode.native.table import address_of
 from pbio_spark.engine.reading.walking.chunks import Chunk
 from pbio_spark.formats import Format
+from pbio_spark.tables.file_stream.samples import (
+    is_power,
+    list_all,
+    list_kept,
+    sample_of,
+    samples_to_text,
+    text_to_samples,
+)
 from pbio_spark.tables.files.chunking import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.wire.indexes.sidecar import StoredDigest
@@ -54,12 +62,17 @@ class Mark(msgspec.Struct, frozen=True, array_like=True):
         ordinal: of the next record.
         digest: of all records before.
         base: of the block before the last one.
+        samples: those that an offset keeps, as text; empty if a release up to 1.7.0 has made the mark.
     """
 
     offset: int
     ordinal: int
     digest: str
     base: Base = START
+    samples: Annotated[str, msgspec.Meta(pattern="^([0-9a-f]{4}){0,16}$")] = ""
+
+    def to_samples(self) -> dict[int, str]:
+        return text_to_samples(self.samples, list_kept(self.ordinal))
 
     @property
     def is_sha256(self) -> bool:
@@ -71,6 +84,7 @@ class Digest:
 
     Attributes:
         bases: of the block at which hashing began, and of all later ones.
+        samples: of the records at powers of two, and of the last three.
     """
 
     def __init__(self, base: Base = START, head: str = "", *, is_sha256: bool = False) -> None:
@@ -80,6 +94,7 @@ class Digest:
         """
         self.head, self._is_sha256 = head, is_sha256
         self.bases: list[Base] = []
+        self.samples: dict[int, str] = {}
         self.begin_block(base)
 
     def begin_block(self, base: Base) -> None:
@@ -100,6 +115,8 @@ class Digest:
         sizes = np.cumsum(ends[start:stop] - chunk.positions[start:stop])
         if chunk.ordinal + start == 0 and stop > start and chunk.refused is None:
             self.head = _head_of(chunk.data[chunk.positions[0] : ends[0]].data)
+        if chunk.refused is None:
+            self._sample(chunk.ordinal, start, stop, lambda row: chunk.data[chunk.positions[row] : ends[row]].data)
         begin, before = start, 0
         while begin < stop:
             end = min(start + int(np.searchsorted(sizes, before + BLOCK - self._size)) + 1, stop)
@@ -119,6 +136,7 @@ class Digest:
         begin, count = 0, len(bounds) - 1
         if count and not ordinal:
             self.head = _head_of(items[: bounds[1]])
+        self._sample(ordinal, 0, count, lambda row: items[bounds[row] : bounds[row + 1]])
         while begin < count:
             end = min(int(np.searchsorted(bounds, int(bounds[begin]) + BLOCK - self._size)), count)
             self._hash.update(items[bounds[begin] : bounds[end]])
@@ -126,6 +144,15 @@ class Digest:
             begin = end
             if self._size >= BLOCK:
                 self.begin_block(Base(offset + int(bounds[end]), ordinal + end, self._hash.hexdigest()))
+
+    def _sample(self, ordinal: int, start: int, stop: int, record_at: Callable[[int], memoryview]) -> None:
+        """Sample some rows, of which row 0 has an ordinal. Copies of the digest share no change of the samples."""
+        if stop > start:
+            before, last = ordinal + start, ordinal + stop
+            powers = (1 << exponent for exponent in range(before.bit_length(), last.bit_length()))
+            places = (place for place in {*powers, last - 2, last - 1, last} if place > max(before, 1))
+            kept = {place: sample for place, sample in self.samples.items() if is_power(place) or place >= last - 2}
+            self.samples = kept | {place: sample_of(record_at(place - 1 - ordinal)) for place in places}
 
     def _feed(self, chunk: Chunk, ends: np.ndarray, start: int, stop: int) -> None:
         """Hash records, contiguous ones together; for a record too large for memory, hash its size."""
@@ -139,12 +166,14 @@ class Digest:
 
     def mark(self, offset: int, ordinal: int) -> Mark:
         digits = self._hash.hexdigest()[:DIGITS]
-        return Mark(offset, ordinal, digits if self._is_sha256 else XXH3 + digits, self.bases[-2:][0])
+        samples = samples_to_text(self.samples, list_kept(ordinal))
+        return Mark(offset, ordinal, digits if self._is_sha256 else XXH3 + digits, self.bases[-2:][0], samples)
 
     def to_stored(self, offset: int, ordinal: int, stamp: str = "") -> StoredDigest:
         """The digest of a whole file, whose last record ends at a place, for its file index."""
         blocks = tuple((base.offset, base.ordinal, base.chain) for base in self.bases[1:])
-        return StoredDigest(stamp, self.head, offset, ordinal, self.mark(offset, ordinal).digest, blocks)
+        samples = samples_to_text(self.samples, list_all(ordinal))
+        return StoredDigest(stamp, self.head, offset, ordinal, self.mark(offset, ordinal).digest, blocks, samples)
 
 
 def _head_of(record: memoryview) -> str:
@@ -219,3 +248,22 @@ def read_marks(
         if heads and not base.offset and digest.head not in heads:
             return Marks({}, digest, {})
     return Marks(marks_by_offset, digest, {form.id: form for form in chunker.formats})
+
+
+def read_samples(source: BinaryIO, file: ListedFile, places: Collection[int]) -> tuple[str, dict[int, str]]:
+    """The head of a file and its samples at some places, as far as it has records. Raises as `read_marks` does."""
+    head, samples, last = "", {}, max(places, default=1)
+    for chunk in chunker_of(source, file).chunks(0, file.size, 0):
+        if chunk.error is not None:
+            break
+        ends = chunk.ends - address_of(chunk.data)
+        for place in (1, *places) if chunk.refused is None else ():
+            if 0 <= (row := place - 1 - chunk.ordinal) < len(ends):
+                record = chunk.data[chunk.positions[row] : ends[row]].data
+                if place == 1:
+                    head = _head_of(record)
+                else:
+                    samples[place] = sample_of(record)
+        if chunk.ordinal + len(ends) >= last:
+            break
+    return head, samples

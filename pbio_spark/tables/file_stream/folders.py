@@ -5,15 +5,17 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 
+from ecode.caching import cached_property
 from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.globs import is_glob
-from pbio_spark.storage.locations import for_reading, full_path, locate
+from pbio_spark.storage.locations import for_reading, full_path, locate, real_path
 from pbio_spark.tables.file_stream.progress import Progress
 from pbio_spark.tables.file_stream.stat import FileStat, key_of, stat_files
 from pbio_spark.tables.files.raw import list_with_layouts
 from pbio_spark.tables.options.options import Options
 
+EARLIER_ROOTS = 4
 RETURNS = Remedies(
     "put it back, and the query, started again, resumes where it left off",
     Remedy("with {ignoreMissingFiles}=true a stream waits for folders to return"),
@@ -33,6 +35,22 @@ class Folders:
         self._paths = paths
         self._options = options
         self.absent: frozenset[str] = frozenset()
+
+    def keep_roots(self, earlier: Sequence[str]) -> tuple[str, ...]:
+        """The paths for the next offset, by which files are known after their folder has moved."""
+        roots = tuple(self._roots.values())
+        return (*roots, *[root for root in earlier if root not in roots][:EARLIER_ROOTS]) if roots else ()
+
+    def list_moves(self, earlier: Sequence[str]) -> list[tuple[str, str]]:
+        """Pairs of a path of the stream, as its files begin, and one that it no longer has."""
+        return [(new, old) for old in earlier if old not in self._roots.values() for new in self._roots]
+
+    @cached_property
+    def _roots(self) -> dict[str, str]:
+        """By the spelling of a path, the real one. A stream of many paths names files, which have no folder to move."""
+        paths = [for_reading(path) for path in self._paths if not is_glob(path)]
+        few = paths if len(paths) <= EARLIER_ROOTS else ()
+        return {str(full_path(*locate(path))).rstrip("/"): str(real_path(path)).rstrip("/") for path in few}
 
     def files_there(self) -> list[FileStat]:
         """The existing files, whatever is gone. Raises what `list_files` raises."""

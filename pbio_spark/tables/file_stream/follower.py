@@ -1,7 +1,7 @@
 """Follows a growing folder from one offset of a stream to the next.
 
 A file is read as far as its records are complete. It is identified by what was read of it, not by its name: see
-`matching`, and `docs/reference/streams.md` for the consequences.
+`matching` and `arrivals`, and `docs/reference/streams.md` for the consequences.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ from typing import Any
 from cachetools import FIFOCache
 
 from ecode.remedies import Remedies, Remedy, recall_hint
+from pbio_spark.base.doubts import resolve_strict
 from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.engine.reading.planner import InputSummary
 from pbio_spark.engine.reading.planning.own_transforms import list_linked_names
@@ -27,16 +28,21 @@ from pbio_spark.formats.history import are_one_history
 from pbio_spark.tables.base import PARTITION_BYTES, Errand
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance, formats_before
 from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
+from pbio_spark.tables.file_stream.arrival_doubts import report_overwritten
+from pbio_spark.tables.file_stream.arrivals import Arrivals, Sources
 from pbio_spark.tables.file_stream.backlog import FileBacklog
+from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.digest import Mark
 from pbio_spark.tables.file_stream.folders import Folders
+from pbio_spark.tables.file_stream.forgotten import ForgottenFiles, select_remembered
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
-from pbio_spark.tables.file_stream.matching import SAME_TIME, Comparer, Matched, match
+from pbio_spark.tables.file_stream.matching import Matched, match
 from pbio_spark.tables.file_stream.omissions import DAMAGE_HINT, Omissions, name_some
-from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, read_to
+from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, Waiter, read_to
 from pbio_spark.tables.file_stream.queue import FileQueue
-from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_files
+from pbio_spark.tables.file_stream.stat import FileStat, await_transfer, open_unchanged, stat_files
 from pbio_spark.tables.file_stream.struct_doubts import StructDoubts
+from pbio_spark.tables.file_stream.ties import SAME_TIME
 from pbio_spark.tables.file_stream.walks import FileWalk
 from pbio_spark.tables.files.chunking import chunker_of
 from pbio_spark.tables.files.listing import ListedFile
@@ -64,6 +70,7 @@ class _Survey:
         is_taken_back: whether there are such rows.
         waiting: the files with bytes after their marks, in the order of their turns.
         backlog: those of them that can be walked at once.
+        arrivals: decides about the files that matching has not found.
         began: the monotonic time of the check.
     """
 
@@ -73,19 +80,28 @@ class _Survey:
     matched: Matched
     waiting: Sequence[FileWalk]
     backlog: FileBacklog
+    arrivals: Arrivals
     began: float
 
 
 class FileFollower:
     """Checks the files of a stream, and caches what it found between checks."""
 
-    def __init__(self, paths: Sequence[str], options: Options) -> None:
+    def __init__(self, paths: Sequence[str], options: Options, *, compares_all: bool = False) -> None:
+        """With `compares_all`, as under `strict=all`, the first look compares each changed file as a whole."""
         self.folders = Folders(paths, options)
         self._options = options
         self._formats: dict[str, Mapping[bytes, Format]] = {}
         """By the digest of what was read of a file, its known formats."""
         self._indexed = IndexedFiles()
-        self._comparer = Comparer(self._formats_of, self._indexed.find)
+        begins_whole = compares_all or resolve_strict(options.strict) == "all"
+        self._comparer = Comparer(self._formats_of, self._indexed.find, begins_whole=begins_whole)
+        self._forgotten = ForgottenFiles(options.schema_location)
+        self._moves: Sequence[tuple[str, str]] = ()
+        self._expected: set[str] = set()
+        """The digests of the read files for whose records other files wait."""
+        self.read_again = 0
+        """How many files this run has read although they repeat records."""
         self._seen: dict[tuple[str, int], bool] = {}
         """The stamps of settled files with nothing after an offset, and whether they end inside a record."""
         self._missed: set[tuple[str, str]] = set()
@@ -141,6 +157,7 @@ class FileFollower:
         survey, self._begun = self._begun or self._survey(start, max_files, max_bytes), None
         stats, matched = survey.stats, survey.matched
         taken = self._take(survey, max_files, max_bytes)
+        survey.arrivals.report()
         self._omissions.report_rests(stats)
         self._structs.check_batch(stats, taken)
         gone = {(file.key, file.to.digest) for file in matched.gone}
@@ -151,17 +168,19 @@ class FileFollower:
         # A file whose object has other records, or none, has left it: later files are not its copies.
         objects = {stat.id for stat in stats if stat.is_unique}
         left = any(file.id in objects and file.to.digest for file in matched.gone)
-        is_changed = survey.is_taken_back or not self._omissions.keys.issubset(start.late)
+        is_changed = survey.is_taken_back or survey.arrivals.is_news or not self._omissions.keys.issubset(start.late)
         lost = any(file.has_more for file in matched.gone)
         if not (taken or lost or left or is_changed or any(self._is_news(*pair) for pair in pairs)):
             return start
-        return self._next(survey.start, stats, matched, taken)
+        self.read_again += survey.arrivals.count_repeating()
+        return self._next(survey.start, stats, matched, taken, survey.arrivals.waiting)
 
     def _survey(self, given: Progress, max_files: int | None, max_bytes: int | None) -> _Survey:
         time.sleep(self._pause)
         began = time.monotonic()
         start = self._take_back_missed(given)
         stats, matched = self._look(start)
+        arrivals = self._open_arrivals(start, stats, matched)
         self._structs.check_files(start, stats, matched.origins)
         for file in (file for file in matched.gone if file.has_more):
             refuse_loss(replace(file, start=None), options=self._options)
@@ -169,19 +188,29 @@ class FileFollower:
         self._report_returned(matched)
         is_being_archived = self._archives.look(stats)
         unread = [stat for stat in stats if stat.path not in matched.origins]
-        archives = {stat.key for stat in unread if is_being_archived(stat)}
-        self._omissions.report_late(start, [stat for stat in unread if stat.key not in archives])
+        held = {stat.key for stat in unread if is_being_archived(stat) or arrivals.is_still_waiting(stat)}
+        self._omissions.report_late(start, [stat for stat in unread if stat.key not in held])
         self.left_out |= dict.fromkeys(self._omissions.late, "tooOldFiles")
         waiting: list[FileWalk] = []
         for stat in self._queue.order(stats):
             origin = matched.origins.get(stat.path)
-            if origin is None and (stat.key in self._omissions.late or stat.key in archives):
+            if origin is None and (stat.key in self._omissions.late or stat.key in held):
                 continue
             if stat.file.size > (0 if origin is None else origin.to.offset):
                 end = stat.file.size if self._fixed is None else self._fixed.get(stat.id or stat.path, 0)
                 waiting.append(self._walk_of(stat, origin, min(end, stat.file.size)))
         backlog = FileBacklog(self._select_unindexed(waiting, max_files, max_bytes))
-        return _Survey(start, start is not given, stats, matched, waiting, backlog, began)
+        return _Survey(start, start is not given, stats, matched, waiting, backlog, arrivals, began)
+
+    def _open_arrivals(self, start: Progress, stats: Sequence[FileStat], matched: Matched) -> Arrivals:
+        forgotten = partial(self._forgotten.find, start.forgotten)
+        sources = Sources(self._comparer, self._indexed, forgotten, self._is_missed, self._moves)
+        return Arrivals(start, stats, matched, sources, self._options, are_all_listed=not self.folders.absent)
+
+    def list_behind(self, progress: Progress, stats: Sequence[FileStat], matched: Matched) -> set[str]:
+        """The paths of the files that a stream holds back, or would at first. It corrects the result of `match`."""
+        arrivals = self._open_arrivals(progress, stats, matched)
+        return {stat.path for stat in stats if stat.path not in matched.origins and arrivals.is_behind(stat)}
 
     def _take(self, survey: _Survey, max_files: int | None, room: int | None) -> dict[str, Advance]:
         """By path, the parts of files that the next batch reads."""
@@ -194,6 +223,8 @@ class FileFollower:
                 if (stat.stamp, walk.start.offset) not in self._seen:
                     left_over.append((stat, walk.start.offset))
             elif (step := self._advance(walk, origin, room, walked.get(stat.path))) is not None:
+                if not survey.arrivals.admit(stat, origin, step, is_whole=step.is_all and walk.end == stat.file.size):
+                    continue
                 taken[stat.path] = step
                 room = None if room is None else room - (step.to.offset - step.start.offset)
                 if not step.is_all:
@@ -239,10 +270,13 @@ class FileFollower:
 
     def _look(self, start: Progress) -> tuple[list[FileStat], Matched]:
         """The existing files and what was read of them; twice, if a file may have moved during the listing."""
+        self._moves = self.folders.list_moves(start.roots)
+        self._expected = {waiter.original for waiter in start.waiting}
         stats = self._list(start)
         matched = self.match(start.files, stats)
+        misses_waiter = bool(start.waiting) and not {w.path for w in start.waiting} <= {stat.path for stat in stats}
         has_archive = any(is_unfinished(stat) and stat.path not in matched.origins for stat in stats)
-        if any(file.has_more or (has_archive and not file.is_gone) for file in matched.gone):
+        if misses_waiter or any(file.has_more or (has_archive and not file.is_gone) for file in matched.gone):
             stats = self._list(start)
             matched = self.match(start.files, stats)
         return stats, matched
@@ -255,11 +289,11 @@ class FileFollower:
 
     def match(self, files: Sequence[FileProgress], stats: Sequence[FileStat]) -> Matched:
         """Match read files to existing files."""
+        return match(files, stats, self._comparer, self._is_missed, self._moves)
 
-        def is_missed(file: FileProgress) -> bool:
-            return file.is_gone or (file.key, file.to.digest) in self._missed
-
-        return match(files, stats, self._comparer, is_missed)
+    def _is_missed(self, file: FileProgress) -> bool:
+        is_gone = file.is_gone or (file.key, file.to.digest) in self._missed
+        return is_gone and file.to.digest not in self._expected
 
     def formats_of(self, mark: Mark, stat: FileStat) -> Mapping[bytes, Format]:
         """The known formats of a file before a mark."""
@@ -301,8 +335,7 @@ class FileFollower:
             if not matched.gone and all(origin.start is not None for origin in matched.origins.values()):
                 self._were_found = {(file.key, file.to): True for file in batch}
                 return _together(batch, seen, matched)
-        stats = self._list(end)
-        matched = self.match(end.files, stats)
+        stats, matched = self._look_for_batch(end)
         self._report_again(end, stats, matched)
         located = _together(batch, stats, matched)
         for path in self._comparer.still_open.intersection(stat.path for _, stat in located):
@@ -318,8 +351,19 @@ class FileFollower:
                 self._were_found.setdefault((file.key, file.to), False)
                 self.left_out[file.key] = "missingFiles"
             else:
-                log.warning("%s was overwritten before it had been read; reading it as it is now", file.path)
+                report_overwritten(by_path[file.path], file, self._comparer, self._options)
+                self._were_found.setdefault((file.key, file.to), False)
         return located
+
+    def _look_for_batch(self, end: Progress) -> tuple[list[FileStat], Matched]:
+        """The existing files and what was read of them, once no file of the batch is being sent again."""
+        stats = self._list(end)
+        matched = self.match(end.files, stats)
+        lacking = {file.key: file for file in (*matched.gone, *matched.taken_back.values()) if file.start is not None}
+        if sum(await_transfer(stat.file, lacking[stat.key].to.offset) for stat in stats if stat.key in lacking):
+            stats = self._list(end)
+            matched = self.match(end.files, stats)
+        return stats, matched
 
     def has_damage(self, stat: FileStat, file: FileProgress) -> bool:
         """Whether the damage after the read part of a file still exists."""
@@ -346,8 +390,8 @@ class FileFollower:
             return True  # the next batch reports what is wrong with it
         return step is not None and not step.is_empty
 
-    def _formats_of(self, mark: Mark) -> Iterable[Format]:
-        return self._formats.get(mark.digest, {}).values()
+    def _formats_of(self, mark: Mark) -> Mapping[bytes, Format]:
+        return self._formats.get(mark.digest, {})
 
     def _advance(
         self, walk: FileWalk, origin: FileProgress | None, room: int | None, walked: Advance | None
@@ -403,7 +447,12 @@ class FileFollower:
         return FileWalk(stat, start, end, head, self._formats.get(start.digest, {}), self._options.format_name)
 
     def _next(
-        self, start: Progress, stats: Sequence[FileStat], matched: Matched, taken: Mapping[str, Advance]
+        self,
+        start: Progress,
+        stats: Sequence[FileStat],
+        matched: Matched,
+        taken: Mapping[str, Advance],
+        waiting: tuple[Waiter, ...],
     ) -> Progress:
         """The offset after a batch."""
         names, formats, new = self._names(start, taken)
@@ -416,15 +465,14 @@ class FileFollower:
                 files.append(self._unread(stat, origin))
         watermark = max([start.watermark, *(stat.file.modified for stat in stats if stat.path in taken)])
         watermark = min(watermark, time.time())  # a logger's wrong clock must not make today's files too old
-        oldest = watermark - self._options.max_file_age
-        objects = {stat.id for stat in stats if stat.is_unique}
-        gone = [
-            replace(file, is_gone=True, has_more=False, start=None, id="" if file.id in objects else file.id)
-            for file in matched.gone
-            if file.to.digest
-        ]
-        gone = sorted((file for file in gone if file.modified >= oldest), key=lambda file: file.modified)
-        gone = gone[-max(REMEMBERED, len(files)) :]
+        unread = {stat.key for stat in stats if stat.path not in taken and stat.path not in matched.origins}
+        expected = {waiter.original for waiter in waiting}
+        gone, forgotten = select_remembered(
+            _mark_as_gone(matched.gone, stats),
+            watermark - self._options.max_file_age,
+            max(REMEMBERED, len(files)),
+            lambda file: file.key in unread or file.to.digest in expected,
+        )
         digests = {file.to.digest for file in files[-SHOWN:]} | {step.to.digest for step in taken.values()}
         self._formats = {digest: known for digest, known in self._formats.items() if digest in digests}
         stamps = {stat.stamp for stat in stats}
@@ -432,7 +480,9 @@ class FileFollower:
         self._told = {key for key in self._told if key[0] in stamps}
         self._new, self._stats = new, {stat.path: stat for stat in stats if stat.path in taken}
         self._were_found = {}
-        return Progress(names, formats, watermark, (*files, *gone), late=tuple(sorted(self._omissions.keys)))
+        after = Progress(names, formats, watermark, (*files, *gone), late=tuple(sorted(self._omissions.keys)))
+        roots, listed = self.folders.keep_roots(start.roots), self._forgotten.add(start.forgotten, forgotten)
+        return replace(after, waiting=waiting, roots=roots, forgotten=listed)
 
     def _is_news(self, origin: FileProgress, stat: FileStat) -> bool:
         """Whether the next offset must record the identity of a file of which nothing is read, in case it returns.
@@ -551,6 +601,16 @@ def refuse_loss(file: FileProgress, options: Options) -> None:
     if not options.ignore_missing_files:
         raise error
     log.warning("%s", error)
+
+
+def _mark_as_gone(files: Iterable[FileProgress], stats: Iterable[FileStat]) -> list[FileProgress]:
+    """A file whose object has other records no longer has that object."""
+    objects = {stat.id for stat in stats if stat.is_unique}
+    return [
+        replace(file, is_gone=True, has_more=False, start=None, id="" if file.id in objects else file.id)
+        for file in files
+        if file.to.digest
+    ]
 
 
 def _together(

@@ -16,6 +16,7 @@ from pbio_spark.formats import Format
 from pbio_spark.storage.locations import locate
 from pbio_spark.storage.pool import at_once
 from pbio_spark.tables.file_stream.digest import START, Base, Mark
+from pbio_spark.tables.file_stream.samples import Samples, list_all, list_kept, samples_to_text, text_to_samples
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged
 from pbio_spark.tables.files.summaries import summarized_indexes
 from pbio_spark.wire.indexes.sidecar import FileIndex, load_sidecar
@@ -31,6 +32,7 @@ class IndexedFile:
         bases: of all its blocks.
         formats: all that it describes, by ID.
         used: the formats of its records.
+        samples: those at all powers of two, and those of its mark.
     """
 
     head: str
@@ -38,6 +40,7 @@ class IndexedFile:
     bases: tuple[Base, ...]
     formats: dict[bytes, Format]
     used: tuple[Format, ...]
+    samples: Samples
 
     @property
     def is_uniform(self) -> bool:
@@ -108,9 +111,11 @@ def _to_indexed(stat: FileStat, index: FileIndex | None) -> IndexedFile | None:
     is_within = bases[-1].offset <= stored.end <= index.size and bases[-1].ordinal <= stored.records
     if not (is_ascending and is_within and stored.records == sum(index.counts) and _has_samples(stat, index)):
         return None
-    end = Mark(stored.end, stored.records, stored.digest, bases[-2:][0])
+    samples = text_to_samples(stored.samples, list_all(stored.records))
+    kept = samples_to_text(samples, list_kept(stored.records))
+    end = Mark(stored.end, stored.records, stored.digest, bases[-2:][0], kept)
     used = tuple(form for form, count in zip(index.formats, index.counts, strict=True) if count)
-    return IndexedFile(stored.head, end, bases, {form.id: form for form in index.formats}, used)
+    return IndexedFile(stored.head, end, bases, {form.id: form for form in index.formats}, used, samples)
 
 
 def _has_samples(stat: FileStat, index: FileIndex) -> bool:

@@ -1,4 +1,4 @@
-"""What a stream remembers of completely read files, packed to about 55 bytes per file, and of formats, as text.
+"""What a stream remembers of completely read files, packed to about 80 bytes per file, and of formats, as text.
 
 >>> row = ("c0ffee" * 2, "0b" * 8, "f00d" * 4, "beadbead", "0123456789ab" * 2, 1764280000, 4096, 17, 0)
 >>> unpack(pack([row])) == [row]
@@ -11,6 +11,7 @@ import zlib
 from base64 import b64decode, b64encode
 from collections.abc import Sequence
 from functools import lru_cache
+from itertools import accumulate, pairwise
 from typing import Any, TypeAlias
 
 import msgspec
@@ -66,6 +67,35 @@ def _unpack(text: str, texts: Sequence[int]) -> list[Any]:
         columns.append(np.ascontiguousarray(bytes_.T).view(kind).reshape(count).tolist())
         position += size * count
     return list(zip(*columns, strict=True))
+
+
+def pack_details(details: Sequence[tuple[str, int]]) -> str:
+    """Pack the samples and the size of a record of each row. Releases up to 1.7.0 know only the rows.
+
+    >>> unpack_details(pack_details([("beef", 24), ("", 0)]), 2), unpack_details("", 1)
+    ([('beef', 24), ('', 0)], [('', 0)])
+    """
+    samples = [bytes.fromhex(text) for text, _ in details]
+    columns = bytes(map(len, samples)), [size for _, size in details], b"".join(samples)
+    packer = zlib.compressobj(6)
+    data = memoryview(msgspec.msgpack.encode(columns))
+    split = len(data) - len(columns[-1])  # The samples do not compress, and would spoil the codes of the rest.
+    packed = packer.compress(data[:split]), packer.flush(zlib.Z_BLOCK), packer.compress(data[split:]), packer.flush()
+    return b64encode(b"".join(packed)).decode()
+
+
+def unpack_details(text: str, count: int) -> list[tuple[str, int]]:
+    """Raises ValueError for text that `pack_details` did not make for so many rows."""
+    if not text:
+        return [("", 0)] * count
+    try:
+        lengths, sizes, samples = msgspec.msgpack.decode(_decompress(text), type=tuple[bytes, list[int], bytes])
+    except msgspec.DecodeError as error:
+        raise ValueError(str(error)) from None
+    if (len(lengths), len(sizes), sum(lengths)) != (count, count, len(samples)):
+        raise ValueError("the packed files are corrupt")
+    spans = pairwise(accumulate(lengths, initial=0))
+    return [(samples[start:end].hex(), size) for (start, end), size in zip(spans, sizes, strict=True)]
 
 
 @lru_cache(maxsize=1)  # most offsets of a stream have the same

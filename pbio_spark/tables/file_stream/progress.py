@@ -8,17 +8,17 @@
 reads from a file, `from` says where it starts. `docs/reference/streams.md` explains the consequences.
 
 `files` has the files that the batch reads, those that wait for something, and the last `SHOWN` others; the rest,
-including vanished files, is packed into about 55 bytes each. A file that was read is remembered while it exists; one
-that has vanished is forgotten after `maxFileAge`.
+including vanished files, is packed into about 80 bytes each. A file that was read is remembered while it exists; one
+that has vanished is forgotten after `maxFileAge`. `waiting` has the files that the stream holds back; see `arrivals`.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Annotated, Any
 
 import msgspec
 
@@ -26,7 +26,16 @@ from morph.units import NO_UNITS, Units
 from pbio_spark.base.stored_formats import FILE_OFFSET, reading_offset
 from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.digest import XXH3, Mark
-from pbio_spark.tables.file_stream.packed_offsets import NO_ID, Row, pack, pack_bodies, unpack, unpack_bodies
+from pbio_spark.tables.file_stream.packed_offsets import (
+    NO_ID,
+    Row,
+    pack,
+    pack_bodies,
+    pack_details,
+    unpack,
+    unpack_bodies,
+    unpack_details,
+)
 from pbio_spark.tables.file_stream.stat import key_of, short_id
 from pbio_spark.tables.query.restart import json_to_paths, paths_to_json
 
@@ -74,6 +83,25 @@ class FileProgress:
     record_size: int = 0
 
 
+class Waiter(msgspec.Struct, frozen=True, array_like=True):
+    """A file that is not read yet, since it may be a read one that is being sent again.
+
+    Attributes:
+        path, id, head: of the file.
+        longest: after the most records that it has had.
+        digest: of the records that it has had `since` a time, in seconds since 1970.
+        original: the digest of the file that was read.
+    """
+
+    path: str
+    id: str
+    head: str
+    longest: Mark
+    digest: str
+    since: float
+    original: str
+
+
 @dataclass(frozen=True, slots=True)
 class Progress:
     """A stream's offset.
@@ -91,6 +119,9 @@ class Progress:
         late, renamed: the keys of the files that are too old or whose rest is left out, and the IDs of the formats that
             `formatName` misses, as far as a warning has named them.
         column_types: those of `columns`, if they were inferred; offsets of release 1.6.0 and earlier lack them.
+        waiting: the files that are held back.
+        roots: the last few paths that the stream has been given, today's first.
+        forgotten: the name and the length of the list of forgotten files beside the stored schema.
     """
 
     names: tuple[str, ...] = ()
@@ -105,6 +136,9 @@ class Progress:
     late: tuple[str, ...] = ()
     renamed: tuple[str, ...] = ()
     column_types: tuple[str, ...] = ()
+    waiting: tuple[Waiter, ...] = ()
+    roots: tuple[str, ...] = ()
+    forgotten: tuple[str, int] = ("", 0)
 
 
 class _File(msgspec.Struct, rename={"start": "from"}):
@@ -136,6 +170,10 @@ class _Stored(msgspec.Struct):
     late: tuple[str, ...] = ()
     renamed: tuple[str, ...] = ()
     column_types: tuple[str, ...] = msgspec.field(default=(), name="columnTypes")
+    details: str = ""
+    waiting: tuple[Waiter, ...] = ()
+    roots: tuple[str, ...] = ()
+    forgotten: tuple[Annotated[str, msgspec.Meta(pattern="^[0-9a-f]*$")], Annotated[int, msgspec.Meta(ge=0)]] = ("", 0)
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
@@ -162,7 +200,7 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
     }
     packed = [file for file in progress.files if file.is_gone or file.path not in paths]
     if packed:
-        offset["remembered"] = pack([_to_row(file) for file in packed])
+        offset["remembered"], offset["details"] = pack_files(packed)
     if progress.units.wanted:
         offset["units"] = paths_to_json(progress.units.wanted)
     if progress.bodies:
@@ -173,7 +211,10 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
         offset["columnVersions"] = paths_to_json(progress.references)
     if progress.column_types:
         offset["columnTypes"] = list(progress.column_types)
+    if progress.forgotten[1]:
+        offset["forgotten"] = list(progress.forgotten)
     lists = {"columns": list(map(list, progress.columns)), "late": [*progress.late], "renamed": [*progress.renamed]}
+    lists |= {"waiting": list(map(_waiter_to_json, progress.waiting)), "roots": [*progress.roots]}
     return FILE_OFFSET.marked(offset | {key: values for key, values in lists.items() if values})
 
 
@@ -201,8 +242,29 @@ def _file_to_json(file: FileProgress) -> dict[str, Any]:
 
 
 def _mark_to_json(mark: Mark) -> list[Any]:
-    base = [] if not mark.base.offset else [[mark.base.offset, mark.base.ordinal, mark.base.chain]]
-    return [mark.offset, mark.ordinal, mark.digest, *base]
+    rest = [[mark.base.offset, mark.base.ordinal, mark.base.chain], mark.samples]
+    return [mark.offset, mark.ordinal, mark.digest, *rest[: 2 if mark.samples else bool(mark.base.offset)]]
+
+
+def _waiter_to_json(waiter: Waiter) -> list[Any]:
+    file = str(waiter.path), waiter.id, waiter.head, _mark_to_json(waiter.longest)
+    return [*file, waiter.digest, waiter.since, waiter.original]
+
+
+def pack_files(files: Sequence[FileProgress]) -> tuple[str, str]:
+    """The rows and the details of files that wait for nothing."""
+    return pack(list(map(_to_row, files))), pack_details([(file.to.samples, file.record_size) for file in files])
+
+
+def unpack_files(remembered: str, details: str, *, has_ids: bool = True) -> list[FileProgress]:
+    """Raises ValueError for texts that `pack_files` did not make."""
+    files, rows = [], unpack(remembered, has_ids=has_ids)
+    for row, (samples, size) in zip(rows, unpack_details(details, len(rows)), strict=True):
+        key, id_, stamp, head, digest, modified, offset, ordinal, flags = row
+        mark = Mark(offset, ordinal, XXH3 + digest if flags & _IS_XXH3 else digest, samples=samples)
+        known = key, mark, head, "" if id_ == NO_ID else id_, stamp, modified / 1e6
+        files.append(FileProgress(*known, is_gone=bool(flags & _IS_GONE), record_size=size))
+    return files
 
 
 def _to_row(file: FileProgress) -> Row:
@@ -217,11 +279,7 @@ def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
     with parsing(stored_json):
         stored = msgspec.convert(stored_json, _Stored)
         files = [_file_from_json(path, file) for path, file in stored.files.items()]
-        rows = unpack(stored.remembered, has_ids=stored.version > 2)
-        for key, id_, stamp, head, digest, modified, offset, ordinal, flags in rows:
-            mark = Mark(offset, ordinal, XXH3 + digest if flags & _IS_XXH3 else digest)
-            known = "" if id_ == NO_ID else id_
-            files.append(FileProgress(key, mark, head, known, stamp, modified / 1e6, is_gone=bool(flags & _IS_GONE)))
+        files += unpack_files(stored.remembered, stored.details, has_ids=stored.version > 2)
         if not math.isfinite(stored.watermark):
             raise ValueError(f"the watermark is {stored.watermark}")
         formats, bodies = tuple(map(bytes.fromhex, stored.formats)), unpack_bodies(stored.bodies)
@@ -238,6 +296,9 @@ def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
             stored.late,
             stored.renamed,
             stored.column_types,
+            stored.waiting,
+            stored.roots,
+            stored.forgotten,
         )
 
 

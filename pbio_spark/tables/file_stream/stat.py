@@ -26,6 +26,7 @@ from cachetools import LRUCache, cached
 
 from pbio_spark.base.errors import LimitError, PbioError, StillOpenError
 from pbio_spark.base.forks import fork_safe
+from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.codecs import codec_of_name
 from pbio_spark.storage.compressed import Decompressed, FrameIndex, decompressed
 from pbio_spark.storage.errors import translated
@@ -38,6 +39,8 @@ from pbio_spark.wire.indexes.sidecar import read_sidecar
 
 SETTLED = 2.0
 """How long after its last change, in seconds, a file may have changed again without a new time: FAT's resolution."""
+TRANSFER = 120.0
+"""How many seconds a planned batch waits for a file that is being sent again."""
 
 ID_DIGITS = 16
 _SHORT_ID = re.compile(r"[0-9a-f]{16}", re.ASCII)
@@ -106,6 +109,20 @@ def stat_file(file: ListedFile) -> FileStat | None:
     with suppress(FileNotFoundError, StillOpenError):  # the plain size of an open one is unknown until it is closed
         return stat if codec_of_name(file.path) is None else _with_frames(stat)
     return None
+
+
+def await_transfer(file: ListedFile, size: int) -> bool:
+    """Wait while the file at a path is being written and lacks a size. Returns whether it has reached that."""
+    stamp, since = "", 0.0
+    for _ in Backoff(0.02, 0.5).attempts(TRANSFER):
+        stat = stat_file(file)
+        if stat is None or stat.file.size >= size:
+            return stat is not None
+        if stat.stamp != stamp:
+            stamp, since = stat.stamp, time.monotonic()
+        if not stat.is_fresh or time.monotonic() - since > SETTLED:
+            break
+    return False
 
 
 def _with_frames(stat: FileStat) -> FileStat:

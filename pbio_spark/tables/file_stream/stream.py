@@ -16,7 +16,7 @@ from ecode.caching import cached_property
 from ecode.native.lazy import deferring_for
 from ecode.remedies import Remedy
 from morph.units import Path, same_unit
-from pbio_spark.base.doubts import report_doubt
+from pbio_spark.base.doubts import Doubt, note_doubts, report_doubt
 from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.engine.pushdown.pruning import Pushdown, leaves
 from pbio_spark.engine.reading.catalogue import Catalogue, order_versions
@@ -32,8 +32,9 @@ from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.locations import among
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.base import UNREAD, Errand, Follower, Offset, Task, TriggerLimits
+from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.follower import FileFollower, refuse_loss
-from pbio_spark.tables.file_stream.matching import Comparer, match
+from pbio_spark.tables.file_stream.matching import match
 from pbio_spark.tables.file_stream.meanings import (
     find_meanings,
     find_restart_doubts,
@@ -51,7 +52,7 @@ from pbio_spark.tables.file_stream.progress import (
     version_of,
 )
 from pbio_spark.tables.file_stream.renames import is_renamed
-from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged, stat_file, stat_files
+from pbio_spark.tables.file_stream.stat import FileStat, await_transfer, open_unchanged, stat_file, stat_files
 from pbio_spark.tables.files.indexing import index_heads, indexes_to_formats, sample_files
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.partitions import FolderSpellings, partition_schema
@@ -131,6 +132,7 @@ class FileStream(Follower):
         self._migrated: tuple[object, Progress] | None = None
         self._begun: Progress | None = None
         """The start of the batch whose planning `find_errands` has begun."""
+        self._doubts: set[tuple[Doubt, str | None]] = set()
 
     @cached_property
     def _catalogue(self) -> Catalogue:
@@ -160,8 +162,14 @@ class FileStream(Follower):
         self._follower.accept_errands(results)
 
     def latest_offset(self, start: Offset, limits: TriggerLimits) -> Offset:
-        with stream_hints(self._options), deferring_for(self._follower.total_size, is_shipped=True):
+        with self._planning():
             return self._find_latest(start, limits)
+
+    @contextmanager
+    def _planning(self) -> Iterator[None]:
+        deferring = deferring_for(self._follower.total_size, is_shipped=True)
+        with stream_hints(self._options), deferring, note_doubts(self._doubts):
+            yield
 
     def _find_latest(self, start: Offset, limits: TriggerLimits) -> Offset:
         before, self._begun = self._begun or self._progress(start, start), None
@@ -194,10 +202,11 @@ class FileStream(Follower):
         return {**end, UNREAD: {"files": files, "bytes": size}} if files else end
 
     def count_left_out(self) -> dict[str, int]:
-        return dict(Counter(self._follower.left_out.values()))
+        others = Counter(doubts=len(self._doubts), filesReadAgain=self._follower.read_again)
+        return dict(Counter(self._follower.left_out.values()) + others)
 
     def tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None = None, parallelism: int = 0) -> list[Task]:
-        with stream_hints(self._options), deferring_for(self._follower.total_size, is_shipped=True):
+        with self._planning():
             return self._make_tasks(start, end, pushdown)
 
     def _make_tasks(self, start: Offset, end: Offset, pushdown: Pushdown | None) -> list[Task]:
@@ -451,6 +460,8 @@ class _Finder:
     def _found(self, split: FollowedSplit, stack: ExitStack) -> BinaryIO:
         for _ in range(ATTEMPTS):
             stat = self._find(split)
+            if stat is None and await_transfer(split.stat.file, split.progress.to.offset):
+                stat = self._find(split)
             if stat is None:
                 break
             if stat.file.frames is not None:  # a truncated frame after the split is the concern of later batches
@@ -465,7 +476,7 @@ class _Finder:
         stat = stat_file(before.file)
         if stat is not None and stat.stamp == before.stamp:
             return stat
-        comparer = Comparer(lambda mark: split.formats)
+        comparer = Comparer(lambda mark: {form.id: form for form in split.formats})
         if stat is not None and comparer.is_same(stat, file, file.to, whole=False):
             return stat
         stats = stat_files(list_with_layouts(self._paths, self._options, lambda path: True))

@@ -7,9 +7,10 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from pbio_spark.formats import Format
-from pbio_spark.tables.file_stream.advance import Advance, advance, formats_before
-from pbio_spark.tables.file_stream.digest import Digest, Mark, read_marks
+from pbio_spark.tables.file_stream.advance import Advance, ChunkerMaker, advance, formats_before
+from pbio_spark.tables.file_stream.digest import Digest, Mark, read_marks, read_samples
 from pbio_spark.tables.file_stream.indexed import IndexedFile
+from pbio_spark.tables.file_stream.samples import EARLY, is_power
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged
 from pbio_spark.tables.files.chunking import chunker_of
 from pbio_spark.tables.files.indexing import HEAD
@@ -45,7 +46,8 @@ class FileWalk:
         if indexed is None or not self.is_covered_by(indexed):
             return self._read(room)
         if room is None or indexed.end.offset - self.start.offset <= room:
-            return Advance(self.start, indexed.end, indexed.head, indexed.formats, indexed.used, True, None, None)
+            step = Advance(self.start, indexed.end, indexed.head, indexed.formats, indexed.used, True, None, None)
+            return replace(step, samples=indexed.samples)
         return self._read_last_block(room, indexed)
 
     def is_covered_by(self, indexed: IndexedFile | None) -> bool:
@@ -60,7 +62,7 @@ class FileWalk:
         with open_unchanged(self.stat) as source:
             open_chunker = partial(chunker_of, source, file, topics=self.topics)
             if not mark.digest:
-                return advance(open_chunker, file, self.end, mark, Digest(), {}, room)
+                return self._advance(open_chunker, mark, Digest(), {}, room)
             if mark.base.offset and not formats:
                 formats = formats_before(open_chunker, min(mark.base.offset, HEAD))
             read = read_marks(source, file, [mark.offset], mark.base, formats.values(), is_sha256=mark.is_sha256)
@@ -68,7 +70,18 @@ class FileWalk:
             reread = read.by_offset.get(mark.offset)
             if reread is None or reread.digest != mark.digest:
                 return None  # overwritten since the check: the next check finds out
-            return advance(open_chunker, file, self.end, mark, read.digest, {**formats, **read.formats}, room)
+            earlier = mark.to_samples()
+            if mark.base.offset and not earlier:  # An earlier release has made the mark.
+                _, earlier = read_samples(source, file, [place for place in EARLY if place <= mark.ordinal])
+            read.digest.samples = earlier | read.digest.samples
+            return self._advance(open_chunker, mark, read.digest, {**formats, **read.formats}, room)
+
+    def _advance(
+        self, open_chunker: ChunkerMaker, start: Mark, digest: Digest, known: Mapping[bytes, Format], room: int | None
+    ) -> Advance:
+        step = advance(open_chunker, self.stat.file, self.end, start, digest, known, room)
+        samples = {place: sample for place, sample in digest.samples.items() if is_power(place)} | step.to.to_samples()
+        return replace(step, samples={place: sample for place, sample in samples.items() if place <= step.to.ordinal})
 
     def _read_last_block(self, room: int, indexed: IndexedFile) -> Advance | None:
         """A part that a limit ends inside the file: only the block in which it ends is read."""
@@ -78,8 +91,10 @@ class FileWalk:
             return self._read(room)
         digest = Digest(before[-1], indexed.head)
         digest.begin_block(base)
+        digest.samples = {place: sample for place, sample in indexed.samples.items() if place <= base.ordinal}
         with open_unchanged(self.stat) as source:
             open_chunker = partial(chunker_of, source, self.stat.file)
             mark = digest.mark(base.offset, base.ordinal)
-            step = advance(open_chunker, self.stat.file, self.end, mark, digest, indexed.formats, limit - base.offset)
-        return replace(step, start=self.start) if step.used else self._read(room)
+            step = self._advance(open_chunker, mark, digest, indexed.formats, limit - base.offset)
+        has_last_samples = step.to.ordinal - base.ordinal > 2
+        return replace(step, start=self.start) if step.used and has_last_samples else self._read(room)

@@ -96,6 +96,7 @@ class StoredDigest(msgspec.Struct, frozen=True, array_like=True):
         stamp: the `FileVersion.stamp` of the only state of the file for which it counts.
         end, records: the offset after the last record, and the number of records.
         blocks: of each block but the first, its offset, the ordinal of its first record, and the chain before it.
+        samples: short digests of a few records; releases up to 1.7.0 store none.
     """
 
     stamp: str
@@ -104,6 +105,7 @@ class StoredDigest(msgspec.Struct, frozen=True, array_like=True):
     records: int
     digest: Annotated[str, msgspec.Meta(pattern="^x[0-9a-f]{24}$")]
     blocks: tuple[tuple[int, int, Annotated[str, msgspec.Meta(pattern="^[0-9a-f]{32}$")]], ...]
+    samples: Annotated[str, msgspec.Meta(pattern="^([0-9a-f]{4})*$")] = ""
 
 
 @pickled_as_call

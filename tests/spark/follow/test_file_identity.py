@@ -45,7 +45,7 @@ def test_a_new_file_with_equal_records_at_the_mark(stream: Stream, new: tuple[in
     assert stream.batch() == [*new]
 
 
-@pytest.mark.parametrize("new", [(7, 7, 7, 0, 0), (7, 0, 0), (0, 0), (7,)])
+@pytest.mark.parametrize("new", [(7, 7, 7, 0, 0), (7, 0, 0), (0, 7), (7,)])
 @pytest.mark.parametrize("in_place", [False, True])
 def test_a_file_that_is_written_over(stream: Stream, new: tuple[int, ...], in_place: bool) -> None:
     path = values(stream.folder / "a", 0, 0, 0)
@@ -198,7 +198,7 @@ def test_a_digest_depends_on_records_only(tmp_path: Path, monkeypatch: pytest.Mo
         (last,) = ends.values()
         assert 0 < last.base.offset < last.offset
         again = read_marks(source, listed, [last.offset], last.base, [formatted(MIDDLE)])
-        assert again.by_offset[last.offset] == last
+        assert (again.by_offset[last.offset].digest, again.by_offset[last.offset].base) == (last.digest, last.base)
     with values(tmp_path / "b", *range(40), indexed=True).open("rb") as source:
         size = os.fstat(source.fileno()).st_size
         assert [mark.digest for mark in read_marks(source, listed, [size]).by_offset.values()] == [last.digest]

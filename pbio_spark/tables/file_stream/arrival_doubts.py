@@ -1,0 +1,83 @@
+"""The doubts about files that would deliver records again, and about those that went before they were read."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Mapping, Sequence
+
+from ecode.remedies import Remedy
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.tables.file_stream.accepted import report_unless_accepted
+from pbio_spark.tables.file_stream.comparer import Comparer
+from pbio_spark.tables.file_stream.kinship import Kin
+from pbio_spark.tables.file_stream.likeness import ReadFile, has_beginning
+from pbio_spark.tables.file_stream.omissions import name_some
+from pbio_spark.tables.file_stream.outcomes import Original, Share
+from pbio_spark.tables.file_stream.progress import FileProgress
+from pbio_spark.tables.file_stream.stat import FileStat
+from pbio_spark.tables.options.options import Options
+
+_LEAVE_OUT = Remedy("if it is a copy, remove it, or leave it out with {pathGlobFilter}")
+_SEND_WHOLE = "if its upload was cut or it is an older backup, have it sent again whole"
+_KEEP_APART = "if it was rewritten, move it away and read it in a batch, and have its sender only append to its logs"
+
+log = logging.getLogger("pbio_spark.source")
+
+
+def report_repeats(repeating: Mapping[str, Kin], options: Options) -> None:
+    """Report the files, by path, that a batch reads although they have delivered records. Like ones make one doubt."""
+    by_hint: dict[str, list[str]] = {}
+    for path, kin in repeating.items():
+        by_hint.setdefault(_choose_hint(kin), []).append(path)
+    for hint, (path, *others) in by_hint.items():
+        more = f". The like holds for {name_some(others)}" if others else ""
+        doubt = Doubt("PBIO_READ_AGAIN", _describe(repeating[path]) + more, hint, outcome="Such records come twice")
+        report_unless_accepted(doubt, "repeats", "if its records are new or may come twice", options, path)
+
+
+def _choose_hint(kin: Kin) -> str:
+    if kin.share in Share.PART | Share.EARLIER:
+        return _KEEP_APART
+    is_awaited = kin.share is Share.BEGINNING and kin.read.original in Original.VANISHED | Original.MISSED
+    return _SEND_WHOLE if is_awaited else _LEAVE_OUT
+
+
+def _describe(kin: Kin) -> str:
+    read, count = kin.read.progress.to.ordinal, kin.whole.to.ordinal
+    other = "a file that is gone" if kin.read.stat is None else kin.read.stat.path
+    if kin.read.original is Original.FORGOTTEN:
+        other = "a file that has long been gone"
+    taken = "that the stream reads from" if kin.read.is_in_batch else "that the stream has read from"
+    if kin.share is Share.ALL:
+        return f"the file {'has' if count == read else 'begins with'} the {read} records {taken} {other}"
+    if kin.share is Share.BEGINNING:
+        return f"the file has only {count} records, which seem to be the first of the {read} {taken} {other}"
+    return f"the file was rewritten: it has some of the {read} records that the stream has read, and not the others"
+
+
+def report_vanished(paths: Sequence[str], options: Options) -> None:
+    """Report the files that were held back, and whose records no file has any more."""
+    if not paths:
+        return
+    more = f". The same holds for {name_some(paths[1:])}" if paths[1:] else ""
+    reason = (
+        "the stream was waiting for the rest of the file, since it began like one that was read, and then it was "
+        f"removed or replaced: any new records that it had are lost{more}"
+    )
+    _report_lost(Doubt("PBIO_ROWS_GONE", reason, "put it back, or have it sent again whole"), paths[0], options)
+
+
+def report_overwritten(stat: FileStat, file: FileProgress, comparer: Comparer, options: Options) -> None:
+    """Report a file that has lost the rows of a planned batch. Only a later offset can tell that they are unread."""
+    whole = comparer.walk_whole(stat)
+    if whole is not None and has_beginning(whole, ReadFile(file, Original.VANISHED), comparer):
+        reason = f"the file has only {whole.to.ordinal} of the {file.to.ordinal} records that a planned batch ends with"
+        _report_lost(Doubt("PBIO_ROWS_GONE", reason, _SEND_WHOLE), stat.path, options)
+    log.warning("%s was overwritten before it had been read; reading it as it is now", file.path)
+
+
+def _report_lost(doubt: Doubt, path: str, options: Options) -> None:
+    if options.ignore_missing_files:
+        log.warning("%s", doubt.to_error(path))
+    else:
+        report_unless_accepted(doubt, "vanished", "to go on without them", options, path)

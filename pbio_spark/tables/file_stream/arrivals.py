@@ -1,0 +1,227 @@
+"""`Arrivals`: holds back the files that may be read ones on their way back, and finds those that repeat records.
+
+Waiting is provisional. It ends when the file is matched, when it turns out to be another one, or in a doubt: when the
+stream has seen the same records in it for `ABANDONED` seconds, or when its records are gone.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+import time
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+
+import msgspec
+
+from ecode.caching import cached_property
+from pbio_spark.tables.file_stream.advance import ABANDONED, Advance
+from pbio_spark.tables.file_stream.arrival_doubts import report_repeats, report_vanished
+from pbio_spark.tables.file_stream.comparer import Comparer
+from pbio_spark.tables.file_stream.indexed import IndexedFiles
+from pbio_spark.tables.file_stream.kinship import Kin, Kinship
+from pbio_spark.tables.file_stream.likeness import ReadFile, find_share
+from pbio_spark.tables.file_stream.matching import Matched
+from pbio_spark.tables.file_stream.outcomes import Original, Outcome, Share, Tie, decide
+from pbio_spark.tables.file_stream.progress import FileProgress, Progress, Waiter
+from pbio_spark.tables.file_stream.stat import FileStat, key_of
+from pbio_spark.tables.options.options import Options
+
+NOTED = 60.0
+"""For how many seconds the growth of a waiting file needs no new offset."""
+_WRITTEN = re.compile(r".*/part(-\d{8})?-\d{5}-[0-9a-f]{8}[^/]*", re.ASCII | re.DOTALL)
+"""The paths that this package's writers give their files."""
+
+log = logging.getLogger("pbio_spark.source")
+
+
+@dataclass(frozen=True, slots=True)
+class Sources:
+    """What a run keeps between its looks.
+
+    Attributes:
+        find_forgotten: gives the forgotten files with a head.
+        is_missed, moves: as for `match`.
+    """
+
+    comparer: Comparer
+    indexed: IndexedFiles
+    find_forgotten: Callable[[str], Sequence[FileProgress]]
+    is_missed: Callable[[FileProgress], bool]
+    moves: Sequence[tuple[str, str]]
+
+
+class Arrivals:
+    """The decisions of one look. It changes `matched`, where a file does not resume before the last batch after all."""
+
+    def __init__(
+        self,
+        start: Progress,
+        stats: Sequence[FileStat],
+        matched: Matched,
+        sources: Sources,
+        options: Options,
+        *,
+        are_all_listed: bool,
+    ) -> None:
+        self._stats, self._matched, self._options = stats, matched, options
+        self._sources, self._comparer, self._are_all_listed = sources, sources.comparer, are_all_listed
+        self._before = {key_of(waiter.path): waiter for waiter in start.waiting}
+        self._waiting: dict[str, Waiter] = {}
+        self._repeating: dict[str, Kin] = {}
+        self._recalled: set[str] = set()
+        """The heads whose forgotten files are known."""
+        for stat in stats if matched.taken_back else ():
+            if (file := matched.taken_back.pop(stat.path, None)) is not None:
+                self._review(stat, file)
+
+    @property
+    def waiting(self) -> tuple[Waiter, ...]:
+        return tuple(self._waiting.values())
+
+    @property
+    def is_news(self) -> bool:
+        """Whether the waiting files need a new offset, from which a later run knows how long they have waited."""
+        if self._waiting.keys() != self._before.keys():
+            return True
+        return any(abs(waiter.since - self._before[key].since) >= NOTED for key, waiter in self._waiting.items())
+
+    def count_repeating(self) -> int:
+        return len(self._repeating)
+
+    def is_behind(self, stat: FileStat) -> bool:
+        """Whether an unread file has a reason to wait, however long it has waited."""
+        kin = self._find_kin(stat, None)
+        return kin is not None and kin.outcome is Outcome.WAITS
+
+    def is_still_waiting(self, stat: FileStat) -> bool:
+        """Whether an unread file that has waited goes on waiting, so that it need not be walked from its start."""
+        return stat.key in self._before and self._hold(stat, self._find_kin(stat, None))
+
+    def admit(self, stat: FileStat, origin: FileProgress | None, step: Advance, *, is_whole: bool) -> bool:
+        """Whether the next batch reads a part of a file.
+
+        Args:
+            is_whole: whether the part reaches the last record that the file has.
+        """
+        if not step.to.digest:
+            return True
+        if origin is None or not origin.to.digest:
+            kin = self._find_kin(stat, step if is_whole else None)
+            if self._hold(stat, kin):
+                return False
+        elif step.to.ordinal.bit_length() > step.start.ordinal.bit_length():  # It has a new sample.
+            kin = self._recall(step.head).find_for_rest(stat, step, origin)
+        else:
+            kin = None
+        if kin is not None and not self._is_written(stat):
+            self._repeating.setdefault(stat.path, kin)
+        if origin is None:
+            file = FileProgress(stat.key, step.to, step.head, stat.id, stat.stamp, stat.file.modified)
+            self._kinship.add(ReadFile(file, Original.PRESENT, stat, is_in_batch=True))
+        return True
+
+    def report(self) -> None:
+        """Report the doubts of this look, after the last call of `admit`."""
+        by_key = {stat.key: stat for stat in self._stats} if self._before else {}
+        lost = [waiter.path for key, waiter in self._before.items() if self._is_lost(key, waiter, by_key.get(key))]
+        self._comparer.keep_walks({stat.path for stat in by_key.values() if stat.key in self._waiting})
+        report_vanished(lost, self._options)
+        report_repeats(self._repeating, self._options)
+
+    @cached_property
+    def _kinship(self) -> Kinship:
+        return Kinship(self._list_read(), self._comparer, self._sources.moves)
+
+    def _list_read(self) -> Iterator[ReadFile]:
+        for stat in self._stats:
+            if (origin := self._matched.origins.get(stat.path)) is not None:
+                yield ReadFile(origin, Original.PRESENT, stat)
+        for file in self._matched.gone:
+            yield ReadFile(file, Original.MISSED if self._sources.is_missed(file) else Original.VANISHED)
+
+    def _recall(self, head: str) -> Kinship:
+        if head not in self._recalled:
+            self._recalled.add(head)
+            for file in self._sources.find_forgotten(head):
+                self._kinship.add(ReadFile(file, Original.FORGOTTEN))
+        return self._kinship
+
+    def _find_kin(self, stat: FileStat, whole: Advance | None) -> Kin | None:
+        head = self._comparer.read_head(stat) if whole is None else whole.head
+        if not (head and self._recall(head).may_have_kin(stat, head)) or self._is_written(stat):
+            return None
+        whole = whole or self._comparer.walk_whole(stat)
+        return None if whole is None else self._kinship.find(stat, whole)
+
+    def _is_written(self, stat: FileStat) -> bool:
+        """Whether the file is as this package has written it. Equal rows that a job writes are meant."""
+        return bool(_WRITTEN.fullmatch(stat.path)) and self._sources.indexed.find(stat) is not None
+
+    def _review(self, stat: FileStat, file: FileProgress) -> None:
+        """Decide about a file that has the records before the last batch, but not all of that batch."""
+        assert file.start is not None
+        read, whole = ReadFile(file, Original.VANISHED), self._comparer.walk_whole(stat)
+        share = Share.BEGINNING if whole is None else find_share(stat, whole, read, self._comparer)
+        # A sender that restarts may write the same first record.
+        if share is not Share.BEGINNING and file.start.ordinal > (share is not Share.PART):
+            share = Share.EARLIER
+        if share is not Share.BEGINNING:
+            offset = file.start.offset if share is Share.EARLIER else 0
+            log.warning("%s has been truncated or overwritten; reading continues at byte %d", stat.path, offset)
+        if whole is None or (outcome := decide(read.original, Tie.PLACE, share)) is not Outcome.RESUMES:
+            del self._matched.origins[stat.path]
+            self._matched.gone.append(replace(file, has_more=False))
+        elif whole.to.ordinal > file.start.ordinal:
+            self._repeating[stat.path] = Kin(outcome, share, Tie.PLACE, read, whole)
+
+    def _hold(self, stat: FileStat, kin: Kin | None) -> bool:
+        """Let a file wait if it has a reason, and has not waited too long."""
+        if kin is None or kin.outcome is not Outcome.WAITS:
+            return False
+        mark, before = kin.whole.to, self._before.get(stat.key)
+        if (since := _find_since(before, mark.digest)) is None:
+            return False
+        if before is None:
+            log.info("%s begins like a file that was read, and waits", stat.path)
+        is_shorter = before is not None and before.head == kin.whole.head and before.longest.ordinal > mark.ordinal
+        longest = before.longest if before is not None and is_shorter else mark
+        original = kin.read.progress.to.digest
+        self._waiting[stat.key] = Waiter(stat.path, stat.id, kin.whole.head, longest, mark.digest, since, original)
+        return True
+
+    def _is_lost(self, key: str, waiter: Waiter, stat: FileStat | None) -> bool:
+        """Whether no file has the records of one that has waited. An upload that begins again may bring them back."""
+        now = self._waiting.get(key)
+        is_shorter = stat is not None and stat.path in self._repeating and stat.file.size < waiter.longest.offset
+        if is_shorter or (now is not None and now.longest == waiter.longest) or self._has_turned_up(waiter, stat):
+            return False
+        if stat is None and not self._are_all_listed:
+            self._waiting[key] = waiter
+        elif stat is None or self._comparer.read_head(stat) or (since := _find_since(waiter, "")) is None:
+            return True
+        else:
+            self._waiting[key] = msgspec.structs.replace(waiter, digest="", since=since)
+        return False
+
+    def _has_turned_up(self, waiter: Waiter, own: FileStat | None) -> bool:
+        file = FileProgress("", waiter.longest, waiter.head, waiter.id, "", 0.0)
+        if own is not None and self._comparer.is_same(own, file, file.to, whole=False):
+            return True
+        origins, samples = self._matched.origins, waiter.longest.to_samples()
+
+        def may_have_it(stat: FileStat) -> bool:
+            if (origin := origins.get(stat.path)) is None:
+                return self._comparer.read_head(stat) == waiter.head
+            kept = origin.to.to_samples() if origin.head == waiter.head else None
+            return kept is not None and all(kept.get(place, sample) == sample for place, sample in samples.items())
+
+        others = (stat for stat in self._stats if stat is not own and stat.file.size >= file.to.offset)
+        return any(self._comparer.is_same(stat, file, file.to, whole=True) for stat in filter(may_have_it, others))
+
+
+def _find_since(waiter: Waiter | None, digest: str) -> float | None:
+    """Since when a file has had the records with a digest; None if that is too long. Clocks may jump back."""
+    now = time.time()
+    since = min(waiter.since, now) if waiter is not None and waiter.digest == digest else now
+    return since if now - since < ABANDONED else None

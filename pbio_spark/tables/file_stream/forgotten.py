@@ -1,0 +1,117 @@
+"""The vanished files that offsets no longer remember, in the folder of a stream's stored schema.
+
+They form a list, in the files `_forgotten/NAME-0.json`, `NAME-1.json` and so on. An offset has the name and the length
+of its list, and ignores what follows. So a batch that fails, an older checkpoint and another query change nothing.
+"""
+
+from __future__ import annotations
+
+import json
+import logging
+import uuid
+from collections.abc import Callable, Sequence
+
+import msgspec
+
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.stored_formats import FORGOTTEN, LaterVersionError
+from pbio_spark.storage.atomic import replace_file
+from pbio_spark.storage.errors import translated
+from pbio_spark.storage.files import make_folder, opened_in
+from pbio_spark.storage.locations import locate
+from pbio_spark.tables.file_stream.progress import FileProgress, pack_files, unpack_files
+
+PAGE = 2048
+"""How many entries a file has, unless it is the last one."""
+
+log = logging.getLogger("pbio_spark.source")
+
+
+class _Page(msgspec.Struct):
+    remembered: str
+    details: str
+
+
+def select_remembered(
+    gone: Sequence[FileProgress], oldest: float, most: int, is_expected: Callable[[FileProgress], bool]
+) -> tuple[list[FileProgress], list[FileProgress]]:
+    """The vanished files that an offset keeps, and the others. One that may be on its way back is always kept."""
+    kept, dropped = list[FileProgress](), list[FileProgress]()
+    for number, file in enumerate(sorted(gone, key=lambda file: file.modified)):
+        is_recent = file.modified >= oldest and number >= len(gone) - most
+        (kept if is_recent or is_expected(file) else dropped).append(file)
+    return kept, dropped
+
+
+class ForgottenFiles:
+    """The list of one stream, which is read when it is first needed. Without a stored schema it stays empty."""
+
+    def __init__(self, location: str | None) -> None:
+        self._location = location
+        self._listed = "", 0
+        self._files: list[FileProgress] = []
+        self._by_head: dict[str, list[FileProgress]] = {}
+
+    def find(self, listed: tuple[str, int], head: str) -> Sequence[FileProgress]:
+        """The files with a first record in the list that an offset names."""
+        self._load(listed)
+        return self._by_head.get(head, ())
+
+    def add(self, listed: tuple[str, int], files: Sequence[FileProgress]) -> tuple[str, int]:
+        """Store further files, and return the name and the length of the list for the next offset."""
+        if self._location is None or not files:
+            return listed
+        self._load(listed)
+        name, stored = listed if 0 < listed[1] == len(self._files) else (uuid.uuid4().hex[:12], 0)
+        self._listed = "", -1  # If storing fails, the list is read again.
+        self._extend(files)
+        fs, folder = locate(self._location, use_listings_cache=False)
+        with translated(folder, fs):
+            make_folder(fs, f"{folder}/_forgotten")
+            for first in range(stored - stored % PAGE, len(self._files), PAGE):
+                page = FORGOTTEN.marked(msgspec.to_builtins(_Page(*pack_files(self._files[first : first + PAGE]))))
+                replace_file(fs, _page_path(folder, name, first), json.dumps(page).encode())
+        self._listed = name, len(self._files)
+        return self._listed
+
+    def _extend(self, files: Sequence[FileProgress]) -> None:
+        self._files += files
+        for file in files:
+            self._by_head.setdefault(file.head, []).append(file)
+
+    def _load(self, listed: tuple[str, int]) -> None:
+        if self._location is None or listed == self._listed:
+            return
+        name, count = listed
+        self._listed, self._files, self._by_head = ("", -1), [], {}
+        for first in range(0, count, PAGE):
+            self._extend(_read_page(self._location, name, first)[: count - first])
+        if lacking := count - len(self._files):
+            message = "%s lacks %d files that the stream has read and forgotten: if they return, their rows come twice"
+            log.warning(message, self._location, lacking)
+        self._listed = listed
+
+
+def _page_path(folder: str, name: str, first: int) -> str:
+    return f"{folder}/_forgotten/{name}-{first // PAGE}.json"
+
+
+def _read_page(location: str, name: str, first: int) -> list[FileProgress]:
+    """A page that is missing or corrupt has no files, since a stream can do without them."""
+    fs, folder = locate(location, use_listings_cache=False)
+    path = _page_path(folder, name, first)
+    with translated(path, fs):
+        try:
+            with opened_in(fs, path) as source:
+                data = source.read()
+        except FileNotFoundError:
+            return []
+    try:
+        stored = msgspec.json.decode(data, type=dict[str, object])
+        FORGOTTEN.version_of(stored)
+        page = msgspec.convert(stored, _Page)
+        return unpack_files(page.remembered, page.details)
+    except LaterVersionError as error:
+        raise error.at(file=path) from None
+    except (ValueError, msgspec.DecodeError, PbioError):
+        return []

@@ -1,0 +1,80 @@
+"""Which records an existing file shares with one that was read, by the samples of that one."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pbio_spark.tables.file_stream.advance import Advance
+from pbio_spark.tables.file_stream.comparer import Comparer
+from pbio_spark.tables.file_stream.outcomes import Original, Share
+from pbio_spark.tables.file_stream.progress import FileProgress
+from pbio_spark.tables.file_stream.samples import EARLY, Samples, last_power
+from pbio_spark.tables.file_stream.stat import FileStat
+
+TELLING = 4
+"""Files that share fewer first records merely begin alike, even if one of them has no others."""
+LONG_BEGINNING = 256
+"""Files that are known to share so many first records do not merely begin alike, even if they then differ."""
+MAJORITY = 16
+"""The same for so many, if they are more than half of the original."""
+COMPARED = 1 << 16
+"""From so many records on, the samples suffice to take a file for the beginning of an existing one."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReadFile:
+    """A file that a stream has read from.
+
+    Attributes:
+        stat: the existing file that it is, if any.
+        is_in_batch: whether only the batch that is being planned reads it that far.
+    """
+
+    progress: FileProgress
+    original: Original
+    stat: FileStat | None = None
+    is_in_batch: bool = False
+
+
+def has_beginning(whole: Advance, read: ReadFile, comparer: Comparer) -> bool:
+    """Whether a walk has found fewer records than were read of a file, and none that is known to differ."""
+    file, count = read.progress, whole.to.ordinal
+    kept, own = file.to.to_samples(), whole.samples
+    if whole.head != file.head or count >= file.to.ordinal or EARLY[0] not in kept:
+        return False
+    if any(own.get(place, sample) != sample for place, sample in kept.items()):
+        return False
+    if read.stat is not None and count < COMPARED:
+        return comparer.is_same(read.stat, file, whole.to, whole=True)
+    return True
+
+
+def find_share(stat: FileStat, whole: Advance, read: ReadFile, comparer: Comparer) -> Share:
+    """What a file, of which `whole` has all records, shares with one that it is tied to."""
+    file, is_alike = read.progress, whole.head == read.progress.head
+    if is_alike and file.to.offset <= whole.to.offset and comparer.is_same(stat, file, file.to, whole=True):
+        return Share.ALL
+    if has_beginning(whole, read, comparer):
+        return Share.BEGINNING
+    kept, own, count = file.to.to_samples(), whole.samples, file.to.ordinal
+    is_near = whole.to.ordinal == count or any(own.get(place) == sample for place, sample in kept.items())
+    if is_near and (missing := [place for place in kept if place not in own and place <= whole.to.ordinal]):
+        own = {**own, **comparer.read_samples(stat, missing)}
+    is_part = is_rewritten(kept, count, own, has_same_head=is_alike, has_same_count=whole.to.ordinal == count)
+    return Share.PART if is_part else Share.NONE
+
+
+def is_rewritten(kept: Samples, count: int, own: Samples, *, has_same_head: bool, has_same_count: bool) -> bool:
+    """Whether a file with its own samples has more of `count` records than a new log of the same sender would.
+
+    >>> kept, flags = {2: "b", 4: "d", 8: "h", 9: "i"}, {"has_same_head": True, "has_same_count": True}
+    >>> [is_rewritten(kept, 10, kept | other, **flags) for other in ({}, {2: "x"}, {8: "x", 9: "y"})]
+    [True, True, False]
+    """
+    agreeing = {place for place, sample in kept.items() if own.get(place) == sample}
+    first_other = min((kept.keys() & own.keys()) - agreeing, default=count + 1) if has_same_head else 1
+    shared = max((place for place in agreeing if place < first_other), default=0)
+    is_most = shared >= min(max(count - 1, 2), max(last_power(count), MAJORITY), LONG_BEGINNING)
+    # One sample may agree by chance. A ring buffer that has wrapped around keeps only records in its middle.
+    middle = [place for place in agreeing if place > max(first_other, MAJORITY)]
+    return is_most or {count - 2, count - 1} <= agreeing or (has_same_count and len(middle) >= 2)

@@ -8,7 +8,7 @@ packed_offsets  many files -> few bytes
 progress        the offsets of a stream
 outcomes        the table that says what an existing file is to the stream
 ties            the read files that an existing one may be, by its path or name
-candidates      the same by its samples
+sample_index    the same by its samples
 comparer        reads files to compare them
 matching        files that were read <-> existing files
 likeness        which records a file shares with a read one

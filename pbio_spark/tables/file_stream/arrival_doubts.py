@@ -12,7 +12,7 @@ from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.kinship import Kin
 from pbio_spark.tables.file_stream.likeness import ReadFile, has_beginning
 from pbio_spark.tables.file_stream.omissions import name_some
-from pbio_spark.tables.file_stream.outcomes import Original, Share
+from pbio_spark.tables.file_stream.outcomes import Original, Overlap
 from pbio_spark.tables.file_stream.progress import FileProgress
 from pbio_spark.tables.file_stream.stat import FileStat
 from pbio_spark.tables.options.options import Options
@@ -36,9 +36,9 @@ def report_repeats(repeating: Mapping[str, Kin], options: Options) -> None:
 
 
 def _choose_hint(kin: Kin) -> str:
-    if kin.share in Share.PART | Share.EARLIER:
+    if kin.overlap in Overlap.PART | Overlap.EARLIER:
         return _KEEP_APART
-    is_awaited = kin.share is Share.BEGINNING and kin.read.original in Original.VANISHED | Original.MISSED
+    is_awaited = kin.overlap is Overlap.BEGINNING and kin.read.original in Original.VANISHED | Original.MISSED
     return _SEND_WHOLE if is_awaited else _LEAVE_OUT
 
 
@@ -48,9 +48,9 @@ def _describe(kin: Kin) -> str:
     if kin.read.original is Original.FORGOTTEN:
         other = "a file that has long been gone"
     taken = "that the stream reads from" if kin.read.is_in_batch else "that the stream has read from"
-    if kin.share is Share.ALL:
+    if kin.overlap is Overlap.ALL:
         return f"the file {'has' if count == read else 'begins with'} the {read} records {taken} {other}"
-    if kin.share is Share.BEGINNING:
+    if kin.overlap is Overlap.BEGINNING:
         return f"the file has only {count} records, which seem to be the first of the {read} {taken} {other}"
     return f"the file was rewritten: it has some of the {read} records that the stream has read, and not the others"
 

@@ -1,4 +1,4 @@
-"""`Arrivals`: holds back the files that may be read ones on their way back, and finds those that repeat records.
+"""`FileArrivals`: holds back the files that may be read ones on their way back, and finds those that repeat records.
 
 Waiting is provisional. It ends when the file is matched, when it turns out to be another one, or in a doubt: when the
 stream has seen the same records in it for `ABANDONED` seconds, or when its records are gone.
@@ -19,10 +19,10 @@ from pbio_spark.tables.file_stream.advance import ABANDONED, Advance
 from pbio_spark.tables.file_stream.arrival_doubts import report_repeats, report_vanished
 from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
-from pbio_spark.tables.file_stream.kinship import Kin, Kinship
-from pbio_spark.tables.file_stream.likeness import ReadFile, find_share
+from pbio_spark.tables.file_stream.kinship import Kin, Kinship, choose_kin
+from pbio_spark.tables.file_stream.likeness import TELLING, ReadFile, find_overlap
 from pbio_spark.tables.file_stream.matching import Matched
-from pbio_spark.tables.file_stream.outcomes import Original, Outcome, Share, Tie, decide
+from pbio_spark.tables.file_stream.outcomes import FileOutcome, Original, Overlap, Tie, decide
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress, Waiter
 from pbio_spark.tables.file_stream.stat import FileStat, key_of
 from pbio_spark.tables.options.options import Options
@@ -40,18 +40,18 @@ class Sources:
     """What a run keeps between its looks.
 
     Attributes:
-        find_forgotten: gives the forgotten files with a head.
+        recall: gives the forgotten files.
         is_missed, moves: as for `match`.
     """
 
     comparer: Comparer
     indexed: IndexedFiles
-    find_forgotten: Callable[[str], Sequence[FileProgress]]
+    recall: Callable[[], Kinship]
     is_missed: Callable[[FileProgress], bool]
     moves: Sequence[tuple[str, str]]
 
 
-class Arrivals:
+class FileArrivals:
     """The decisions of one look. It changes `matched`, where a file does not resume before the last batch after all."""
 
     def __init__(
@@ -69,8 +69,7 @@ class Arrivals:
         self._before = {key_of(waiter.path): waiter for waiter in start.waiting}
         self._waiting: dict[str, Waiter] = {}
         self._repeating: dict[str, Kin] = {}
-        self._recalled: set[str] = set()
-        """The heads whose forgotten files are known."""
+        self._lost: list[str] = []
         for stat in stats if matched.taken_back else ():
             if (file := matched.taken_back.pop(stat.path, None)) is not None:
                 self._review(stat, file)
@@ -82,7 +81,7 @@ class Arrivals:
     @property
     def is_news(self) -> bool:
         """Whether the waiting files need a new offset, from which a later run knows how long they have waited."""
-        if self._waiting.keys() != self._before.keys():
+        if self._lost or self._waiting.keys() != self._before.keys():
             return True
         return any(abs(waiter.since - self._before[key].since) >= NOTED for key, waiter in self._waiting.items())
 
@@ -92,7 +91,7 @@ class Arrivals:
     def is_behind(self, stat: FileStat) -> bool:
         """Whether an unread file has a reason to wait, however long it has waited."""
         kin = self._find_kin(stat, None)
-        return kin is not None and kin.outcome is Outcome.WAITS
+        return kin is not None and kin.outcome is FileOutcome.WAITS
 
     def is_still_waiting(self, stat: FileStat) -> bool:
         """Whether an unread file that has waited goes on waiting, so that it need not be walked from its start."""
@@ -111,12 +110,12 @@ class Arrivals:
             if self._hold(stat, kin):
                 return False
         elif step.to.ordinal.bit_length() > step.start.ordinal.bit_length():  # It has a new sample.
-            kin = self._recall(step.head).find_for_rest(stat, step, origin)
+            kin = choose_kin(one.find_for_rest(stat, step, origin) for one in (self._kinship, self._sources.recall()))
         else:
             kin = None
         if kin is not None and not self._is_written(stat):
             self._repeating.setdefault(stat.path, kin)
-        if origin is None:
+        if step.start.ordinal < TELLING:
             file = FileProgress(stat.key, step.to, step.head, stat.id, stat.stamp, stat.file.modified)
             self._kinship.add(ReadFile(file, Original.PRESENT, stat, is_in_batch=True))
         return True
@@ -124,9 +123,9 @@ class Arrivals:
     def report(self) -> None:
         """Report the doubts of this look, after the last call of `admit`."""
         by_key = {stat.key: stat for stat in self._stats} if self._before else {}
-        lost = [waiter.path for key, waiter in self._before.items() if self._is_lost(key, waiter, by_key.get(key))]
-        self._comparer.keep_walks({stat.path for stat in by_key.values() if stat.key in self._waiting})
-        report_vanished(lost, self._options)
+        self._lost = [one.path for key, one in self._before.items() if self._is_lost(key, one, by_key.get(key))]
+        self._comparer.keep_walks({stat.path for stat in self._stats} - self._matched.origins.keys())
+        report_vanished(self._lost, self._options)
         report_repeats(self._repeating, self._options)
 
     @cached_property
@@ -140,19 +139,13 @@ class Arrivals:
         for file in self._matched.gone:
             yield ReadFile(file, Original.MISSED if self._sources.is_missed(file) else Original.VANISHED)
 
-    def _recall(self, head: str) -> Kinship:
-        if head not in self._recalled:
-            self._recalled.add(head)
-            for file in self._sources.find_forgotten(head):
-                self._kinship.add(ReadFile(file, Original.FORGOTTEN))
-        return self._kinship
-
     def _find_kin(self, stat: FileStat, whole: Advance | None) -> Kin | None:
         head = self._comparer.read_head(stat) if whole is None else whole.head
-        if not (head and self._recall(head).may_have_kin(stat, head)) or self._is_written(stat):
+        likely = [kinship for kinship in (self._kinship, self._sources.recall()) if kinship.may_have_kin(stat, head)]
+        if not (head and likely) or self._is_written(stat):
             return None
         whole = whole or self._comparer.walk_whole(stat)
-        return None if whole is None else self._kinship.find(stat, whole)
+        return None if whole is None else choose_kin(kinship.find(stat, whole) for kinship in likely)
 
     def _is_written(self, stat: FileStat) -> bool:
         """Whether the file is as this package has written it. Equal rows that a job writes are meant."""
@@ -162,22 +155,21 @@ class Arrivals:
         """Decide about a file that has the records before the last batch, but not all of that batch."""
         assert file.start is not None
         read, whole = ReadFile(file, Original.VANISHED), self._comparer.walk_whole(stat)
-        share = Share.BEGINNING if whole is None else find_share(stat, whole, read, self._comparer)
+        overlap = Overlap.BEGINNING if whole is None else find_overlap(stat, whole, read, self._comparer)
         # A sender that restarts may write the same first record.
-        if share is not Share.BEGINNING and file.start.ordinal > (share is not Share.PART):
-            share = Share.EARLIER
-        if share is not Share.BEGINNING:
-            offset = file.start.offset if share is Share.EARLIER else 0
-            log.warning("%s has been truncated or overwritten; reading continues at byte %d", stat.path, offset)
-        if whole is None or (outcome := decide(read.original, Tie.PLACE, share)) is not Outcome.RESUMES:
+        if overlap is not Overlap.BEGINNING and file.start.ordinal >= (1 if overlap is Overlap.PART else 2):
+            overlap = Overlap.EARLIER
+        if overlap is Overlap.NONE:
+            log.warning("%s has been truncated or overwritten; reading continues at byte 0", stat.path)
+        if whole is None or (outcome := decide(read.original, Tie.PLACE, overlap)) is not FileOutcome.RESUMES:
             del self._matched.origins[stat.path]
             self._matched.gone.append(replace(file, has_more=False))
-        elif whole.to.ordinal > file.start.ordinal:
-            self._repeating[stat.path] = Kin(outcome, share, Tie.PLACE, read, whole)
+        else:
+            self._repeating[stat.path] = Kin(outcome, overlap, Tie.PLACE, read, whole)
 
     def _hold(self, stat: FileStat, kin: Kin | None) -> bool:
         """Let a file wait if it has a reason, and has not waited too long."""
-        if kin is None or kin.outcome is not Outcome.WAITS:
+        if kin is None or kin.outcome is not FileOutcome.WAITS:
             return False
         mark, before = kin.whole.to, self._before.get(stat.key)
         if (since := _find_since(before, mark.digest)) is None:

@@ -11,10 +11,10 @@ from cachetools import FIFOCache, LRUCache
 from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.advance import Advance
-from pbio_spark.tables.file_stream.candidates import Ends
 from pbio_spark.tables.file_stream.digest import START, Base, Mark, read_marks, read_samples
 from pbio_spark.tables.file_stream.indexed import IndexedFile
 from pbio_spark.tables.file_stream.progress import NOWHERE, FileProgress
+from pbio_spark.tables.file_stream.sample_index import Ends
 from pbio_spark.tables.file_stream.samples import EARLY, Samples
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged
 from pbio_spark.tables.file_stream.walks import FileWalk

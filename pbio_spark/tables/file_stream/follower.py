@@ -29,7 +29,7 @@ from pbio_spark.tables.base import PARTITION_BYTES, Errand
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance, formats_before
 from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
 from pbio_spark.tables.file_stream.arrival_doubts import report_overwritten
-from pbio_spark.tables.file_stream.arrivals import Arrivals, Sources
+from pbio_spark.tables.file_stream.arrivals import FileArrivals, Sources
 from pbio_spark.tables.file_stream.backlog import FileBacklog
 from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.digest import Mark
@@ -80,7 +80,7 @@ class _Survey:
     matched: Matched
     waiting: Sequence[FileWalk]
     backlog: FileBacklog
-    arrivals: Arrivals
+    arrivals: FileArrivals
     began: float
 
 
@@ -96,7 +96,7 @@ class FileFollower:
         self._indexed = IndexedFiles()
         begins_whole = compares_all or resolve_strict(options.strict) == "all"
         self._comparer = Comparer(self._formats_of, self._indexed.find, begins_whole=begins_whole)
-        self._forgotten = ForgottenFiles(options.schema_location)
+        self._forgotten = ForgottenFiles(options.schema_location, self._comparer)
         self._moves: Sequence[tuple[str, str]] = ()
         self._expected: set[str] = set()
         """The digests of the read files for whose records other files wait."""
@@ -202,10 +202,10 @@ class FileFollower:
         backlog = FileBacklog(self._select_unindexed(waiting, max_files, max_bytes))
         return _Survey(start, start is not given, stats, matched, waiting, backlog, arrivals, began)
 
-    def _open_arrivals(self, start: Progress, stats: Sequence[FileStat], matched: Matched) -> Arrivals:
-        forgotten = partial(self._forgotten.find, start.forgotten)
+    def _open_arrivals(self, start: Progress, stats: Sequence[FileStat], matched: Matched) -> FileArrivals:
+        forgotten = partial(self._forgotten.recall, start.forgotten)
         sources = Sources(self._comparer, self._indexed, forgotten, self._is_missed, self._moves)
-        return Arrivals(start, stats, matched, sources, self._options, are_all_listed=not self.folders.absent)
+        return FileArrivals(start, stats, matched, sources, self._options, are_all_listed=not self.folders.absent)
 
     def list_behind(self, progress: Progress, stats: Sequence[FileStat], matched: Matched) -> set[str]:
         """The paths of the files that a stream holds back, or would at first. It corrects the result of `match`."""
@@ -253,7 +253,8 @@ class FileFollower:
 
     def _report_returned(self, matched: Matched) -> None:
         """A task may have missed a file that planning had found, and no offset tells."""
-        if paths := [path for path, origin in matched.origins.items() if origin.is_gone]:
+        returned = ((path, origin) for path, origin in matched.origins.items() if origin.is_gone)
+        if paths := [path for path, origin in returned if origin.to.digest not in self._expected]:
             log.warning("files have returned, and their earlier records count as read: %s", name_some(paths))
 
     def _report_again(self, end: Progress, stats: Sequence[FileStat], matched: Matched) -> None:

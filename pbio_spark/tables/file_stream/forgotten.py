@@ -19,6 +19,10 @@ from pbio_spark.storage.atomic import replace_file
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, opened_in
 from pbio_spark.storage.locations import locate
+from pbio_spark.tables.file_stream.comparer import Comparer
+from pbio_spark.tables.file_stream.kinship import Kinship
+from pbio_spark.tables.file_stream.likeness import ReadFile
+from pbio_spark.tables.file_stream.outcomes import Original
 from pbio_spark.tables.file_stream.progress import FileProgress, pack_files, unpack_files
 
 PAGE = 2048
@@ -46,16 +50,16 @@ def select_remembered(
 class ForgottenFiles:
     """The list of one stream, which is read when it is first needed. Without a stored schema it stays empty."""
 
-    def __init__(self, location: str | None) -> None:
-        self._location = location
+    def __init__(self, location: str | None, comparer: Comparer) -> None:
+        self._location, self._comparer = location, comparer
         self._listed = "", 0
         self._files: list[FileProgress] = []
-        self._by_head: dict[str, list[FileProgress]] = {}
+        self._kinship = Kinship((), comparer, ())
 
-    def find(self, listed: tuple[str, int], head: str) -> Sequence[FileProgress]:
-        """The files with a first record in the list that an offset names."""
+    def recall(self, listed: tuple[str, int]) -> Kinship:
+        """The files in the list that an offset names."""
         self._load(listed)
-        return self._by_head.get(head, ())
+        return self._kinship
 
     def add(self, listed: tuple[str, int], files: Sequence[FileProgress]) -> tuple[str, int]:
         """Store further files, and return the name and the length of the list for the next offset."""
@@ -77,13 +81,13 @@ class ForgottenFiles:
     def _extend(self, files: Sequence[FileProgress]) -> None:
         self._files += files
         for file in files:
-            self._by_head.setdefault(file.head, []).append(file)
+            self._kinship.add(ReadFile(file, Original.FORGOTTEN))
 
     def _load(self, listed: tuple[str, int]) -> None:
         if self._location is None or listed == self._listed:
             return
         name, count = listed
-        self._listed, self._files, self._by_head = ("", -1), [], {}
+        self._listed, self._files, self._kinship = ("", -1), [], Kinship((), self._comparer, ())
         for first in range(0, count, PAGE):
             self._extend(_read_page(self._location, name, first)[: count - first])
         if lacking := count - len(self._files):

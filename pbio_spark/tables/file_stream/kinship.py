@@ -6,11 +6,18 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from pbio_spark.tables.file_stream.advance import Advance
-from pbio_spark.tables.file_stream.candidates import Candidates
 from pbio_spark.tables.file_stream.comparer import Comparer
-from pbio_spark.tables.file_stream.likeness import LONG_BEGINNING, TELLING, ReadFile, find_share, has_beginning
-from pbio_spark.tables.file_stream.outcomes import Original, Outcome, Share, Tie, decide
+from pbio_spark.tables.file_stream.likeness import (
+    LONG_BEGINNING,
+    TELLING,
+    ReadFile,
+    agrees,
+    find_overlap,
+    has_beginning,
+)
+from pbio_spark.tables.file_stream.outcomes import FileOutcome, Original, Overlap, Tie, decide
 from pbio_spark.tables.file_stream.progress import FileProgress
+from pbio_spark.tables.file_stream.sample_index import SampleIndex
 from pbio_spark.tables.file_stream.samples import last_power
 from pbio_spark.tables.file_stream.stat import FileStat
 from pbio_spark.tables.file_stream.ties import Ties, has_same_time
@@ -23,8 +30,8 @@ NEAREST = 4
 class Kin:
     """The read file that decides about an existing one, and all records of the existing one."""
 
-    outcome: Outcome
-    share: Share
+    outcome: FileOutcome
+    overlap: Overlap
     tie: Tie
     read: ReadFile
     whole: Advance
@@ -35,7 +42,7 @@ class Kinship:
 
     def __init__(self, files: Iterable[ReadFile], comparer: Comparer, moves: Sequence[tuple[str, str]]) -> None:
         self._files: list[ReadFile] = []
-        self._comparer, self._ties, self._candidates = comparer, Ties(moves), Candidates()
+        self._comparer, self._ties, self._candidates = comparer, Ties(moves), SampleIndex()
         for file in files:
             self.add(file)
 
@@ -54,29 +61,29 @@ class Kinship:
         tied = [(self._files[number], tie) for number, tie in self._ties.find(stat).items()]
         latest = max((read for read, _ in tied), key=lambda read: read.progress.modified, default=None)
         kin = [
-            self._judge(whole, read, tie, find_share(stat, whole, read, self._comparer))
+            self._judge(whole, read, tie, find_overlap(stat, whole, read, self._comparer))
             for read, tie in tied
-            if read.progress.head == whole.head or (read is latest and read.original is not Original.PRESENT)
+            if agrees(whole, read.progress) or (read is latest and _may_be_rewritten(whole, read))
         ]
-        if not any(one.outcome is Outcome.WAITS for one in kin):
-            kin += (self._judge(whole, read, _tie(stat, read), share) for read, share in self._search(stat, whole))
-        return _choose(kin)
+        if not any(one.outcome is FileOutcome.WAITS for one in kin):
+            kin += (self._judge(whole, read, _tie(stat, read), overlap) for read, overlap in self._search(stat, whole))
+        return choose_kin(kin)
 
     def find_for_rest(self, stat: FileStat, step: Advance, origin: FileProgress) -> Kin | None:
         """The kin of a file that merely began like others when it was first read, and has grown."""
-        return _choose(
-            self._judge(step, read, Tie.NONE, share)
-            for read, share in self._search(stat, step, origin)
+        return choose_kin(
+            self._judge(step, read, Tie.NONE, overlap)
+            for read, overlap in self._search(stat, step, origin)
             if read.progress.to.ordinal > step.start.ordinal
         )
 
     def _search(
         self, stat: FileStat, whole: Advance, origin: FileProgress | None = None
-    ) -> Iterator[tuple[ReadFile, Share]]:
+    ) -> Iterator[tuple[ReadFile, Overlap]]:
         """The files that have the same records as far as one of the two reaches, whatever their names."""
         candidates, files = self._candidates, self._files
         if (equal := candidates.find_equal(whole)) is not None:
-            yield files[equal], Share.ALL
+            yield files[equal], Overlap.ALL
             return
         # A file that ends before the mark of `origin` was compared earlier.
         least = TELLING if origin is None else max(TELLING, last_power(origin.to.ordinal))
@@ -84,29 +91,33 @@ class Kinship:
         after = 0 if origin is None else origin.to.offset
         groups = [{end: same for end, same in ends.items() if end[0] > after} for ends in groups] if after else groups
         for numbers in self._comparer.list_contained(stat, whole, groups)[:1]:
-            yield files[numbers[0]], Share.ALL
+            yield files[numbers[0]], Overlap.ALL
         numbers = candidates.list_nearest(whole, TELLING)
         nearest = [files[number] for number in numbers[: NEAREST + 1] if files[number].progress is not origin]
         is_only = len(numbers) <= NEAREST and len({read.progress.key for read in nearest}) == 1
         if is_only and has_beginning(whole, nearest[-1], self._comparer):
-            yield nearest[-1], Share.BEGINNING
+            yield nearest[-1], Overlap.BEGINNING
 
-    def _judge(self, whole: Advance, read: ReadFile, tie: Tie, share: Share) -> Kin:
+    def _judge(self, whole: Advance, read: ReadFile, tie: Tie, overlap: Overlap) -> Kin:
         mark = read.progress.to
         # Of a stranger that is gone, only the samples say how far the beginning is the same.
-        is_checked = share is Share.ALL or read.stat is not None or tie is not Tie.NONE
+        is_checked = overlap is Overlap.ALL or read.stat is not None or tie is not Tie.NONE
         least = TELLING if is_checked else max(LONG_BEGINNING, last_power(mark.ordinal) // 2)
         is_telling = min(mark.ordinal, whole.to.ordinal) >= least
         if mark.digest == whole.to.digest:
             is_telling = is_telling or not self._candidates.has_variants(whole.head)
-        outcome = decide(read.original, tie, share, is_telling=is_telling)
+        outcome = decide(read.original, tie, overlap, is_telling=is_telling)
         # The file has changed since it was matched, so the next look finds it.
-        return Kin(Outcome.WAITS if outcome is Outcome.SAME else outcome, share, tie, read, whole)
+        return Kin(FileOutcome.WAITS if outcome is FileOutcome.SAME else outcome, overlap, tie, read, whole)
 
 
-def _choose(kin: Iterable[Kin]) -> Kin | None:
-    best = max(kin, key=lambda one: (one.outcome, one.read.progress.to.ordinal), default=None)
-    return None if best is None or best.outcome is Outcome.NEW else best
+def choose_kin(kin: Iterable[Kin | None]) -> Kin | None:
+    best = max(filter(None, kin), key=lambda one: (one.outcome, one.read.progress.to.ordinal), default=None)
+    return None if best is None or best.outcome is FileOutcome.NEW else best
+
+
+def _may_be_rewritten(whole: Advance, read: ReadFile) -> bool:
+    return read.original is not Original.PRESENT or read.progress.head == whole.head
 
 
 def _tie(stat: FileStat, read: ReadFile) -> Tie:

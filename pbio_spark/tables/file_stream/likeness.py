@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from pbio_spark.tables.file_stream.advance import Advance
 from pbio_spark.tables.file_stream.comparer import Comparer
-from pbio_spark.tables.file_stream.outcomes import Original, Share
+from pbio_spark.tables.file_stream.outcomes import Original, Overlap
 from pbio_spark.tables.file_stream.progress import FileProgress
 from pbio_spark.tables.file_stream.samples import EARLY, Samples, last_power
 from pbio_spark.tables.file_stream.stat import FileStat
@@ -36,32 +36,36 @@ class ReadFile:
     is_in_batch: bool = False
 
 
+def agrees(whole: Advance, file: FileProgress) -> bool:
+    """Whether a walk from the start has found no record that is known to differ from those of a read file."""
+    if whole.head != file.head:
+        return False
+    return all(whole.samples.get(place, sample) == sample for place, sample in file.to.to_samples().items())
+
+
 def has_beginning(whole: Advance, read: ReadFile, comparer: Comparer) -> bool:
     """Whether a walk has found fewer records than were read of a file, and none that is known to differ."""
     file, count = read.progress, whole.to.ordinal
-    kept, own = file.to.to_samples(), whole.samples
-    if whole.head != file.head or count >= file.to.ordinal or EARLY[0] not in kept:
-        return False
-    if any(own.get(place, sample) != sample for place, sample in kept.items()):
+    if count >= file.to.ordinal or not agrees(whole, file) or EARLY[0] not in file.to.to_samples():
         return False
     if read.stat is not None and count < COMPARED:
         return comparer.is_same(read.stat, file, whole.to, whole=True)
     return True
 
 
-def find_share(stat: FileStat, whole: Advance, read: ReadFile, comparer: Comparer) -> Share:
+def find_overlap(stat: FileStat, whole: Advance, read: ReadFile, comparer: Comparer) -> Overlap:
     """What a file, of which `whole` has all records, shares with one that it is tied to."""
     file, is_alike = read.progress, whole.head == read.progress.head
-    if is_alike and file.to.offset <= whole.to.offset and comparer.is_same(stat, file, file.to, whole=True):
-        return Share.ALL
+    if agrees(whole, file) and file.to.offset <= whole.to.offset and comparer.is_same(stat, file, file.to, whole=True):
+        return Overlap.ALL
     if has_beginning(whole, read, comparer):
-        return Share.BEGINNING
+        return Overlap.BEGINNING
     kept, own, count = file.to.to_samples(), whole.samples, file.to.ordinal
     is_near = whole.to.ordinal == count or any(own.get(place) == sample for place, sample in kept.items())
     if is_near and (missing := [place for place in kept if place not in own and place <= whole.to.ordinal]):
         own = {**own, **comparer.read_samples(stat, missing)}
     is_part = is_rewritten(kept, count, own, has_same_head=is_alike, has_same_count=whole.to.ordinal == count)
-    return Share.PART if is_part else Share.NONE
+    return Overlap.PART if is_part else Overlap.NONE
 
 
 def is_rewritten(kept: Samples, count: int, own: Samples, *, has_same_head: bool, has_same_count: bool) -> bool:

@@ -21,10 +21,10 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import product
 
-from pbio_spark.tables.file_stream.candidates import Candidates
 from pbio_spark.tables.file_stream.comparer import Comparer
-from pbio_spark.tables.file_stream.outcomes import Original, Outcome, Share, Tie, decide
+from pbio_spark.tables.file_stream.outcomes import FileOutcome, Original, Overlap, Tie, decide
 from pbio_spark.tables.file_stream.progress import FileProgress, read_to
+from pbio_spark.tables.file_stream.sample_index import SampleIndex
 from pbio_spark.tables.file_stream.stat import FileStat
 from pbio_spark.tables.file_stream.ties import Ties, has_same_time
 
@@ -145,7 +145,7 @@ class _Matching:
 
     def _by_content(self, moves: Sequence[tuple[str, str]]) -> None:
         """Only the first record is read of a file that no vanished one begins like."""
-        ties, candidates, times = Ties(moves), Candidates(), set[tuple[int, int]]()
+        ties, candidates, times = Ties(moves), SampleIndex(), set[tuple[int, int]]()
         for number, file in self._files.items() if self._stats else ():
             ties.add(number, file)
             candidates.add(number, file)
@@ -180,7 +180,7 @@ class _Matching:
         if (file := self._files.get(number)) is None:
             return False
         tie = tie or (Tie.TIME if has_same_time(file, stat) else Tie.NONE)
-        return decide(self._locate(file), tie, Share.ALL) is Outcome.SAME
+        return decide(self._locate(file), tie, Overlap.ALL) is FileOutcome.SAME
 
     def _take_back(self) -> dict[str, FileProgress]:
         taken_back = {}

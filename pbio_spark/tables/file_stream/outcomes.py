@@ -1,9 +1,9 @@
 """What an existing file is to a stream, given a file that the stream has read: the original.
 
->>> decide(Original.MISSED, Tie.PLACE, Share.BEGINNING)
-<Outcome.WAITS: 3>
->>> decide(Original.PRESENT, Tie.NONE, Share.ALL), decide(Original.PRESENT, Tie.NONE, Share.ALL, is_telling=True)
-(<Outcome.NEW: 0>, <Outcome.REPEATS: 1>)
+>>> decide(Original.MISSED, Tie.PLACE, Overlap.BEGINNING)
+<FileOutcome.WAITS: 3>
+>>> decide(Original.PRESENT, Tie.NONE, Overlap.ALL), decide(Original.PRESENT, Tie.NONE, Overlap.ALL, is_telling=True)
+(<FileOutcome.NEW: 0>, <FileOutcome.REPEATS: 1>)
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class Tie(Flag):
     NONE = auto()
 
 
-class Share(Flag):
+class Overlap(Flag):
     """Which records of the original the file has, at the same places.
 
     Attributes:
@@ -60,7 +60,7 @@ class Share(Flag):
     NONE = auto()
 
 
-class Outcome(IntEnum):
+class FileOutcome(IntEnum):
     """What the stream does with the file. Of several originals, the one with the greatest outcome counts.
 
     Attributes:
@@ -78,29 +78,27 @@ class Outcome(IntEnum):
     SAME = 4
 
 
-_GONE = Original.VANISHED | Original.MISSED
-_ANYWHERE, _ANY_TIE = ~Original(0), ~Tie(0)
-
-
 @cache
-def decide(original: Original, tie: Tie, share: Share, *, is_telling: bool = False) -> Outcome:
+def decide(original: Original, tie: Tie, overlap: Overlap, *, is_telling: bool = False) -> FileOutcome:
     """The first row that fits decides.
 
     Args:
         is_telling: whether the shared records are more than files have in common that merely begin alike.
     """
+    gone, anywhere, any_tie = Original.VANISHED | Original.MISSED, ~Original(0), ~Tie(0)
+    all_or_beginning = Overlap.ALL | Overlap.BEGINNING
     # fmt: off
     table = (
-        (Original.VANISHED, _ANY_TIE,             Share.ALL,                   True,       Outcome.SAME),
-        (Original.MISSED,   ~Tie.NONE,            Share.ALL,                   True,       Outcome.SAME),
-        (_GONE,             Tie.PLACE | Tie.NAME, Share.BEGINNING,             True,       Outcome.WAITS),
-        (Original.PRESENT,  Tie.NAME | Tie.TIME,  Share.ALL | Share.BEGINNING, True,       Outcome.WAITS),
-        (Original.VANISHED, Tie.PLACE,            Share.EARLIER,               True,       Outcome.RESUMES),
-        (_ANYWHERE,         Tie.PLACE | Tie.NAME, Share.PART,                  True,       Outcome.REPEATS),
-        (_ANYWHERE,         _ANY_TIE,             Share.ALL | Share.BEGINNING, is_telling, Outcome.REPEATS),
+        (Original.VANISHED, any_tie,              Overlap.ALL,       True,       FileOutcome.SAME),
+        (Original.MISSED,   ~Tie.NONE,            Overlap.ALL,       True,       FileOutcome.SAME),
+        (gone,              Tie.PLACE | Tie.NAME, Overlap.BEGINNING, True,       FileOutcome.WAITS),
+        (Original.PRESENT,  Tie.NAME | Tie.TIME,  all_or_beginning,  True,       FileOutcome.WAITS),
+        (Original.VANISHED, Tie.PLACE,            Overlap.EARLIER,   True,       FileOutcome.RESUMES),
+        (anywhere,          Tie.PLACE | Tie.NAME, Overlap.PART,      True,       FileOutcome.REPEATS),
+        (anywhere,          any_tie,              all_or_beginning,  is_telling, FileOutcome.REPEATS),
     )
     # fmt: on
-    for originals, ties, shares, applies, outcome in table:
-        if original in originals and tie in ties and share in shares and applies:
+    for originals, ties, overlaps, applies, outcome in table:
+        if original in originals and tie in ties and overlap in overlaps and applies:
             return outcome
-    return Outcome.NEW
+    return FileOutcome.NEW

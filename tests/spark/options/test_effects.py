@@ -298,7 +298,7 @@ def test_a_stored_schema(spark, tmp_path):
 
 
 @pytest.mark.more
-@sees("schemaInference maxFilesPerTrigger maxBytesPerTrigger maxFileAge onNewFormat")
+@sees("schemaInference maxFilesPerTrigger maxBytesPerTrigger maxFileAge acceptDoubts onNewFormat")
 @pytest.mark.triggers
 def test_streams_of_files(spark, tmp_path):
     def run(**options):
@@ -310,6 +310,10 @@ def test_streams_of_files(spark, tmp_path):
     os.utime(save(tmp_path / "old", 0), (time.time() - 7200,) * 2)
     save(tmp_path / "c", 3, 4)
     assert run(maxBytesPerTrigger=1, maxFileAge="1h") == [[3], [4]]
+    save(tmp_path / "copy", 3, 4)
+    with pytest.raises(Exception, match="PBIO_READ_AGAIN"):
+        run(strict="all", maxFileAge="1h")
+    assert run(strict="all", maxFileAge="1h", acceptDoubts="repeats") == [[3, 4]]
     save(tmp_path / "d", (WIDE, {"n": 5, "m": 5}))
     with pytest.raises(Exception, match="PBIO_NEW_FORMAT"):
         run(onNewFormat="fail")

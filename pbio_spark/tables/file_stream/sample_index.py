@@ -1,4 +1,4 @@
-"""`Candidates`: finds the read files whose records an existing one may have, in a time that does not grow with them."""
+"""`SampleIndex`: finds the read files whose records an existing one may have, without comparing it with each."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class _Family:
     by_digest: dict[str, int] = field(default_factory=dict)
 
 
-class Candidates:
+class SampleIndex:
     """Read files, each under a number."""
 
     def __init__(self) -> None:

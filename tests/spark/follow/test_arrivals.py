@@ -1,0 +1,425 @@
+"""Files that are sent again, copied and rewritten: each record comes once, or a doubt says why not."""
+
+import gzip
+import json
+import logging
+import os
+import shutil
+import threading
+import time
+
+import pytest
+
+from pbio_spark.base.errors import PbioError
+from pbio_spark.tables.file_stream import comparer, forgotten
+from pbio_spark.tables.file_stream.outcomes import FileOutcome, Original, Overlap, Tie, decide
+from tests.spark.follow.landing import DAY, Landing
+
+AGAIN, GONE = "PBIO_READ_AGAIN", "PBIO_ROWS_GONE"
+
+
+def ids(first, stop=None):
+    return list(range(1, first + 1) if stop is None else range(first, stop + 1))
+
+
+@pytest.fixture(params=["ffs", pytest.param("c", marks=pytest.mark.more)])
+def site(request, tmp_path, monkeypatch):
+    return Landing(tmp_path, request.param, monkeypatch)
+
+
+@pytest.fixture
+def read(site):
+    """The job has read 100 records of `a.log`, and then another file."""
+    site.put("a.log", ids(100))
+    assert site.run() == ids(100)
+    site.put("other.log", [9000])
+    assert site.run() == [9000]
+    return site
+
+
+@pytest.fixture
+def small_blocks(monkeypatch):
+    monkeypatch.setattr("pbio_spark.tables.file_stream.digest.BLOCK", 2000)
+
+
+@pytest.mark.parametrize("strict", ["all", False])
+@pytest.mark.parametrize("is_in_place", [True, False])
+@pytest.mark.parametrize("is_last_batch", [True, False])
+def test_an_upload_that_begins_again_waits(site, strict, is_in_place, is_last_batch, caplog):
+    site.options["strict"] = strict
+    for first, stop in ((1, 50), (51, 100)):
+        site.put("a.log", ids(stop))
+        assert site.run() == ids(first, stop)
+    if not is_last_batch:
+        site.put("other.log", [9000])
+        assert site.run() == [9000]
+    for count in (70, 0, 1, 30, 99):
+        site.put("a.log", ids(count), is_in_place=is_in_place)
+        site.ahead += 500
+        assert site.run() == []
+    site.put("a.log", ids(120), is_in_place=is_in_place)
+    assert site.run() == ids(101, 120)
+    assert "waiting" not in site.offset
+    assert not [record for record in caplog.records if record.levelno >= logging.WARNING]
+
+
+def test_a_file_that_stays_short_is_a_doubt_until_it_is_whole(read):
+    read.put("a.log", ids(40))
+    assert read.run() == []
+    read.ahead += 601
+    error = read.stops(AGAIN)
+    assert error.file.endswith("a.log")
+    assert "only 40 records" in error.reason
+    assert "sent again whole" in error.hint
+    read.put("a.log", ids(101))
+    assert read.run() == [101]
+
+
+@pytest.mark.parametrize("options", [{"strict": False}, {"strict": True}, {"acceptDoubts": "zeros,repeats"}])
+def test_other_jobs_then_read_it_from_its_start(read, options, caplog):
+    read.put("a.log", ids(40))
+    assert read.run(**options) == []
+    read.ahead += 601
+    query = read.start(**options)
+    assert read.drain(query) == ids(40)
+    is_warned = "strict" in options
+    assert caplog.text.count(AGAIN) == is_warned
+    assert query.planner._follower.count_left_out() == {"filesReadAgain": 1} | ({"doubts": 1} if is_warned else {})
+    assert read.run() == []
+
+
+@pytest.mark.parametrize("fate", ["removed", "replaced", "emptied"])
+def test_a_waiting_file_that_goes_is_a_doubt(read, fate):
+    path = read.put("a.log", [1, 2, 777])
+    assert read.run() == []
+    if fate == "removed":
+        path.unlink()
+    else:
+        read.put("a.log", [1, 2, 888] if fate == "replaced" else [])
+    if fate == "emptied":
+        read.ahead += 100
+        assert read.run() == []
+        read.ahead += 601
+    assert "acceptDoubts=vanished" in read.stops(GONE).hint
+    assert read.run(acceptDoubts="vanished") == []
+    assert read.run() == []
+
+
+@pytest.mark.parametrize("boot", [1, 3, 10, 40])
+@pytest.mark.parametrize("name", ["a.log", "b.log"])
+def test_a_device_that_restarts_with_the_same_records_is_no_doubt(read, boot, name, caplog):
+    again = [*ids(boot), *ids(500, 530)]
+    read.put(name, again)
+    assert read.run() == again
+    assert "PBIO_" not in caplog.text
+
+
+def test_a_restarted_log_waits_only_until_it_differs(read):
+    query = read.start()
+    for numbers, delivered in (([1], []), ([1, 500], [1, 500]), ([1, 500, 501], [501])):
+        read.put("a.log", numbers)
+        assert read.drain(query) == delivered
+
+
+def test_logs_that_are_seen_in_their_boot_records_stay_quiet(read):
+    for name in ("b.log", "c.log"):
+        read.put(name, [1])
+        assert read.run() == [1]
+    read.put("b.log", [1, *ids(500, 520)])
+    assert read.run() == ids(500, 520)
+
+
+@pytest.mark.parametrize("temporary", ["a.log.filepart", "a.log.part"])
+def test_a_visible_temporary_name(read, temporary):
+    for count in (2, 60, 100, 110):
+        path = read.put(temporary, ids(count))
+        assert read.run() == []
+    path.rename(read.folder / "a.log")
+    assert read.run() == ids(101, 110)
+
+
+@pytest.mark.parametrize("is_packed", [False, True])
+@pytest.mark.parametrize("is_old_first", [False, True])
+def test_half_of_a_mirrored_rotation(read, is_old_first, is_packed):
+    def mirror_old():
+        path = read.put("a.log.1", ids(110))
+        if is_packed:
+            path.with_name("a.log.1.gz").write_bytes(gzip.compress(path.read_bytes()))
+            path.unlink()
+
+    steps = [mirror_old, lambda: read.put("a.log", [1, 500, 501], is_in_place=False)]
+    numbers = []
+    for step in steps if is_old_first else reversed(steps):
+        step()
+        numbers += read.run()
+    assert sorted(numbers) == [1, *ids(101, 110), 500, 501]
+
+
+def test_half_of_a_folder_that_has_moved(read):
+    old, read.folder = read.folder, read.root / "new"
+    read.folder.mkdir()
+    for name in ("other.log", "a.log"):
+        shutil.copy(old / name, read.folder / name)
+        assert read.run() == []
+    read.put("a.log", ids(101))
+    assert read.run() == [101]
+
+
+@pytest.mark.parametrize("copy", [shutil.copy, shutil.copy2])
+def test_half_of_a_move_into_a_subfolder(read, copy):
+    (read.folder / "old").mkdir()
+    copy(read.folder / "a.log", read.folder / "old" / "a.log")
+    assert read.run() == []
+    (read.folder / "a.log").unlink()
+    read.ahead += DAY
+    assert read.run() == []
+
+
+def test_a_backup_beside_the_log_is_settled_by_a_filter(read):
+    (read.folder / "a.log").rename(read.folder / "a.log~")
+    read.put("a.log", ids(110))
+    error = read.stops(AGAIN)
+    assert "a.log~" in error.reason
+    assert "pathGlobFilter" in error.hint
+    assert read.run(pathGlobFilter="*.log") == ids(101, 110)
+
+
+@pytest.mark.parametrize("count", [10, 100, 110])
+def test_a_copy_under_another_name_is_a_doubt(read, count):
+    path = read.put("copy.log", ids(count))
+    assert read.stops(AGAIN).file == str(path)
+    path.unlink()
+    assert read.run() == []
+
+
+def test_a_copy_that_was_first_seen_in_its_first_record(read):
+    read.put("copy.log", [1])
+    assert read.run() == [1]
+    read.put("copy.log", ids(100))
+    read.stops(AGAIN)
+
+
+@pytest.mark.parametrize("count", [1, 30])
+def test_two_devices_may_send_equal_files(site, count):
+    for name in ("one/a.log", "two/a.log"):
+        os.utime(site.put(name, ids(count)), (1e9, 1e9))
+    assert "acceptDoubts=repeats" in site.stops(AGAIN).hint
+    assert site.run(acceptDoubts="repeats") == 2 * ids(count)
+    assert site.run() == []
+
+
+def test_an_equal_file_after_the_first_has_gone_is_not_dropped(read):
+    (read.folder / "a.log").unlink()
+    read.put("other.log", [9000, 9001])
+    assert read.run() == [9001]
+    read.put("b.log", ids(100))
+    read.stops(AGAIN)
+    assert read.run(strict=False) == ids(100)
+
+
+REWRITTEN = {
+    "the last record": [*ids(99), 500, 501],
+    "the last records": [*ids(80), *ids(500, 530)],
+    "one in the middle": [*ids(9), 500, *ids(11, 100)],
+    "a ring buffer": [*ids(500, 519), *ids(21, 100)],
+    "a ring buffer that wraps": [*ids(500, 519), *ids(21, 80), *ids(600, 619)],
+}
+
+
+@pytest.mark.parametrize("change", REWRITTEN)
+def test_a_rewritten_file_is_a_doubt(read, change, small_blocks):
+    path = read.put("a.log", REWRITTEN[change])
+    assert "rewritten" in read.stops(AGAIN).reason
+    kept = read.offset
+    assert read.run(strict=False) == REWRITTEN[change]
+    read.offset = kept
+    path.unlink()
+    assert read.run() == []
+
+
+def test_a_revised_record_of_the_last_batch_is_a_doubt(site):
+    for stop in (20, 22):
+        site.put("a.log", ids(stop))
+        site.run()
+    site.put("a.log", [*ids(21), 500, 501])
+    site.stops(AGAIN)
+    assert site.run(strict=False) == [21, 500, 501]
+
+
+@pytest.mark.parametrize(("place", "strict", "is_noticed"), [(4, False, True), (500, "all", True), (500, False, False)])
+def test_how_much_of_a_log_that_has_grown_is_compared(site, small_blocks, place, strict, is_noticed, caplog):
+    site.put("a.log", ids(2000))
+    site.run()
+    numbers = [*ids(place - 1), 9000, *ids(place + 1, 2001)]
+    site.put("a.log", numbers)
+    assert site.run(strict=strict, acceptDoubts="repeats") == (numbers if is_noticed else [2001])
+
+
+def test_a_running_query_compares_all_of_a_file_that_has_not_grown(site, small_blocks):
+    site.put("a.log", ids(2000))
+    query = site.start(strict=False)
+    site.drain(query)
+    numbers = [*ids(499), 9000, *ids(501, 2000)]
+    site.put("a.log", numbers)
+    assert site.drain(query) == numbers
+
+
+@pytest.mark.more
+def test_a_running_query_reads_only_the_end_of_a_log_that_grows(site, small_blocks, monkeypatch):
+    site.put("a.log", ids(2000))
+    query = site.start()
+    site.drain(query)
+    starts, read_marks = [], comparer.read_marks
+
+    def note(source, file, offsets, base, *args, **options):
+        starts.append(base.offset)
+        return read_marks(source, file, offsets, base, *args, **options)
+
+    monkeypatch.setattr(comparer, "read_marks", note)
+    for stop in range(2001, 2006):
+        site.put("a.log", ids(stop))
+        assert site.drain(query) == [stop]
+    assert starts.count(0) == 1 < len(starts)
+
+
+def forget(site):
+    site.put("a.log", ids(100), age=8 * DAY)
+    assert site.run() == ids(100)
+    (site.folder / "a.log").unlink()
+    site.put("other.log", [9000])
+    assert site.run() == [9000]
+    assert "remembered" not in site.offset
+
+
+def test_a_forgotten_file_that_returns_is_a_doubt(site):
+    forget(site)
+    site.put("a.log", ids(100), age=8 * DAY)
+    assert "long been gone" in site.stops(AGAIN).reason
+    site.offset = None  # A new checkpoint has read nothing.
+    assert site.run() == [*ids(100), 9000]
+
+
+@pytest.mark.more
+def test_forgotten_files_fill_pages_and_follow_an_older_checkpoint(site, monkeypatch):
+    monkeypatch.setattr(forgotten, "PAGE", 2)
+    site.put("today.log", [9000])
+    offsets = []
+    for day in range(5):
+        path = site.put(f"{day}.log", ids(100 * day + 1, 100 * day + 9), age=9 * DAY)
+        site.run()
+        path.unlink()
+        site.put("today.log", ids(9000, 9001 + day))
+        site.run()
+        offsets.append(site.offset)
+    for day in range(5):
+        path = site.put("again.log", ids(100 * day + 1, 100 * day + 9))
+        site.offset = offsets[-1]
+        site.stops(AGAIN)
+    site.offset = offsets[2]
+    assert site.run() == [9004, 9005, *ids(401, 409)]
+
+
+@pytest.mark.parametrize("content", [None, "{", '{"remembered": "x", "details": ""}'])
+def test_a_lost_list_of_forgotten_files_is_a_warning(site, content, caplog):
+    forget(site)
+    (page,) = (site.root / "schema" / "_forgotten").iterdir()
+    page.unlink() if content is None else page.write_text(content)
+    site.put("b.log", [500])
+    assert site.run() == [500]
+    assert "lacks 1 files" in caplog.text
+
+
+def test_a_list_of_forgotten_files_of_a_later_release_is_refused(site):
+    forget(site)
+    next((site.root / "schema" / "_forgotten").iterdir()).write_text('{"version": 99}')
+    site.put("b.log", [500])
+    assert "upgrade" in site.stops("PBIO_BAD_SCHEMA_LOCATION").hint
+
+
+def test_an_old_file_that_is_sent_again_is_not_forgotten_meanwhile(site):
+    site.put("a.log", ids(100), age=8 * DAY)
+    site.put("other.log", [9000])
+    site.run()
+    for count in (0, 30, 101):
+        site.put("a.log", ids(count))
+        assert site.run() == ids(101, count)
+
+
+def test_packed_files_keep_their_samples(site, monkeypatch):
+    monkeypatch.setattr("pbio_spark.tables.file_stream.progress.SHOWN", 1)
+    for name, first in (("a.log", 1), ("b.log", 201), ("c.log", 401)):
+        site.put(name, ids(first, first + 99))
+        site.run()
+    assert not any(path.endswith("a.log") for path in site.offset["files"])
+    for count in (30, 101):
+        site.put("a.log", ids(count))
+        assert site.run() == ids(101, count)
+
+
+def without_samples(offset):
+    """An offset as release 1.7.0 stores it."""
+    offset = json.loads(json.dumps(offset))
+    for file in offset["files"].values():
+        file.update({key: file[key][:4] for key in ("from", "to") if key in file})
+    return {key: value for key, value in offset.items() if key not in ("details", "roots")}
+
+
+def test_a_file_of_an_earlier_release_gets_samples_when_it_grows(site, small_blocks):
+    site.put("a.log", ids(1000))
+    site.run()
+    site.offset = without_samples(site.offset)
+    site.put("a.log", ids(1001))
+    assert site.run() == [1001]
+    for count in (30, 1002):
+        site.put("a.log", ids(count))
+        assert site.run() == ids(1002, count)
+
+
+@pytest.mark.parametrize("is_running", [False, True])
+def test_the_rows_of_a_batch_whose_file_is_cut_meanwhile_are_not_lost(read, is_running):
+    read.put("a.log", ids(120))
+    query = read.start(strict=False)
+    end = query.end()
+    read.put("a.log", ids(110))
+    if not is_running:
+        with pytest.raises(PbioError, match=GONE):
+            read.start().tasks(end)
+        query = read.start(strict=False)
+    assert query.tasks(end) == []
+    query.offset = end
+    numbers = read.drain(query)
+    read.put("a.log", ids(125))
+    assert numbers + read.drain(query) == ids(101, 125)
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("is_in_task", [False, True])
+def test_a_planned_batch_waits_for_a_transfer(read, is_in_task):
+    read.put("a.log", ids(120))
+    read.ahead = 0
+    query = read.start()
+    end = query.end()
+    parts = query.planner.partitions(query.offset, end) if is_in_task else None
+    data = read.to_bytes(ids(130))
+    with (read.folder / "a.log").open("wb", buffering=0) as file:
+        sender = threading.Thread(
+            target=lambda: [(time.sleep(0.05), file.write(data[at : at + 700])) for at in range(0, len(data), 700)]
+        )
+        sender.start()
+        try:
+            parts = parts or query.planner.partitions(query.offset, end)
+            numbers = [n for part in parts for batch in query.planner.read(part) for n in batch["n"].to_pylist()]
+        finally:
+            sender.join()
+    query.offset = end
+    assert numbers + read.drain(query) == ids(101, 130)
+
+
+def test_the_table_never_drops_a_stranger_or_repeats_a_tied_file_in_silence():
+    for original in Original:
+        for overlap in Overlap:
+            outcome = decide(original, Tie.NONE, overlap, is_telling=True)
+            assert (outcome is FileOutcome.SAME) == (original is Original.VANISHED and overlap is Overlap.ALL)
+        for tie in Tie:
+            for overlap in (Overlap.ALL, Overlap.BEGINNING):
+                assert decide(original, tie, overlap, is_telling=True) is not FileOutcome.NEW

@@ -42,7 +42,8 @@ REMEDIES = {
     "PBIO_BAD_ITEM": "Lenient modes and `--skip-bad` resume at the next indexed place and log the loss, of which "
     "`PERMISSIVE` makes a row. Use `resync=true` only for corrupt files, since bytes in a record can look like items. "
     "After a gap of unknown length, `ordinal` is null.",
-    "PBIO_BAD_OFFSET": "After restoring a space, use a new checkpoint; with `subscriber`, the query resumes.",
+    "PBIO_BAD_OFFSET": "After restoring a space, use a new checkpoint; with `subscriber`, the query resumes. "
+    "Spark's file sink then needs a new folder too.",
     "PBIO_BAD_PATH": "Look for an unset variable; name the working directory by its full path. In a bucket, copy "
     "objects such as `a//b` and `a/./b` to other keys.",
     "PBIO_CANNOT_MERGE": "[Give the changes](../versions.md#records-without-a-transform), or choose a `formatId`.",
@@ -53,7 +54,8 @@ REMEDIES = {
     "PBIO_EVENTS_GONE": '`failOnDataLoss=false` continues. `keep="subscribed"` with `subscriber` prevents removal.',
     "PBIO_NOT_EMPTY": "An overwrite is also refused if old records would remain. Choose another folder.",
     "PBIO_NO_PATH": "For a table, call `register(spark)`, or [give the path](spark.md#without-the-adapter).",
-    "PBIO_OTHER_BATCH": "Nothing was written. Usually the checkpoint is outdated: start a new one from the first "
+    "PBIO_OTHER_BATCH": "Nothing was written. Usually the checkpoint is outdated: restore it with the table and the "
+    "stored schema from one backup, or renew all three. A query into a channel may start a new one from the first "
     "missing row, or with `sequenceColumn` from any earlier one. If a query with `rand()` or `uuid()` failed just "
     "after its commit, run it once with `failOnDataLoss=false`. If you have changed the query since a crash, run the "
     "earlier one once.",
@@ -73,7 +75,8 @@ REMEDIES = {
     "[Read with the table's schema](../lakehouse.md#appending-and-merging).",
     "PBIO_TWO_PROGRAMS": DOUBT + "Choose one with an entry of `transforms` that has `from` and `to`.",
     "PBIO_UNUSED_TRANSFORM": DOUBT + "A stored step wins over it. The hint spells out the entry that wins.",
-    "PBIO_MEANING_CHANGED": DOUBT + "Keep the meaning with the `readerFormat` in the hint, or use a new checkpoint.",
+    "PBIO_MEANING_CHANGED": DOUBT + "Keep the meaning with the `readerFormat` in the hint, or renew the "
+    "checkpoint, the table and any stored schema.",
     "PBIO_VERSION_MOVED": DOUBT + "Call `create_channel` with the version, or give the handler its type.",
     "PBIO_AMBIGUOUS_MACHINE": DOUBT + "Give `machine`; `native` is the one that reads.",
     "PBIO_DOUBTFUL_CODE": DOUBT + "[Warnings about code](../code.md#warnings-about-code) lists the spellings.",

@@ -181,8 +181,9 @@ def _other_batch(
         hint=Remedies(
             Remedies(
                 "nothing is published. Either the checkpoint is older than the space (restored, or files were lost), "
-                "or the query makes different rows each time (rand, uuid). Start it with a new checkpoint, from the "
-                "first event that the space does not have",
+                "or the query makes different rows each time (rand, uuid). Restore the checkpoint, the space and any "
+                "stored schema from the same backup; or keep the space and the stored schema, and start the query with "
+                "a new checkpoint, from the first event that the space does not have",
                 Remedy("{failOnDataLoss}=false takes the batch as published, for one run"),
             ),
             "If the query has changed since a crash, run the earlier one once",

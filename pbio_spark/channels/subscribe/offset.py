@@ -17,6 +17,7 @@ from typing import Any
 
 import msgspec
 
+from pbio_spark.base.checkpoint_hints import OF_ANOTHER_QUERY
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import CHANNEL_OFFSET, reading_offset
 from pbio_spark.channels.position import Position
@@ -84,8 +85,7 @@ def offset_to_json(offset: LogOffset, space: str) -> dict[str, Any]:
 
 def json_to_offset(said: Mapping[str, Any], space: str) -> LogOffset:
     """Raises PBIO_BAD_OFFSET for an offset that is invalid or belongs to another space."""
-    hint = "the checkpoint is of another query; start with a new one"
-    with reading_offset(said, CHANNEL_OFFSET, "is not an offset of channels", hint):
+    with reading_offset(said, CHANNEL_OFFSET, "is not an offset of channels", OF_ANOTHER_QUERY):
         made = msgspec.convert(said, _Stored, str_keys=True)
         starts, left = (
             {channel: Position.parse(at) for channel, at in own.items()} for own in (made.starts, made.left)

@@ -10,6 +10,7 @@ from typing import Any
 
 import msgspec
 
+from pbio_spark.base.checkpoint_hints import OF_ANOTHER_QUERY
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import (
@@ -92,7 +93,7 @@ class ChannelFollower(Follower):
                 raise PbioError(
                     "PBIO_BAD_OFFSET",
                     f"the checkpoint's offset names the reader {str(reader)[:80]!r}",
-                    hint="the checkpoint belongs to another query; start with a new one",
+                    hint=OF_ANOTHER_QUERY,
                 )
             log, name = ChannelLog(self._root, self._options, self._versions, reader), self._options.subscriber
             try:

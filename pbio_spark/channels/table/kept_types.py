@@ -13,6 +13,7 @@ import pyarrow as pa
 from ecode.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import Units, record_to_leaves
+from pbio_spark.base.checkpoint_hints import OF_ANOTHER_QUERY
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import CHANNEL_OFFSET, reading_offset
@@ -78,7 +79,7 @@ class KeptTypes(msgspec.Struct, rename="camel", omit_defaults=True):
 
 
 def _reading(offset: object) -> AbstractContextManager[None]:
-    return reading_offset(offset, CHANNEL_OFFSET, "is not an offset of channels", "start with a new checkpoint")
+    return reading_offset(offset, CHANNEL_OFFSET, "is not an offset of channels", OF_ANOTHER_QUERY)
 
 
 def without_types(offset: Mapping[str, Any]) -> dict[str, Any]:

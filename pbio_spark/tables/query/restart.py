@@ -17,6 +17,7 @@ from ecode.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, Units, record_to_leaves, units_differ
+from pbio_spark.base.checkpoint_hints import RENEW_TOGETHER
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.versioning.history import KnownVersions
@@ -118,7 +119,7 @@ def find_changes(
         keep = "state it in the schema" if old is None else Remedy("give {readerFormat}={}", old.id.hex())
         hint = Remedies(
             Remedy("to keep the meaning, {}", keep),
-            Remedies("to change it, use a new checkpoint", Remedy("run one batch with {strict}=false"), by=", or "),
+            Remedies(f"to change it, {RENEW_TOGETHER}", Remedy("run one batch with {strict}=false"), by="; or "),
         )
         is_established = path in converted or redefined[path].is_established
         yield Doubt(

@@ -24,6 +24,7 @@ import msgspec
 
 from ecode.remedies import Remedies, Remedy
 from morph import MorphError
+from pbio_spark.base.checkpoint_hints import BEHIND_TABLE, RESTORE_TOGETHER
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import RECEIPT
@@ -147,6 +148,13 @@ def commit_batch(path: str, staged: Sequence[StagedBatch], options: Options) -> 
         _refuse_other_batch(path, number, own, last, receipt, options)
 
 
+def find_last_batch(path: str, query: str) -> int:
+    """The number of the last batch that a query has written to a folder; -1 if there is none."""
+    fs, root = locate(path)
+    with translated(root, fs):
+        return max(_receipts(_entries(fs, root), query), default=-1)
+
+
 def discard_batch(path: str, staged: StagedBatch) -> None:
     """Remove the files of a batch that will not be committed."""
     fs, root = locate(path)
@@ -206,6 +214,7 @@ def _refuse_other_batch(
     if last == number and own.records > receipt.records and options.fail_on_data_loss:
         hint = Remedies(
             "run this batch with the query that wrote it",
+            f"if the checkpoint is from a backup, {RESTORE_TOGETHER}",
             Remedy("give {failOnDataLoss}=false to go on without the new rows"),
             by="; or ",
         )
@@ -220,8 +229,7 @@ def _refuse_other_batch(
         reason,
         file=path,
         hint=Remedies(
-            "nothing is written. The checkpoint is older than the folder: start the query with a new one, from "
-            "the first row that the folder does not have",
+            f"nothing is written. The checkpoint is older than the folder: {BEHIND_TABLE}",
             Remedy("{failOnDataLoss}=false takes the batch as written"),
         ),
     )

@@ -10,6 +10,7 @@ from functools import partial
 
 import pyarrow as pa
 
+from pbio_spark.base.checkpoint_hints import RENEW_TOGETHER
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.data.places import place_blocks, subfile_name
 from pbio_spark.connectors.bp5.dataset import Dataset
@@ -237,4 +238,4 @@ def _index_end(index: bytes, dataset: Dataset, steps: int, path: str) -> int:
 
 
 def _gone(path: str, reason: str) -> PbioError:
-    return PbioError("PBIO_ROWS_GONE", reason, file=path, hint="start the query again, with a new checkpoint")
+    return PbioError("PBIO_ROWS_GONE", reason, file=path, hint=RENEW_TOGETHER)

@@ -8,6 +8,7 @@ from typing import Any, TypeAlias
 
 import msgspec
 
+from pbio_spark.base.checkpoint_hints import OF_ANOTHER_QUERY
 from pbio_spark.base.stored_formats import BP5_OFFSET, reading_offset
 
 
@@ -48,6 +49,5 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
 
 def json_to_progress(offset: Mapping[str, Any]) -> dict[str, FolderProgress]:
     """The progress in an offset. Raises PBIO_BAD_OFFSET for an offset of another source."""
-    hint = "the checkpoint belongs to another query; start with a new one"
-    with reading_offset(offset, BP5_OFFSET, "is not an offset of BP5 folders", hint):
+    with reading_offset(offset, BP5_OFFSET, "is not an offset of BP5 folders", OF_ANOTHER_QUERY):
         return msgspec.convert(offset, _Stored).folders

@@ -115,7 +115,7 @@ class FileTable:
         if self._tracker is not None:
             return FileStream(self._paths, options, schema, tracker=self._tracker)
         if not (is_projection or options.reader_format or options.c_header is not None):
-            refuse_inference(options.schema_inference)
+            refuse_inference(options.schema_inference, can_store=True)
         types = ReaderTypes(options.reader_format, transforms=options.transforms)
         if self.snapshot is not None:
             catalogue = options_to_catalogue(options, self.snapshot.described)

@@ -10,7 +10,7 @@ from enum import StrEnum
 from functools import cache
 from typing import TYPE_CHECKING, Any, Literal
 
-from ecode.remedies import Remedy
+from ecode.remedies import Remedies, Remedy
 from ecode.types import Default, Record
 from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
@@ -748,14 +748,17 @@ def options_to_key(options: Options) -> Hashable:
     return tuple(repr(value) if isinstance(value, Mapping) else value for value in values)
 
 
-def refuse_inference(schema_inference: bool) -> None:
+def refuse_inference(schema_inference: bool, *, can_store: bool = False) -> None:
     """Raise PBIO_NO_SCHEMA for a stream whose columns were taken from files, unless the user asked for that."""
     if not schema_inference:
+        stored = Remedy("give a folder as {pbio.schemaLocation}, where the stream stores them and adds new ones")
         raise PbioError(
             "PBIO_NO_SCHEMA",
             "a stream needs its columns before the first file",
-            hint=Remedy(
-                "give them with {schema}, or set {schemaInference}=true to take them from the existing files; "
-                "a stream of PBIO can also keep them at a {pbio.schemaLocation}"
+            hint=Remedies(
+                stored if can_store else None,
+                Remedy("give them with {schema}"),
+                Remedy("set {schemaInference}=true to take them from the existing files"),
+                by="; or ",
             ),
         )

@@ -17,6 +17,7 @@ from pbio_spark.tables.options.parse import (
     OVERWRITE_FILTERS,
     READ_LISTINGS,
     STREAM_BATCH,
+    STRICT_SOURCE,
     check_known,
     parse_options,
     paths_of,
@@ -55,6 +56,11 @@ class PbioDataSource(TableSource):
         return "strict" not in map(str.lower, self.options)
 
     @property
+    def has_strict_source(self) -> bool:
+        """Whether this is a sink without the option `strict`, in a query whose source has `strict=all`."""
+        return self.follows_session and STRICT_SOURCE in self.options
+
+    @property
     def has_record_files(self) -> bool:
         return not {"channel", "channels", "channelpattern", "channelcolumn"} & {name.lower() for name in self.options}
 
@@ -77,7 +83,7 @@ class PbioDataSource(TableSource):
             from pbio_spark.spark.stream_writer import RelayedStreamWriter
 
             options = parse_options(self.options, Scope.WRITE_STREAM)
-            return RelayedStreamWriter(path, options, self._to_written(schema), overwrite)
+            return RelayedStreamWriter(path, options, self._to_written(schema), overwrite, self.has_strict_source)
         options = parse_options(self.options, Scope.WRITE)
         if options.writes_channels:
             from pbio_spark.spark.channel_writer import ChannelWriter
@@ -98,7 +104,7 @@ class PbioDataSource(TableSource):
             return ChannelStreamWriter(path, options, self._to_written(schema), overwrite, stream)
         from pbio_spark.spark.stream_writer import FolderStreamWriter
 
-        return FolderStreamWriter(path, options, self._to_written(schema), overwrite)
+        return FolderStreamWriter(path, options, self._to_written(schema), overwrite, self.has_strict_source)
 
     def _to_written(self, schema: StructType) -> pa.Schema:
         from pbio_spark.spark.arrow import refuse_collations, spark_to_arrow

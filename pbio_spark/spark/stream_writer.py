@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pyarrow as pa
 from pyspark import TaskContext
@@ -30,10 +30,14 @@ class BatchMessage(StagedBatch, WriterCommitMessage):
 class _Writer:
     """Spark makes one for the tasks of each batch, and another for its commit, which needs only their messages."""
 
-    def __init__(self, path: str, options: Options, schema: pa.Schema, overwrite: bool) -> None:
+    def __init__(
+        self, path: str, options: Options, schema: pa.Schema, overwrite: bool, has_strict_source: bool = False
+    ) -> None:
         if overwrite:
             raise refusal("OutputMode").at(file=path)
-        self._path, self._schema, self._options = path, schema, options
+        self._path, self._schema = path, schema
+        # The commit's only doubt is PBIO_OTHER_BATCH, the one of a sink that a strict source covers.
+        self._commit_options = replace(options, strict="all") if has_strict_source else options
         self._job = plan_batch(path, options, mark_as_untouched(schema, is_from_spark=True))
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> BatchMessage:
@@ -51,7 +55,7 @@ class _Writer:
 
     def commit(self, messages: Sequence[WriterCommitMessage | None], batch_id: int | None = None) -> None:
         if staged := [message for message in messages if isinstance(message, BatchMessage)]:
-            commit_batch(self._path, staged, self._options)
+            commit_batch(self._path, staged, self._commit_options)
             self._job.placement.warn(self._path)
 
     def abort(self, messages: Sequence[WriterCommitMessage | None], batch_id: int | None = None) -> None:

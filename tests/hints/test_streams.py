@@ -1,5 +1,6 @@
 """The hints of Spark's streams and writers, without a JVM."""
 
+import os
 from pathlib import Path
 
 import pyarrow as pa
@@ -117,3 +118,21 @@ def test_the_filter_in_the_hint_gets_the_stored_events_that_the_modulator_of_a_s
 
     modulator = 'modulator={"filter": "{ return input.x > 1; }"}'
     assert Hint(stream, "filter='(.*)' in place", None, modulator, r"filter=\1").follow(caplog) == [{"x": 2}]
+
+
+def test_a_stream_without_a_schema_is_first_offered_the_stored_schema(caplog):
+    job = Job(Path("in"))
+    job.land(KM, {"x": 1})
+    hint = Hint(lambda text: job.run(**to_options(text)), r"^give a folder as (\S+),", [{"x": 1}], "", r"\1=schema")
+    assert hint.follow(caplog) == hint.expected
+
+
+@pytest.mark.parametrize("option", ["includeExistingFiles", "cloudFiles.includeExistingFiles"])
+def test_the_hinted_time_skips_the_existing_files(caplog, option):
+    job = Job(Path("in"), strict="all", **{"pbio.schemaLocation": "schema"})
+    os.utime(job.land(KM, {"x": 1}), (0, 0))
+    job.land(KM, {"x": 2})
+    hint = Hint(
+        lambda text: job.run(**to_options(text)), r"give (\w+) the time", None, f"{option}=false", r"\1=2000-01-01"
+    )
+    assert hint.follow(caplog) == [{"x": 2}]

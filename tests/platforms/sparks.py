@@ -28,6 +28,7 @@ MAIN = (
     "tests/spark/test_functions.py",
     "tests/spark/channels/test_kills.py",
     INGEST,
+    "tests/spark/ingest/test_restored_checkpoints.py",
     "tests/engine/pushdown",
     "tests/parity",
     "tests/platforms/test_cluster.py",

@@ -16,6 +16,7 @@ from pyspark.sql.types import StructType
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.adapter.foreign_units import check_units
+from pbio_spark.spark.adapter.skipped_batches import check_file_sink, check_folder_sink
 from pbio_spark.spark.bp5 import Bp5DataSource
 from pbio_spark.spark.compat import TESTED, VERSION
 from pbio_spark.spark.datasource import PbioDataSource
@@ -218,4 +219,6 @@ _ANSWERS: dict[str, Callable[[Question], object]] = {
     "replace": _check_replacement,
     "create": _check_creation,
     "units": check_units,
+    "fileSink": check_file_sink,
+    "folderSink": check_folder_sink,
 }

@@ -60,8 +60,11 @@ READ_LISTINGS = "adapter.reads"
 STREAM_BATCH = "adapter.stream"
 """The option by which the adapter marks the write of a stream's batch."""
 
+STRICT_SOURCE = "adapter.strict"
+"""The option by which the adapter tells a sink that a source of its query has `strict=all`."""
+
 TOLERATED = frozenset(
-    {HADOOP, IN_CATALOG, OVERWRITE_FILTERS, READ_LISTINGS, STREAM_BATCH, "adapter.settled"}
+    {HADOOP, IN_CATALOG, OVERWRITE_FILTERS, READ_LISTINGS, STREAM_BATCH, STRICT_SOURCE, "adapter.settled"}
     | {"path", "paths", "checkpointlocation", "queryname", "outputmode"}
     | {"serialization.format", "location", "provider", "owner", "comment", "external", "collation"}
 )
@@ -382,6 +385,11 @@ def _unknown(table_of: type[Any], key: str, scopes: tuple[Scope, ...], arguments
     if key.lower() == "badrecordspath" and table_of is Options:  # an option of Databricks
         hint = Remedy(
             "use {mode}=PERMISSIVE, and add the column _corrupt_record to the schema, which then holds bad records"
+        )
+    if key.lower().removeprefix("cloudfiles.") == "includeexistingfiles" and "modifiedAfter" in known:  # the same
+        hint = Remedy(
+            "leave it out to read the existing files too; to skip them, give {modifiedAfter} the time of the "
+            "query's first start, and keep that time in later runs"
         )
     return PbioError("PBIO_UNKNOWN_OPTION", f"unknown option {name!r} for {place}", hint=hint)
 

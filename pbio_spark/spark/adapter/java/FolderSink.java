@@ -12,7 +12,7 @@ import org.apache.spark.sql.util.CaseInsensitiveStringMap;
 /** A stream into a folder. Spark tells `partitionBy` only to a sink of this older kind, which saves each batch. */
 final class FolderSink implements Sink {
     private final String name;
-    private final Map options;
+    final Map options;
     private final String[] partitioning;
 
     FolderSink(String name, Map given, String[] partitioning, OutputMode mode) {

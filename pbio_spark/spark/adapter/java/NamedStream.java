@@ -21,6 +21,7 @@ abstract class NamedStream implements MicroBatchStream {
 
     private final MicroBatchStream stream;
     private final String description;
+    final StreamRun run;
 
     /** What tasks have left out, each with its partition; null if this Spark cannot show it. */
     CollectionAccumulator ofTasks;
@@ -28,14 +29,15 @@ abstract class NamedStream implements MicroBatchStream {
     /** Spark's readers of rows for the sets of columns that micro-batches have needed, by their schemas. */
     Map readers = new HashMap();
 
-    NamedStream(MicroBatchStream stream, String description) {
+    NamedStream(MicroBatchStream stream, String description, StreamRun run) {
         this.stream = stream;
         this.description = description;
+        this.run = run;
     }
 
     /** Another view of the same stream. */
     NamedStream(NamedStream whole) {
-        this(whole.stream, whole.description);
+        this(whole.stream, whole.description, whole.run);
         ofTasks = whole.ofTasks;
         readers = whole.readers;
     }
@@ -43,8 +45,10 @@ abstract class NamedStream implements MicroBatchStream {
     /** Spark tells the kinds of streams by their interfaces, so the result has the same as the stream. */
     static MicroBatchStream of(MicroBatchStream stream, String name, Map options) {
         String description = describe(name, options);
-        if (stream instanceof SupportsTriggerAvailableNow) return new Limited(stream, description);
-        return stream instanceof AcceptsLatestSeenOffset ? new Unlimited(stream, description) : stream;
+        StreamRun run = StreamRun.current();
+        run.addSource(options);
+        if (stream instanceof SupportsTriggerAvailableNow) return new Limited(stream, description, run);
+        return stream instanceof AcceptsLatestSeenOffset ? new Unlimited(stream, description, run) : stream;
     }
 
     /** As `pbio[s3://bucket/space, channel=orders]`, without a password or a signature in the path. */
@@ -69,7 +73,10 @@ abstract class NamedStream implements MicroBatchStream {
 
     public Offset initialOffset() { return stream.initialOffset(); }
 
-    public Offset latestOffset() { return stream.latestOffset(); }
+    public Offset latestOffset() {
+        run.checkSink();
+        return stream.latestOffset();
+    }
 
     public Offset deserializeOffset(String json) { return stream.deserializeOffset(json); }
 
@@ -92,8 +99,8 @@ abstract class NamedStream implements MicroBatchStream {
     static final class Unlimited extends NamedStream implements AcceptsLatestSeenOffset {
         private final AcceptsLatestSeenOffset resumed;
 
-        Unlimited(MicroBatchStream stream, String description) {
-            super(stream, description);
+        Unlimited(MicroBatchStream stream, String description, StreamRun run) {
+            super(stream, description, run);
             resumed = (AcceptsLatestSeenOffset) stream;
         }
 
@@ -110,8 +117,8 @@ abstract class NamedStream implements MicroBatchStream {
         /** What the tasks of this run have left out, by reason. */
         private final Map leftOut = new TreeMap();
 
-        Limited(MicroBatchStream stream, String description) {
-            super(stream, description);
+        Limited(MicroBatchStream stream, String description, StreamRun run) {
+            super(stream, description, run);
             limited = (SupportsTriggerAvailableNow) stream;
             ofTasks = SparkSession.active().sparkContext().collectionAccumulator();
             if (description.startsWith("pbio")) caughtUp.put("bytesBehindLatest", "0");
@@ -121,7 +128,10 @@ abstract class NamedStream implements MicroBatchStream {
 
         public ReadLimit getDefaultReadLimit() { return limited.getDefaultReadLimit(); }
 
-        public Offset latestOffset(Offset start, ReadLimit limit) { return Errands.latestOffset(limited, start, limit); }
+        public Offset latestOffset(Offset start, ReadLimit limit) {
+            run.checkSink();
+            return Errands.latestOffset(limited, start, limit);
+        }
 
         public Offset reportLatestOffset() { return reported = limited.reportLatestOffset(); }
 

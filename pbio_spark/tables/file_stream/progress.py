@@ -23,6 +23,7 @@ from typing import Annotated, Any
 import msgspec
 
 from morph.units import NO_UNITS, Units
+from pbio_spark.base.checkpoint_hints import OF_ANOTHER_QUERY
 from pbio_spark.base.stored_formats import FILE_OFFSET, reading_offset
 from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.digest import XXH3, Mark
@@ -310,7 +311,7 @@ def version_of(offset: Mapping[str, Any]) -> int:
 
 def parsing(offset: Mapping[str, Any]) -> AbstractContextManager[None]:
     """Raises PBIO_BAD_OFFSET if the block finds that an offset has the wrong form."""
-    hint = "give the query a new checkpoint; it reads all existing files from their start"
+    hint = f"{OF_ANOTHER_QUERY}, which reads all existing files from their start"
     return reading_offset(offset, FILE_OFFSET, "does not belong to this source", hint)
 
 

@@ -3,7 +3,7 @@
 A place is the number of a record, counted from 1. The first record has a longer digest of its own, the head.
 
 >>> list_kept(5000)
-(2, 4, 16, 64, 256, 1024, 2048, 4096, 4998, 4999)
+(2, 4, 16, 64, 256, 2048, 4096, 4998, 4999)
 >>> text_to_samples(samples_to_text({2: "beef", 8: "f00d"}, list_kept(9)), list_kept(9))
 {2: 'beef', 8: 'f00d'}
 """
@@ -19,7 +19,7 @@ import xxhash
 Samples: TypeAlias = Mapping[int, str]
 """By its place, the digest of a record."""
 
-EARLY = (2, 4, 16, 64, 256, 1024)
+EARLY = (2, 4, 16, 64, 256)
 """The places that tell a log from another one with the same first records."""
 WIDTH = 4
 """The digits of a sample."""

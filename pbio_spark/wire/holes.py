@@ -16,6 +16,8 @@ from pbio_spark.wire.container import INDEX_BLOCK, MOST_SEARCHED, ItemKind, Scan
 from pbio_spark.wire.indexes.index import BLOCK_WORD, ENTRY_LIMIT, HEAD, MAX_FILE
 from pbio_spark.wire.window import CHUNK, Source, Window
 
+SECTOR = 512
+"""The blocks in which files are written and lost are multiples of so many bytes."""
 _MAX_ENTRIES = (ENTRY_LIMIT - HEAD.size) // 20
 """The most items that an index block names, since an entry has at least 20 bytes."""
 
@@ -51,6 +53,36 @@ def skip_padding(source: Source, offset: int, padding: bytes = b"\0") -> int | N
         if data != padding * len(data):
             return start + len(data) - len(data.lstrip(padding))
     return None
+
+
+def find_zero_tail(source: Source, start: int, end: int) -> int | None:
+    """Return the place from which a part of a file has only zeros, or None if its last byte is another.
+
+    It leaps over data, and reads no more zeros than `skip_padding`.
+
+    >>> find_zero_tail(b"a\\0\\0b\\0", 0, 5), find_zero_tail(b"a\\0\\0b\\0", 0, 4)
+    (4, None)
+    """
+    window = Window(source, chunk=1)
+    near = max(start, end - SECTOR)
+    if (last := near + len(window.read(near, end - near).rstrip(b"\0"))) > near or near == start:
+        return last if last < end else None
+    tail = start
+    while (found := skip_padding(source, tail)) is not None and found < end:
+        tail = _skip_data(window, found, end)
+    return tail if tail < end else None
+
+
+def _skip_data(window: Window, offset: int, end: int) -> int:
+    """Return the end of some data from an offset on, after which there are only zeros for a while, or the end."""
+    stride = CHUNK
+    while stride >= CHUNK:
+        probe = offset + stride
+        if probe < end and window.read(probe, min(CHUNK, end - probe)).strip(b"\0"):
+            offset, stride = probe, 2 * stride
+        else:
+            stride //= 2
+    return offset + max(len(window.read(offset, min(CHUNK, end - offset)).rstrip(b"\0")), 1)
 
 
 def _is_block_due(source: Source, offset: int) -> bool:

@@ -12,15 +12,18 @@ from ecode.native.table import address_of
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.chunkers import StructChunker
-from pbio_spark.engine.reading.walking.chunks import JUNK, UNKNOWN_FORMAT, Chunker
+from pbio_spark.engine.reading.walking.chunks import JUNK, UNKNOWN_FORMAT, Chunk, Chunker
 from pbio_spark.engine.reading.walking.raw import RawChunker
 from pbio_spark.engine.reading.walking.raw_frames import FrameChunker
 from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.digest import Digest, Mark
+from pbio_spark.tables.file_stream.struct_watch import StructWatch
+from pbio_spark.tables.file_stream.zero_tails import ZeroTail, find_tail
 from pbio_spark.tables.files.chunking import count_formats
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.wire import TruncatedError
 from pbio_spark.wire.holes import find_hole
+from pbio_spark.wire.window import CHUNK
 
 ChunkerMaker = Callable[[Iterable[Format]], Chunker | StructChunker]
 """Gives a new chunker of an open file, which knows some formats."""
@@ -46,6 +49,9 @@ class Advance:
         samples: those of the digest, as far as this walk has passed them.
         record_size: of each record, if the file has structs of one size; otherwise 0.
         is_provisional: whether a later walk may get farther although the file has not changed.
+        zero_run: where a long run of records of only zeros begins in it, if it has one.
+        may_end_torn: whether the zeros with which its last record ends may be space that was never written.
+        is_text: whether it is the start of a C log, and reads as text.
     """
 
     start: Mark
@@ -62,6 +68,9 @@ class Advance:
     samples: Mapping[int, str] = field(default_factory=dict)
     record_size: int = 0
     is_provisional: bool = False
+    zero_run: int | None = None
+    may_end_torn: bool = False
+    is_text: bool = False
 
     @property
     def is_empty(self) -> bool:
@@ -88,33 +97,72 @@ def advance(
 
     Raises PBIO_NOT_FFS, or what is wrong with a format body.
     """
-    before = digest.copy()
+    before, is_growing = digest.copy(), time.time() - file.modified < ABANDONED
     chunker = open_chunker(known.values())
-    doubts: list[Doubt] = []
-    if isinstance(chunker, FrameChunker):
-        chunker.report_count = doubts.append
-        chunker.is_growing = time.time() - file.modified < ABANDONED
-    step, used = _walk(chunker, end, start, digest, room)
+    # The end of a file on a disk is looked at first. That of others costs a download, or decompressing them.
+    is_end_near = file.frames is None and "://" not in file.path
+    tail = find_tail(chunker, start.offset, end, is_growing=is_growing) if is_end_near else None
+    step, used = _walk_checking(chunker, end, start, digest, room, tail, is_growing)
     if UNKNOWN_FORMAT in used and start.offset:
         earlier = formats_before(open_chunker, start.offset)
         if not earlier.keys() <= known.keys():
-            return advance(open_chunker, file, end, start, before, {**known, **earlier}, room)
+            return advance(open_chunker, file, end, start, _rewind(digest, before), {**known, **earlier}, room)
+    if not is_end_near and (step.cut or step.damage or step.junk or step.zero_run is not None):
+        near = max(start.offset, step.to.offset - CHUNK) if step.zero_run is None else step.zero_run
+        if (tail := find_tail(chunker, near, end, is_growing=is_growing)) is not None:
+            chunker, digest = open_chunker(known.values()), _rewind(digest, before)
+            step, _ = _walk_checking(chunker, end, start, digest, room, tail, is_growing)
+    return step
+
+
+def _rewind(digest: Digest, earlier: Digest) -> Digest:
+    """Take a digest back to an earlier copy, in place, since the caller of `advance` keeps it."""
+    vars(digest).update(vars(earlier))
+    return digest
+
+
+def _walk_checking(
+    chunker: Chunker | StructChunker,
+    end: int,
+    start: Mark,
+    digest: Digest,
+    room: int | None,
+    tail: ZeroTail | None,
+    is_growing: bool,
+) -> tuple[Advance, set[int]]:
+    """Return what `_walk` returns, with all that is doubtful about the part and about the bytes after it."""
+    doubts: list[Doubt] = []
+    if isinstance(chunker, FrameChunker):
+        chunker.report_count, chunker.is_growing = doubts.append, is_growing
+    chunks = chunker.chunks(start.offset, end, start.ordinal) if tail is None else tail.walk(chunker, start)
+    watch = StructWatch(chunker, start) if isinstance(chunker, RawChunker | FrameChunker) else None
+    step, used = _walk(chunker, chunks if watch is None else watch.watch(chunks), start, digest, room)
+    has_records = step.to.offset > start.offset
+    if tail is not None:
+        is_provisional = step.is_all and tail.holds_back(step.to.offset)
+        step = replace(step, is_provisional=is_provisional, may_end_torn=has_records and tail.may_tear(step.to.offset))
     if isinstance(chunker, Chunker) and step.cut is not None and step.cut.offset:
-        return replace(step, hole=find_hole(chunker.source, step.cut.offset))
-    if isinstance(chunker, RawChunker):
-        return replace(step, stale_count=chunker.doubt_count())
-    return replace(step, stale_count=doubts[0]) if doubts else step
+        step = replace(step, hole=find_hole(chunker.source, step.cut.offset))
+    if watch is not None and isinstance(chunker, RawChunker | FrameChunker):
+        step = replace(
+            step,
+            stale_count=chunker.doubt_count() if isinstance(chunker, RawChunker) else next(iter(doubts), None),
+            record_size=chunker.file_layout.record_size if has_records else 0,
+            zero_run=watch.find_zeros(step.to),
+            is_text=has_records and watch.is_text,
+        )
+    return step, used
 
 
 def _walk(
-    chunker: Chunker | StructChunker, end: int, start: Mark, digest: Digest, room: int | None
+    chunker: Chunker | StructChunker, chunks: Iterable[Chunk], start: Mark, digest: Digest, room: int | None
 ) -> tuple[Advance, set[int]]:
     """Return the next part of a file, and the chunker's numbers for the formats of its records."""
     used, to = set[int](), start
     damage: PbioError | None = None
     cut: TruncatedError | None = None
     is_all, is_full, junk = True, False, 0
-    for chunk in chunker.chunks(start.offset, end, start.ordinal):
+    for chunk in chunks:
         if isinstance(chunk.error, TruncatedError):
             cut = chunk.error
             break

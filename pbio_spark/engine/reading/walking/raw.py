@@ -113,6 +113,7 @@ class Framing:
         tables: of a checksum.
         hint: for bytes that are no record.
         file_header: the bytes that the kernel reads as `file`; see `RawLayout.of_file`.
+        record_size: that of every record, if the options fix it; otherwise 0.
     """
 
     size: int
@@ -122,6 +123,7 @@ class Framing:
     tables: bytes = b""
     hint: str = JUNK_HINT
     file_header: bytes = b""
+    record_size: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -189,6 +191,18 @@ class RawLayout:
     def is_plain(self) -> bool:
         """Whether the length of a file says where its records are."""
         return self.header is None and self.framing is None
+
+    @property
+    def record_size(self) -> int:
+        """The size of every record of a file, or 0 if they may differ. Ask the layout that `of_file` gives."""
+        return self.size if self.framing is None else self.framing.step or self.framing.record_size
+
+    @property
+    def possible_sizes(self) -> set[int]:
+        """The values that `record_size` can have, whatever the header of a file says; 0 stands for any."""
+        choices = () if self.header is None else self.header.choices
+        kinds = [(choice.number, choice.framing) for choice in choices] or [(self.number, self.framing)]
+        return {self.structs[number].size if framing is None else framing.record_size for number, framing in kinds}
 
     def of_file(self, source: BinaryIO, name: str) -> RawLayout:
         """The layout that the header of a file gives. Raises PBIO_NOT_FFS."""
@@ -375,22 +389,23 @@ class RawChunker:
 
     def __init__(self, source: BinaryIO, name: str, layout: RawLayout, limits: BatchLimits) -> None:
         self.formats = list(layout.formats)
-        self._source, self._name, self.layout = source, name, layout
+        self.source, self._name, self.layout = source, name, layout
         self._limits = limits
 
     @cached_property
-    def _layout(self) -> RawLayout:
-        return self.layout.of_file(self._source, self._name)
+    def file_layout(self) -> RawLayout:
+        """The layout with what the header of the file says."""
+        return self.layout.of_file(self.source, self._name)
 
     def chunks(self, start: int, end: int, ordinal: int | None, *, joins: bool = False) -> Iterator[Chunk]:
         """The records from one record boundary, or 0, up to an offset; a torn one at the end is a chunk of damage.
 
         Raises what `check_raw` and `RawLayout.of_file` raise.
         """
-        source = self._source
+        source = self.source
         if start == 0:
             check_raw(source, self._name)
-        layout = self._layout
+        layout = self.file_layout
         end = min(end, source.seek(0, os.SEEK_END))
         if (unknown := layout.explain_tag(self._name)) is not None:
             yield unreadable_chunk(source, unknown, end)
@@ -418,14 +433,14 @@ class RawChunker:
             raise error
 
     def doubt_size(self) -> Doubt | None:
-        return self._layout.doubt_size(self._source)
+        return self.file_layout.doubt_size(self.source)
 
     def doubt_count(self) -> Doubt | None:
-        return self._layout.doubt_count(self._source)
+        return self.file_layout.doubt_count(self.source)
 
     def _misfit(self, end: int) -> TruncatedError | None:
-        layout, length = self._layout, self._source.seek(0, os.SEEK_END)
-        cut = truncated_frame(self._source, self._name, layout.offset(layout.count(length))) if end >= length else None
+        layout, length = self.file_layout, self.source.seek(0, os.SEEK_END)
+        cut = truncated_frame(self.source, self._name, layout.offset(layout.count(length))) if end >= length else None
         is_inside = end < length and end == layout.offset(layout.count(end))
         return cut or (None if is_inside else layout.misfit(min(end, length), self._name))
 

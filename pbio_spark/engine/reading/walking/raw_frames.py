@@ -10,9 +10,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from enum import IntEnum
 from io import BytesIO
+from threading import Lock
 from typing import BinaryIO
 
 import numpy as np
+from cachetools import LRUCache, cached
 
 from ecode.caching import cached_property
 from ecode.native import Table
@@ -20,12 +22,14 @@ from ecode.native.table import address_of
 from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.forks import fork_safe
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import FIRST_WINDOW, JUNK, Chunk, read_into
 from pbio_spark.engine.reading.walking.raw import (
     FILE_HEADER,
     SCRATCH,
     TAIL_HINT,
+    Framing,
     RawLayout,
     check_raw,
     torn_chunk,
@@ -38,6 +42,8 @@ from pbio_spark.wire.container import truncated_frame
 SURE, CERTAIN = 3, 12
 """The points (see `raw_walk`) of a place where reading resumes, and of one where a file is split."""
 WINDOW = 4 << 20
+_ZEROS_TRIED = 4096
+"""By how many bytes a record of zeros may exceed its struct."""
 NUMBER, POINTS, LEAST, MOST, CARRIER = (FILE_HEADER + 8 * place for place in range(1, 6))
 """Where in `scratch` the function `measure` leaves its other results, and the walk a record with others in it."""
 TABLES, CLEARED = 2 * SCRATCH, 1024
@@ -75,25 +81,26 @@ class FrameChunker:
         self.is_split = self.is_growing = self._has_warned = False
         self.report_count: Callable[[Doubt], None] = lambda doubt: None
         self.report_carrier: Callable[[Doubt], None] = self._warn
-        self._source, self._name, self.layout, self._limits = source, name, layout, limits
+        self.source, self._name, self.layout, self._limits = source, name, layout, limits
 
     def _warn(self, doubt: Doubt) -> None:
         report_doubt(replace(doubt, error_from="never"), strict=False, place=self._name)
 
     @cached_property
-    def _layout(self) -> RawLayout:
-        return self.layout.of_file(self._source, self._name)
+    def file_layout(self) -> RawLayout:
+        """The layout with what the header of the file says."""
+        return self.layout.of_file(self.source, self._name)
 
     def chunks(self, start: int, end: int, ordinal: int | None, *, joins: bool = False) -> Iterator[Chunk]:
         """The entries from the start of a record, or 0, up to an offset; a torn last record is a chunk of damage.
 
         Raises what `check_raw` and `RawLayout.of_file` raise, and PBIO_BAD_INDEX.
         """
-        source, name, is_counted, ordinal = self._source, self._name, ordinal is not None, ordinal or 0
+        source, name, is_counted, ordinal = self.source, self._name, ordinal is not None, ordinal or 0
         if start == 0:
             check_raw(source, name)
         size = source.seek(0, os.SEEK_END)
-        layout, end = self._layout, min(end, size)
+        layout, end = self.file_layout, min(end, size)
         if (unknown := layout.explain_tag(name)) is not None:
             yield unreadable_chunk(source, unknown, end)
             return
@@ -140,14 +147,14 @@ class FrameChunker:
         """The numbers of the structs and the lengths of the valid records in the first bytes of the source."""
         self.is_growing = self._has_warned = True  # the last record may be cut, and the file's task will warn
         found: set[tuple[int, int]] = set()
-        for chunk in self._walk(0, size, size, self._layout.records, is_lost=is_lost):
+        for chunk in self._walk(0, size, size, self.file_layout.records, is_lost=is_lost):
             keys = ((chunk.ends - chunk.starts) * len(self.formats) + chunk.formats)[chunk.is_valid]
             found.update((key % len(self.formats), key // len(self.formats)) for key in np.unique(keys).tolist())
         return found
 
     def _walk(self, offset: int, stop: int, bound: int, most: int | None, *, is_lost: bool = False) -> Iterator[Chunk]:
         """At most so many entries that begin before `stop`, by the bytes before `bound`."""
-        framing, limits = self._layout.framing, self._limits
+        framing, limits = self.file_layout.framing, self._limits
         assert framing is not None
         sure = CERTAIN if is_lost else SURE
         scratch = np.frombuffer(bytearray(TABLES) + (framing.tables or bytes(8 * CLEARED)), np.int64)
@@ -165,8 +172,8 @@ class FrameChunker:
                     buffer = np.empty(2 * len(buffer), np.uint8)
                 buffer[: len(rest)] = rest
                 offset, position = offset + position, 0
-                self._source.seek(offset + len(rest))
-                length = len(rest) + read_into(self._source, room := buffer[len(rest) : bound - offset])
+                self.source.seek(offset + len(rest))
+                length = len(rest) + read_into(self.source, room := buffer[len(rest) : bound - offset])
                 if length < len(rest) + len(room):
                     return  # the file has shrunk, which the caller finds out
             room_for = min(limits.most_records, most or limits.most_records, length // framing.size + 2)
@@ -193,6 +200,17 @@ def _doubt_carrier(offset: int) -> Doubt:
         by="; or ",
     )
     return Doubt("PBIO_BAD_ITEM", reason, hint)
+
+
+_zero_sizes: LRUCache[Framing | None, int] = LRUCache(256)
+
+
+@cached(_zero_sizes, key=lambda layout: layout.framing, lock=fork_safe(Lock()))
+def measure_zero_record(layout: RawLayout) -> int:
+    """The length of the valid record that zeros make in a framed log, as `of_file` gives it; 0 if they make none."""
+    size = max(struct.size for struct in layout.structs) + layout.record_size + _ZEROS_TRIED
+    chunker = FrameChunker(BytesIO(bytes(size)), "", replace(layout, records=1), BatchLimits())
+    return max((length for _, length in chunker.find_lengths(size, is_lost=False)), default=0)
 
 
 def sample_lengths(source: BinaryIO, layout: RawLayout, start: int, end: int | None, size: int) -> set[tuple[int, int]]:

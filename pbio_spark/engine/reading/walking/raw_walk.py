@@ -313,25 +313,26 @@ def compile_framing(
     has_length = "cLength" in expressions
     # A condition on the file's header alone holds at every byte, so it recognises no record.
     has_sync = "cSync" in expressions and not operands.reads_only_file(expressions["cSync"])
-    if checksum is not None:
-        source = functions + checksum_to_function(checksum, TABLES) + _COMMON + _BY_PROOF
-        proof = checksum.width // 8
-        kernel = _compile(source, FRAME=frame_size, HAS_STEP=False, PROOF=proof, UNCHECKED=checksum.bytes_after)
-        return Framing(frame_size, kernel, True, tables=checksum_to_tables(checksum))
     sizes = {struct.size + trailer for struct in structs.values()}
     if has_length and operands.reads_only_file(expressions["cLength"]):
         sizes = {LONGEST}  # until `RawLayout.of_file` knows the one size of a file's records
     elif has_length:
         length = find_constant(operands, expressions["cLength"])
         sizes = set() if length is None else {min(max(length, 1), LONGEST)}
+    record_size = min(sizes) if len(sizes) == 1 and LONGEST not in sizes else 0
+    if checksum is not None:
+        source = functions + checksum_to_function(checksum, TABLES) + _COMMON + _BY_PROOF
+        proof = checksum.width // 8
+        kernel = _compile(source, FRAME=frame_size, HAS_STEP=False, PROOF=proof, UNCHECKED=checksum.bytes_after)
+        return Framing(frame_size, kernel, True, tables=checksum_to_tables(checksum), record_size=record_size)
     if has_sync and len(sizes) == 1 and not asks_for_equality(operands, expressions["cSync"]):
         source = f"{functions}@within\ndef is_sound(at, size, scratch):\n    return True\n\n{_COMMON}{_BY_PROOF}"
         kernel = _compile(source, FRAME=frame_size, HAS_STEP=True, PROOF=CERTAIN, UNCHECKED=0)
-        return Framing(frame_size, kernel, True, min(sizes))
+        return Framing(frame_size, kernel, True, min(sizes), record_size=record_size)
     source = functions + _COMMON + _BY_POINTS
     kernel = _compile(source, FRAME=frame_size, HAS_SYNC=has_sync, MAY_COVER=has_sync and has_length)
     is_searchable = has_sync and not operands.file_may_decide(expressions["cSync"])
-    return Framing(frame_size, kernel, is_searchable)
+    return Framing(frame_size, kernel, is_searchable, record_size=record_size)
 
 
 def _compile(source: str, **constants: int) -> Kernel:

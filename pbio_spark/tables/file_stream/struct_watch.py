@@ -1,0 +1,124 @@
+"""Notices, during a walk over a C log, the bytes that pass for records and may be none: zeros, and text.
+
+A few records of only zeros are ordinary. A run that could fill a sector is what reserved or lost space looks like.
+It counts as a whole, also if the walk has only a part of it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+
+import numpy as np
+import numpy.typing as npt
+
+from ecode.caching import cached_property
+from pbio_spark.engine.reading.walking.chunks import Chunk
+from pbio_spark.engine.reading.walking.raw import RawChunker
+from pbio_spark.engine.reading.walking.raw_frames import FrameChunker, measure_zero_record
+from pbio_spark.tables.file_stream.digest import Mark
+from pbio_spark.wire.holes import SECTOR
+from pbio_spark.wire.window import Window
+
+MIN_RUN = 3
+"""The least number of records in a long run, however large they are."""
+TEXT_SAMPLE = 4096
+_CONTROL = re.compile(rb"[\0-\x08\x0e-\x1f\x7f]")
+
+
+class StructWatch:
+    """Watches the chunks of one walk.
+
+    Attributes:
+        is_text: whether the first records of the file read as text.
+    """
+
+    def __init__(self, chunker: RawChunker | FrameChunker, start: Mark) -> None:
+        self._chunker, self._start = chunker, start
+        self.is_text = False
+        self._run = range(0)
+        """The bytes of the first long run of zero records, or else of the run that ends the last chunk."""
+        self._leading = 0
+        """The bytes of the zero records with which the walk begins."""
+
+    @cached_property
+    def _size(self) -> int:
+        """Of a record of zeros; 0 if zeros are no record."""
+        layout = self._chunker.file_layout
+        return layout.size if layout.framing is None else measure_zero_record(layout)
+
+    @cached_property
+    def _long(self) -> int:
+        """The number of records in a long run: a sector has at least so many whole ones."""
+        return max(SECTOR // self._size - 1, MIN_RUN)
+
+    def watch(self, chunks: Iterable[Chunk]) -> Iterator[Chunk]:
+        """Pass the chunks on."""
+        for chunk in chunks:
+            if chunk.error is None:
+                if chunk.ordinal == 0 and self._chunker.file_layout.record_size:
+                    self.is_text = _is_text(chunk.data[:TEXT_SAMPLE].tobytes())
+                if self._size and len(self._run) < self._long * self._size:
+                    self._find_runs(chunk)
+            yield chunk
+
+    def find_zeros(self, to: Mark) -> int | None:
+        """Where a long run of zero records begins, or enters the walked part, which ends at a mark."""
+        if to.offset == self._start.offset or not self._size:
+            return None
+        long = self._long * self._size
+        for run in (range(self._start.offset, self._start.offset + self._leading), self._run):
+            if run and run.start < to.offset and (len(run) >= long or self._measure(run, to, long) >= long):
+                return run.start
+        return None
+
+    def _measure(self, run: range, to: Mark, reach: int) -> int:
+        """The bytes of a run with those of its zero records that lie before and after the walked chunks."""
+        layout, window = self._chunker.file_layout, Window(self._chunker.source, chunk=1)
+        first = max(run.start - reach, layout.skip)
+        before = window.read(first, run.start - first) if run.start == self._start.offset else b""
+        if layout.records is not None:
+            reach = min(reach, to.offset + (layout.records - to.ordinal) * self._size - run.stop)
+        after = window.read(run.stop, max(reach, 0))
+        zeros = len(before) - len(before.rstrip(b"\0")), len(after) - len(after.lstrip(b"\0"))
+        return len(run) + sum(count - count % self._size for count in zeros)
+
+    def _find_runs(self, chunk: Chunk) -> None:
+        positions, earlier, self._run = chunk.positions, self._run, range(0)
+        # Each long run, and each that touches an end of the chunk, has one of these records.
+        if not self._are_zero(chunk, np.append(positions[:: self._long], positions[-1])).any():
+            return
+        edges = np.flatnonzero(np.diff(self._are_zero(chunk, positions), prepend=False, append=False))
+        firsts, counts = edges[::2], edges[1::2] - edges[::2]
+        starts = chunk.offset + positions[firsts]
+        stops = starts + counts * self._size
+        if earlier and earlier.stop == starts[0]:
+            starts[0] = earlier.start
+        if starts[0] == self._start.offset:
+            self._leading = int(stops[0] - starts[0])
+        is_long = stops - starts >= self._long * self._size
+        if is_long.any() or edges[-1] == len(positions):
+            number = int(is_long.argmax()) if is_long.any() else -1
+            self._run = range(starts[number], stops[number])
+
+    def _are_zero(self, chunk: Chunk, positions: npt.NDArray[np.int64]) -> npt.NDArray[np.bool_]:
+        """For some places in a chunk, whether a record of zeros begins there."""
+        size = self._size
+        last = len(chunk.data) - size
+        if last < 0:
+            return np.zeros(len(positions), np.bool_)
+        records = np.ndarray(last + 1, f"S{size}", chunk.data, strides=(1,))
+        # Numpy's strings ignore the zeros at their ends.
+        are_zero: npt.NDArray[np.bool_] = records[np.minimum(positions, last)] == b""
+        return are_zero & (positions <= last)
+
+
+def _is_text(data: bytes) -> bool:
+    """
+    >>> _is_text("<p>Größe</p>\\n".encode()), _is_text(b"ab\\0c"), _is_text(b"\\xff" * 8)
+    (True, False, False)
+    """
+    if _CONTROL.search(data):
+        return False
+    # A sample may end inside a character, and a page in Latin-1 has a few bytes that are no UTF-8.
+    return data.decode(errors="replace").count("\ufffd") <= len(data) // 8

@@ -138,7 +138,7 @@ def _walk_checking(
     watch = StructWatch(chunker, start) if isinstance(chunker, RawChunker | FrameChunker) else None
     step, used = _walk(chunker, chunks if watch is None else watch.watch(chunks), start, digest, room)
     has_records = step.to.offset > start.offset
-    if tail is not None:
+    if tail is not None and step.to.offset < end:
         is_provisional = step.is_all and tail.holds_back(step.to.offset)
         step = replace(step, is_provisional=is_provisional, may_end_torn=has_records and tail.may_tear(step.to.offset))
     if isinstance(chunker, Chunker) and step.cut is not None and step.cut.offset:
@@ -170,7 +170,7 @@ def _walk(
             damage = chunk.error
             break
         # A part never ends with bytes between the records of a framed log: more of them may follow.
-        ends = chunk.offset + chunk.ends - address_of(chunk.data)
+        ends = chunk.ends + (chunk.offset - address_of(chunk.data))
         records = np.flatnonzero(chunk.formats != JUNK)
         if is_full and len(records):
             is_all = False
@@ -186,7 +186,8 @@ def _walk(
             to = digest.mark(int(ends[count - 1]), chunk.ordinal + count)
         if not is_all:
             break
-        digest.add(chunk, count, len(ends))
+        if count < len(ends):
+            digest.add(chunk, count, len(ends))
         junk = int(ends[-1]) - to.offset
     formats = {form.id: form for form in chunker.formats}
     forms = tuple(form for number, form in enumerate(chunker.formats) if number in used)

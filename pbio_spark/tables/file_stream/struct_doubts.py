@@ -36,6 +36,7 @@ MAX_WITNESSES = 100
 """How many other logs, the latest, are compared with one that suggests another struct."""
 
 _LEAVE_OUT = Remedy("move it out of the folder, or leave it out with {pathGlobFilter}")
+_FLUSH = "have its writer flush or close the file, or have the file sent again to the same path"
 _OWN_STRUCT = Remedy("give the logs of each struct their own pattern in {cHeader}")
 
 
@@ -119,8 +120,7 @@ class StructDoubts:
             self._report(Doubt("PBIO_BAD_ITEM", reason, hint), "zeros", "if the zeros are records", stat.path)
         if step.may_end_torn:
             reason = f"the record before offset {step.to.offset} ends in zeros that go on, so it may be half written"
-            hint = "have its writer flush or close the file, or have the file sent again to the same path"
-            self._report(Doubt("PBIO_TRUNCATED", reason, hint), "zeros", "if the record is whole", stat.path)
+            self._report(Doubt("PBIO_TRUNCATED", reason, _FLUSH), "zeros", "if the record is whole", stat.path)
 
     def _check_lengths(self, logs: Sequence[FileStat], stats: Sequence[FileStat]) -> None:
         """Check finished logs of one struct that end inside a record."""

@@ -12,7 +12,6 @@ from collections.abc import Iterable, Iterator
 import numpy as np
 import numpy.typing as npt
 
-from ecode.caching import cached_property
 from pbio_spark.engine.reading.walking.chunks import Chunk
 from pbio_spark.engine.reading.walking.raw import RawChunker
 from pbio_spark.engine.reading.walking.raw_frames import FrameChunker, measure_zero_record
@@ -36,35 +35,33 @@ class StructWatch:
     def __init__(self, chunker: RawChunker | FrameChunker, start: Mark) -> None:
         self._chunker, self._start = chunker, start
         self.is_text = False
+        self._size = 0
+        """Of a record of zeros; 0 if there can be none."""
         self._run = range(0)
         """The bytes of the first long run of zero records, or else of the run that ends the last chunk."""
         self._leading = 0
         """The bytes of the zero records with which the walk begins."""
 
-    @cached_property
-    def _size(self) -> int:
-        """Of a record of zeros; 0 if zeros are no record."""
-        layout = self._chunker.file_layout
-        return layout.size if layout.framing is None else measure_zero_record(layout)
-
-    @cached_property
-    def _long(self) -> int:
-        """The number of records in a long run: a sector has at least so many whole ones."""
-        return max(SECTOR // self._size - 1, MIN_RUN)
-
     def watch(self, chunks: Iterable[Chunk]) -> Iterator[Chunk]:
         """Pass the chunks on."""
         for chunk in chunks:
             if chunk.error is None:
-                if chunk.ordinal == 0 and self._chunker.file_layout.record_size:
+                layout = self._chunker.file_layout
+                if chunk.ordinal == 0 and layout.record_size:
                     self.is_text = _is_text(chunk.data[:TEXT_SAMPLE].tobytes())
+                self._size = layout.record_size or measure_zero_record(layout)
                 if self._size and len(self._run) < self._long * self._size:
                     self._find_runs(chunk)
             yield chunk
 
+    @property
+    def _long(self) -> int:
+        """The number of records in a long run: a sector has at least so many whole ones."""
+        return max(SECTOR // self._size - 1, MIN_RUN)
+
     def find_zeros(self, to: Mark) -> int | None:
         """Where a long run of zero records begins, or enters the walked part, which ends at a mark."""
-        if to.offset == self._start.offset or not self._size:
+        if to.offset == self._start.offset or not (self._run or self._leading):
             return None
         long = self._long * self._size
         for run in (range(self._start.offset, self._start.offset + self._leading), self._run):
@@ -86,31 +83,34 @@ class StructWatch:
     def _find_runs(self, chunk: Chunk) -> None:
         positions, earlier, self._run = chunk.positions, self._run, range(0)
         # Each long run, and each that touches an end of the chunk, has one of these records.
-        if not self._are_zero(chunk, np.append(positions[:: self._long], positions[-1])).any():
+        sample = np.concatenate((positions[:: self._long], positions[-1:]))
+        if not len(self._select_zeros(chunk, sample)):
             return
-        edges = np.flatnonzero(np.diff(self._are_zero(chunk, positions), prepend=False, append=False))
-        firsts, counts = edges[::2], edges[1::2] - edges[::2]
-        starts = chunk.offset + positions[firsts]
-        stops = starts + counts * self._size
+        layout = self._chunker.file_layout
+        if layout.framing is not None and not measure_zero_record(layout):
+            return
+        zeros = chunk.offset + self._select_zeros(chunk, positions)
+        lasts = np.flatnonzero(np.diff(zeros) != self._size)
+        starts, stops = zeros[np.append(0, lasts + 1)], zeros[np.append(lasts, -1)] + self._size
         if earlier and earlier.stop == starts[0]:
             starts[0] = earlier.start
         if starts[0] == self._start.offset:
             self._leading = int(stops[0] - starts[0])
         is_long = stops - starts >= self._long * self._size
-        if is_long.any() or edges[-1] == len(positions):
+        if is_long.any() or zeros[-1] == chunk.offset + positions[-1]:
             number = int(is_long.argmax()) if is_long.any() else -1
             self._run = range(starts[number], stops[number])
 
-    def _are_zero(self, chunk: Chunk, positions: npt.NDArray[np.int64]) -> npt.NDArray[np.bool_]:
-        """For some places in a chunk, whether a record of zeros begins there."""
-        size = self._size
-        last = len(chunk.data) - size
-        if last < 0:
-            return np.zeros(len(positions), np.bool_)
-        records = np.ndarray(last + 1, f"S{size}", chunk.data, strides=(1,))
-        # Numpy's strings ignore the zeros at their ends.
-        are_zero: npt.NDArray[np.bool_] = records[np.minimum(positions, last)] == b""
-        return are_zero & (positions <= last)
+    def _select_zeros(self, chunk: Chunk, positions: npt.NDArray[np.int64]) -> npt.NDArray[np.int64]:
+        """Those of some ascending places in a chunk at which a record of zeros begins."""
+        places = len(chunk.data) - self._size + 1
+        if positions[-1] >= places:
+            positions = positions[positions < places]
+        # The first bytes rule out most records, and numpy compares them much faster than strings.
+        for kind, zero in ((np.uint64 if self._size >= 8 else np.uint8, 0), (f"S{self._size}", b"")):
+            if len(positions):
+                positions = positions[np.ndarray(places, kind, chunk.data, strides=(1,))[positions] == zero]
+        return positions
 
 
 def _is_text(data: bytes) -> bool:

@@ -94,6 +94,10 @@ class ZeroTail:
     def _walk_frames(self, chunker: FrameChunker, start: Mark) -> Iterator[Chunk]:
         limit = self.boundary if self.is_growing else self.end
         for chunk in chunker.chunks(start.offset, limit, start.ordinal) if self.start > start.offset else ():
+            is_record = chunk.error is None and chunk.formats[-1] != JUNK
+            if is_record and chunk.offset + int(chunk.positions[-1]) < self.start:
+                yield chunk
+                continue
             count = int(np.searchsorted(chunk.positions, self.start - chunk.offset))
             if not count:
                 return
@@ -140,7 +144,8 @@ def find_tail(chunker: Chunker | StructChunker, start: int, end: int, *, is_grow
     if layout.unknown_tag is not None:
         return None
     # Zeros that pass the frame may be real records, so they cannot wait for ever.
-    may_be_records = 0 < measure_zero_record(layout) <= end - first
+    assert layout.framing is not None
+    may_be_records = end - first >= layout.framing.size and measure_zero_record(layout) > 0
     if may_be_records and (is_counted or not is_growing):
         return None
     return ZeroTail(first, end, is_growing, is_counted, may_be_records)

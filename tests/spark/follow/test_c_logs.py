@@ -267,16 +267,16 @@ def running(job, pass_time):
 @pytest.mark.parametrize("options", [{}, {"cSync": "time != 0"}, {"maxFilesPerTrigger": 1}], ids=str)
 def test_finished_logs_of_another_struct_stop_a_running_stream(running, layout, options):
     for count in (100, 203):
-        upload(running.folder / f"new-{count}.bin", pack(1, count + 1, layout=layout))
+        upload(running.folder / f"new-{count}.bin", pack(count, 2 * count, layout=layout))
     assert f"fit records of {struct.calcsize(layout)}:" in refuse(running, "lengths", **options).reason
 
 
 def test_the_hint_for_logs_of_a_longer_struct_reads_them(running):
     for count in (100, 203):
-        upload(running.folder / f"new-{count}.bin", pack(1, count + 1, layout="<qdqq"))
+        upload(running.folder / f"new-{count}.bin", pack(count, 2 * count, layout="<qdqq"))
     refuse(running, "lengths")
     rows = running.run(cHeader=json.dumps({"new-*": LONGER["cHeader"], "*": PLAIN["cHeader"]}))
-    assert sorted(times(rows)) == sorted([*range(1, 101), *range(1, 204)])
+    assert sorted(times(rows)) == [*range(100, 200), *range(203, 406)]
 
 
 def test_a_second_log_of_a_longer_struct_is_a_doubt_that_one_run_can_accept(running):

@@ -6,6 +6,7 @@ The planner is called as Spark calls it, in this process, with the inference of 
 
 from __future__ import annotations
 
+import json
 import os
 import shutil
 import tempfile
@@ -23,6 +24,7 @@ from benchmarks import Row, in_turns
 from benchmarks.spark.buckets import served_bucket
 from pbio_spark.spark.compat import ReadAllAvailable
 from pbio_spark.spark.datasource import PbioDataSource
+from pbio_spark.tables.base import Offset
 from pbio_spark.tables.write.file import OutputFile
 
 BYTES = int(float(os.environ.get("PBIO_BENCH_BYTES", "5e8")))
@@ -30,6 +32,8 @@ FILES = max(4, BYTES // 125_000_000)
 COLUMNS, RECORD = 10, 104
 """The columns of a row, and the bytes of its item in a file."""
 SHARE, REPEATS = 0.05, 5
+DAILY = 1000
+"""How many small files land each day."""
 
 
 def rows() -> Iterator[Row]:
@@ -40,6 +44,7 @@ def rows() -> Iterator[Row]:
         _fill(table.slice(0, 1000), f"{root}/small")
         _plan(f"{root}/small")  # the imports are not counted
         yield from _on_disk(table, Path(root, "large"))
+        yield from _small_files(table.slice(0, 1000), Path(root, "daily"))
     yield from _in_bucket(table)
 
 
@@ -106,6 +111,41 @@ def _on_disk(table: pa.Table, folder: Path) -> Iterator[Row]:
     times = in_turns({"all cores": plan, "one core": plan_on_one_core}, 2)
     yield Row("plan with indexes", "without them", indexed, times["all cores"], size, "B")
     yield Row(f"plan without indexes, on {cores} cores", "one core", times["all cores"], times["one core"], size, "B")
+
+
+def _small_files(table: pa.Table, folder: Path) -> Iterator[Row]:
+    """Two days of a nightly job, between which the files that it has read are moved away."""
+    pbio.write(table, folder)
+    (written,) = folder.glob("part-*")
+    template, first = written.read_bytes(), np.float64(table[0][0].as_py()).tobytes()
+    shutil.rmtree(folder)
+    folder.mkdir()
+
+    def plan(start: Offset | None) -> Offset:
+        options = {"path": str(folder), "schemaLocation": f"{folder}-schema", "strict": "all"}
+        source = PbioDataSource(CaseInsensitiveDict(options))
+        reader = source.streamReader(source.schema())
+        start = start or reader.initialOffset()
+        end = reader.latestOffset(start, ReadAllAvailable())
+        if len(end["files"]) != DAILY or not reader.partitions(start, end):
+            raise ValueError(f"the batch lacks files of {folder}")
+        return end
+
+    def land(day: int) -> None:
+        for path in folder.iterdir():
+            path.unlink()
+        for number in range(day * DAILY, (day + 1) * DAILY):
+            data = template.replace(first, np.float64(number).tobytes(), 1)
+            (folder / f"{number}.ffs").write_bytes(data)
+
+    land(0)
+    before, yesterday = in_turns({"first": partial(plan, None)}, REPEATS)["first"], plan(None)
+    land(1)
+    after = in_turns({"later": partial(plan, yesterday)}, REPEATS)["later"]
+    yield Row(f"plan {DAILY} small files after as many were moved away", "the first day", after, before, DAILY, "files")
+    today = plan(yesterday)
+    packed = len(json.dumps([today.get(key, "") for key in ("remembered", "details")]))
+    yield Row("an offset, for each finished file", "", packed / DAILY, None, unit="bytes")
 
 
 def _in_bucket(table: pa.Table) -> Iterator[Row]:

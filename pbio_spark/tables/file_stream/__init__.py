@@ -19,7 +19,11 @@ forgotten       the vanished files that offsets no longer remember
 archives        a log that is being compressed beside its original
 queue           whose turn it is, under a limit
 advance         how far one file can be read now
-walks           the same as work for a thread or an executor, by the file's index if it has one
+zero_tails      a walk up to the zeros of a preallocated file
+struct_watch    the zeros and the text that a walk over a C log passes
+torn_logs       torn C logs, and those of another struct
+struct_doubts   the doubts about all these
+walks           `advance` as work for a thread or an executor, by the file's index if it has one
 backlog         many such walks at once
 folders         the files of a stream's paths at one moment
 meanings        what the columns have meant at an offset

@@ -13,11 +13,12 @@ from pbio_spark.tables.file_stream.kinship import Kin
 from pbio_spark.tables.file_stream.likeness import ReadFile, has_beginning
 from pbio_spark.tables.file_stream.omissions import name_some
 from pbio_spark.tables.file_stream.outcomes import Original, Overlap
-from pbio_spark.tables.file_stream.progress import FileProgress
+from pbio_spark.tables.file_stream.progress import FileProgress, Progress
 from pbio_spark.tables.file_stream.stat import FileStat
 from pbio_spark.tables.options.options import Options
 
 _LEAVE_OUT = Remedy("if it is a copy, remove it, or leave it out with {pathGlobFilter}")
+_IF_MEANT = "if its records are new or may come twice"
 _SEND_WHOLE = "if its upload was cut or it is an older backup, have it sent again whole"
 _KEEP_APART = "if it was rewritten, move it away and read it in a batch, and have its sender only append to its logs"
 
@@ -32,7 +33,7 @@ def report_repeats(repeating: Mapping[str, Kin], options: Options) -> None:
     for hint, (path, *others) in by_hint.items():
         more = f". The like holds for {name_some(others)}" if others else ""
         doubt = Doubt("PBIO_READ_AGAIN", _describe(repeating[path]) + more, hint, outcome="Such records come twice")
-        report_unless_accepted(doubt, "repeats", "if its records are new or may come twice", options, path)
+        report_unless_accepted(doubt, "repeats", _IF_MEANT, options, path)
 
 
 def _choose_hint(kin: Kin) -> str:
@@ -55,7 +56,9 @@ def _describe(kin: Kin) -> str:
     return f"the file was rewritten: it has some of the {read} records that the stream has read, and not the others"
 
 
-def report_vanished(paths: Sequence[str], options: Options) -> None:
+def report_vanished(
+    paths: Sequence[str], options: Options, hint: str = "put it back, or have it sent again whole"
+) -> None:
     """Report the files that were held back, and whose records no file has any more."""
     if not paths:
         return
@@ -64,7 +67,17 @@ def report_vanished(paths: Sequence[str], options: Options) -> None:
         "the stream was waiting for the rest of the file, since it began like one that was read, and then it was "
         f"removed or replaced: any new records that it had are lost{more}"
     )
-    _report_lost(Doubt("PBIO_ROWS_GONE", reason, "put it back, or have it sent again whole"), paths[0], options)
+    _report_lost(Doubt("PBIO_ROWS_GONE", reason, hint), paths[0], options)
+
+
+def report_planned(end: Progress, batch: Sequence[FileProgress], options: Options) -> None:
+    """Report the doubts of a batch that an earlier run has planned, since only tasks may know that a job is strict."""
+    keys = set(end.repeating)
+    if paths := [file.path for file in batch if file.key in keys]:
+        reason = f"a batch that an earlier run has planned would deliver records again, from {name_some(paths)}"
+        hint = Remedy("remove such files, and give {ignoreMissingFiles}=true for one run")
+        report_unless_accepted(Doubt("PBIO_READ_AGAIN", reason, hint), "repeats", _IF_MEANT, options, paths[0])
+    report_vanished(end.lost, options, "have it sent again whole, and then accept this doubt for one run")
 
 
 def report_overwritten(stat: FileStat, file: FileProgress, comparer: Comparer, options: Options) -> None:

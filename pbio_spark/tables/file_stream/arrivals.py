@@ -75,8 +75,9 @@ class FileArrivals:
                 self._review(stat, file)
 
     @property
-    def waiting(self) -> tuple[Waiter, ...]:
-        return tuple(self._waiting.values())
+    def expected(self) -> set[str]:
+        """The digests of the read files for whose records other files wait."""
+        return {waiter.original for waiter in self._waiting.values()}
 
     @property
     def is_news(self) -> bool:
@@ -85,8 +86,10 @@ class FileArrivals:
             return True
         return any(abs(waiter.since - self._before[key].since) >= NOTED for key, waiter in self._waiting.items())
 
-    def count_repeating(self) -> int:
-        return len(self._repeating)
+    def add_to(self, after: Progress) -> Progress:
+        """The next offset with the decisions of this look."""
+        waiting, repeating = tuple(self._waiting.values()), tuple(map(key_of, self._repeating))
+        return replace(after, waiting=waiting, repeating=repeating, lost=tuple(self._lost))
 
     def is_behind(self, stat: FileStat) -> bool:
         """Whether an unread file has a reason to wait, however long it has waited."""

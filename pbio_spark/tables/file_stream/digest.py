@@ -112,12 +112,17 @@ class Digest:
     def add(self, chunk: Chunk, start: int, stop: int) -> None:
         """Add records of a chunk, which follow those already added."""
         ends = chunk.ends - address_of(chunk.data)
-        sizes = np.cumsum(ends[start:stop] - chunk.positions[start:stop])
         if chunk.ordinal + start == 0 and stop > start and chunk.refused is None:
             self.head = _head_of(chunk.data[chunk.positions[0] : ends[0]].data)
         if chunk.refused is None:
-            self._sample(chunk.ordinal, start, stop, lambda row: chunk.data[chunk.positions[row] : ends[row]].data)
-        begin, before = start, 0
+            data, positions = chunk.data.data, chunk.positions
+            self._sample(chunk.ordinal, start, stop, lambda row: data[positions.item(row) : ends.item(row)])
+        sizes = ends[start:stop] - chunk.positions[start:stop]
+        if stop > start and (size := self._size + int(sizes.sum())) < BLOCK:  # Most small files end here.
+            self._feed(chunk, ends, start, stop)
+            self._size = size
+            return
+        begin, before, sizes = start, 0, np.cumsum(sizes)
         while begin < stop:
             end = min(start + int(np.searchsorted(sizes, before + BLOCK - self._size)) + 1, stop)
             self._feed(chunk, ends, begin, end)
@@ -149,10 +154,12 @@ class Digest:
         """Sample some rows, of which row 0 has an ordinal. Copies of the digest share no change of the samples."""
         if stop > start:
             before, last = ordinal + start, ordinal + stop
-            powers = (1 << exponent for exponent in range(before.bit_length(), last.bit_length()))
-            places = (place for place in {*powers, last - 2, last - 1, last} if place > max(before, 1))
-            kept = {place: sample for place, sample in self.samples.items() if is_power(place) or place >= last - 2}
-            self.samples = kept | {place: sample_of(record_at(place - 1 - ordinal)) for place in places}
+            samples = {place: sample for place, sample in self.samples.items() if is_power(place) or place >= last - 2}
+            powers = [1 << exponent for exponent in range(before.bit_length(), last.bit_length())]
+            for place in (*powers, last - 2, last - 1, last):
+                if place > before and place > 1:
+                    samples[place] = sample_of(record_at(place - 1 - ordinal))
+            self.samples = samples
 
     def _feed(self, chunk: Chunk, ends: np.ndarray, start: int, stop: int) -> None:
         """Hash records, contiguous ones together; for a record too large for memory, hash its size."""

@@ -28,7 +28,7 @@ from pbio_spark.formats.history import are_one_history
 from pbio_spark.tables.base import PARTITION_BYTES, Errand
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance, formats_before
 from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
-from pbio_spark.tables.file_stream.arrival_doubts import report_overwritten
+from pbio_spark.tables.file_stream.arrival_doubts import report_overwritten, report_planned
 from pbio_spark.tables.file_stream.arrivals import FileArrivals, Sources
 from pbio_spark.tables.file_stream.backlog import FileBacklog
 from pbio_spark.tables.file_stream.comparer import Comparer
@@ -38,7 +38,7 @@ from pbio_spark.tables.file_stream.forgotten import ForgottenFiles, select_remem
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
 from pbio_spark.tables.file_stream.matching import Matched, match
 from pbio_spark.tables.file_stream.omissions import DAMAGE_HINT, Omissions, name_some
-from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, Waiter, read_to
+from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, read_to
 from pbio_spark.tables.file_stream.queue import FileQueue
 from pbio_spark.tables.file_stream.stat import FileStat, await_transfer, open_unchanged, stat_files
 from pbio_spark.tables.file_stream.struct_doubts import StructDoubts
@@ -172,8 +172,9 @@ class FileFollower:
         lost = any(file.has_more for file in matched.gone)
         if not (taken or lost or left or is_changed or any(self._is_news(*pair) for pair in pairs)):
             return start
-        self.read_again += survey.arrivals.count_repeating()
-        return self._next(survey.start, stats, matched, taken, survey.arrivals.waiting)
+        after = survey.arrivals.add_to(self._next(survey, taken))
+        self.read_again += len(after.repeating)
+        return after
 
     def _survey(self, given: Progress, max_files: int | None, max_bytes: int | None) -> _Survey:
         time.sleep(self._pause)
@@ -339,6 +340,9 @@ class FileFollower:
         stats, matched = self._look_for_batch(end)
         self._report_again(end, stats, matched)
         located = _together(batch, stats, matched)
+        if not is_latest:
+            self._structs.check_repeated(stats, located)
+            report_planned(end, [file for file, _ in located], self._options)
         for path in self._comparer.still_open.intersection(stat.path for _, stat in located):
             reason = "the rows of an unfinished batch cannot be found while a sender has the file open"
             raise StillOpenError("PBIO_FILE_CHANGED", reason, file=path, hint="restart the query when it is closed")
@@ -447,15 +451,9 @@ class FileFollower:
         start, head = (NOWHERE, "") if origin is None else (origin.to, origin.head)
         return FileWalk(stat, start, end, head, self._formats.get(start.digest, {}), self._options.format_name)
 
-    def _next(
-        self,
-        start: Progress,
-        stats: Sequence[FileStat],
-        matched: Matched,
-        taken: Mapping[str, Advance],
-        waiting: tuple[Waiter, ...],
-    ) -> Progress:
+    def _next(self, survey: _Survey, taken: Mapping[str, Advance]) -> Progress:
         """The offset after a batch."""
+        start, stats, matched = survey.start, survey.stats, survey.matched
         names, formats, new = self._names(start, taken)
         files: list[FileProgress] = []
         for stat in stats:
@@ -467,7 +465,7 @@ class FileFollower:
         watermark = max([start.watermark, *(stat.file.modified for stat in stats if stat.path in taken)])
         watermark = min(watermark, time.time())  # a logger's wrong clock must not make today's files too old
         unread = {stat.key for stat in stats if stat.path not in taken and stat.path not in matched.origins}
-        expected = {waiter.original for waiter in waiting}
+        expected = survey.arrivals.expected
         gone, forgotten = select_remembered(
             _mark_as_gone(matched.gone, stats),
             watermark - self._options.max_file_age,
@@ -483,7 +481,7 @@ class FileFollower:
         self._were_found = {}
         after = Progress(names, formats, watermark, (*files, *gone), late=tuple(sorted(self._omissions.keys)))
         roots, listed = self.folders.keep_roots(start.roots), self._forgotten.add(start.forgotten, forgotten)
-        return replace(after, waiting=waiting, roots=roots, forgotten=listed)
+        return replace(after, roots=roots, forgotten=listed)
 
     def _is_news(self, origin: FileProgress, stat: FileStat) -> bool:
         """Whether the next offset must record the identity of a file of which nothing is read, in case it returns.

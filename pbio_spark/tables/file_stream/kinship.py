@@ -48,7 +48,7 @@ class Kinship:
 
     def add(self, file: ReadFile) -> None:
         if file.progress.to.digest:
-            self._ties.add(len(self._files), file.progress)
+            self._ties.add(len(self._files), file.progress, file.stat)
             self._candidates.add(len(self._files), file.progress)
             self._files.append(file)
 
@@ -90,7 +90,7 @@ class Kinship:
         groups = list(candidates.list_contained(whole, least))
         after = 0 if origin is None else origin.to.offset
         groups = [{end: same for end, same in ends.items() if end[0] > after} for ends in groups] if after else groups
-        for numbers in self._comparer.list_contained(stat, whole, groups)[:1]:
+        for numbers in self._comparer.list_contained(stat, whole, groups)[:1] if groups else ():
             yield files[numbers[0]], Overlap.ALL
         numbers = candidates.list_nearest(whole, TELLING)
         nearest = [files[number] for number in numbers[: NEAREST + 1] if files[number].progress is not origin]

@@ -123,6 +123,8 @@ class Progress:
         waiting: the files that are held back.
         roots: the last few paths that the stream has been given, today's first.
         forgotten: the name and the length of the list of forgotten files beside the stored schema.
+        repeating, lost: the keys of the files of which the batch repeats records, and the paths of the waiting files
+            that have gone before it. A run that repeats the batch reports them again.
     """
 
     names: tuple[str, ...] = ()
@@ -140,6 +142,8 @@ class Progress:
     waiting: tuple[Waiter, ...] = ()
     roots: tuple[str, ...] = ()
     forgotten: tuple[str, int] = ("", 0)
+    repeating: tuple[str, ...] = ()
+    lost: tuple[str, ...] = ()
 
 
 class _File(msgspec.Struct, rename={"start": "from"}):
@@ -175,6 +179,8 @@ class _Stored(msgspec.Struct):
     waiting: tuple[Waiter, ...] = ()
     roots: tuple[str, ...] = ()
     forgotten: tuple[Annotated[str, msgspec.Meta(pattern="^[0-9a-f]*$")], Annotated[int, msgspec.Meta(ge=0)]] = ("", 0)
+    repeating: tuple[str, ...] = ()
+    lost: tuple[str, ...] = ()
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
@@ -216,6 +222,7 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
         offset["forgotten"] = list(progress.forgotten)
     lists = {"columns": list(map(list, progress.columns)), "late": [*progress.late], "renamed": [*progress.renamed]}
     lists |= {"waiting": list(map(_waiter_to_json, progress.waiting)), "roots": [*progress.roots]}
+    lists |= {"repeating": [*progress.repeating], "lost": list(map(str, progress.lost))}
     return FILE_OFFSET.marked(offset | {key: values for key, values in lists.items() if values})
 
 
@@ -300,6 +307,8 @@ def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
             stored.waiting,
             stored.roots,
             stored.forgotten,
+            stored.repeating,
+            stored.lost,
         )
 
 

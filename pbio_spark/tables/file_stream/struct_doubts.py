@@ -16,6 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 
 from ecode.remedies import Remedies, Remedy
+from pbio_spark.base.checkpoint_hints import RENEW_TOGETHER
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.raw import SIZE_HINT, RawLayout
@@ -24,11 +25,12 @@ from pbio_spark.tables.file_stream.accepted import DoubtName, report_unless_acce
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance
 from pbio_spark.tables.file_stream.omissions import name_some
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress
-from pbio_spark.tables.file_stream.stat import FileStat
+from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged
 from pbio_spark.tables.file_stream.torn_logs import OtherSizes, find_other_sizes, find_shared_size
 from pbio_spark.tables.file_stream.walks import FileWalk
 from pbio_spark.tables.files.raw import check_finished
 from pbio_spark.tables.options.options import Options
+from pbio_spark.wire.window import Window
 
 MIN_TEXT = 16
 """Fewer bytes of a log are often printable by chance."""
@@ -65,7 +67,7 @@ class StructDoubts:
             reason = f"records have {now} bytes now, but had {size} when these files were read: {name_some(paths)}"
             hint = Remedies(
                 Remedy("keep the earlier struct for these files: {}", _OWN_STRUCT),
-                "if that struct was wrong, so are its rows: start with a new checkpoint and a new table",
+                f"if that struct was wrong, so are its rows: {RENEW_TOGETHER}",
                 by="; or, ",
             )
             doubt = Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint)
@@ -93,11 +95,12 @@ class StructDoubts:
         """Check a batch that an earlier run has planned, since only its tasks may know that the session is strict."""
         taken: dict[str, Advance] = {}
         for file, stat in places:
-            if file.start is not None and (stat.file.raw is not None or stat.file.size > file.to.offset):
-                walk = FileWalk(stat, file.start, stat.file.size, file.head, {}, self._options.format_name)
-                with suppress(FileNotFoundError, PbioError):  # Its task reports such a file.
-                    if (step := walk.run(file.to.offset - file.start.offset)) is not None:
-                        taken[stat.path] = step
+            assert file.start is not None
+            walk = FileWalk(stat, file.start, stat.file.size, file.head, {}, self._options.format_name)
+            with suppress(FileNotFoundError, PbioError):  # Its task reports such a file.
+                is_doubtful = stat.file.raw is not None or _is_before_zeros(stat, file)
+                if is_doubtful and (step := walk.run(file.to.offset - file.start.offset)) is not None:
+                    taken[stat.path] = step
         self.check_batch(stats, taken)
 
     def keep_size(self, stat: FileStat, origin: FileProgress) -> int:
@@ -160,6 +163,14 @@ class StructDoubts:
 
 def _is_finished(stat: FileStat) -> bool:
     return time.time() - stat.file.modified > ABANDONED
+
+
+def _is_before_zeros(stat: FileStat, file: FileProgress) -> bool:
+    """Whether the last record that was read may end in zeros that go on."""
+    if file.has_more or stat.file.size <= file.to.offset or not file.to.offset:
+        return False
+    with open_unchanged(stat) as source:
+        return Window(source, chunk=1).read(file.to.offset - 1, 2) == bytes(2)
 
 
 def _may_misfit(stat: FileStat, size: int) -> bool:

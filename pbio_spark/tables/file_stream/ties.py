@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.tables.file_stream.outcomes import Tie
@@ -29,7 +29,7 @@ def list_earlier_names(name: str) -> list[str]:
     [['a', 'a.log'], ['a', 'a.log'], ['a-2', 'a-2.log.filepart']]
     """
     names = [name[: suffix.start()] for suffix in _SUFFIX.finditer(name, 1)]
-    plain = without_codec_suffix(name)
+    plain = without_codec_suffix(name) if name.count(".") > 2 else name
     if numbered := _NUMBERED.fullmatch(plain):
         for number in range(int(numbered[2]) - 1, -1, -1)[:GENERATIONS]:
             names += dict.fromkeys(f"{numbered[1]}.{number}{codec}" for codec in ("", name[len(plain) :]))
@@ -46,21 +46,33 @@ class Ties:
     def __init__(self, moves: Sequence[tuple[str, str]] = ()) -> None:
         """`moves` has pairs of a folder of the stream and one that it read instead earlier."""
         self._moves = moves
-        self._by_name: dict[str, list[int]] = {}
+        self._by_place: dict[str, list[int]] = {}
+        """By a key or an ID."""
+        self._by_path: dict[str, int] = {}
+        self._has_all_paths = True
+        """Whether no key has to be computed for the earlier names of a file."""
 
-    def add(self, number: int, file: FileProgress) -> None:
-        for name in filter(None, (file.key, file.id)):
-            self._by_name.setdefault(name, []).append(number)
+    def add(self, number: int, file: FileProgress, stat: FileStat | None = None) -> None:
+        """Add a file, with the existing one that it is."""
+        for place in filter(None, (file.key, file.id)):
+            self._by_place.setdefault(place, []).append(number)
+        if stat is not None:
+            self._by_path.setdefault(stat.path, number)
+        self._has_all_paths &= stat is not None and stat.key == file.key
 
     def find(self, stat: FileStat) -> dict[int, Tie]:
         """By its number, how a read file is tied to an existing one through its place or its name."""
-        if not self._by_name:
+        if not self._by_place:
             return {}
-        ties = {n: Tie.NAME for path in self._list_paths(stat.path) for n in self._by_name.get(key_of(path), ())}
+        paths = self._list_paths(stat.path)
+        named = [self._by_path[path] for path in paths if path in self._by_path]
+        if not self._has_all_paths:
+            named += (number for path in paths for number in self._by_place.get(key_of(path), ()))
         places = (stat.key, stat.id) if stat.is_unique else (stat.key,)
-        return ties | {number: Tie.PLACE for place in places for number in self._by_name.get(place, ())}
+        placed = (number for place in places for number in self._by_place.get(place, ()))
+        return dict.fromkeys(named, Tie.NAME) | dict.fromkeys(placed, Tie.PLACE)
 
-    def _list_paths(self, path: str) -> Iterator[str]:
+    def _list_paths(self, path: str) -> list[str]:
         folder, slash, name = path.rpartition("/")
-        yield from (f"{folder}{slash}{earlier}" for earlier in list_earlier_names(name))
-        yield from (old + path.removeprefix(new) for new, old in self._moves if path.startswith(f"{new}/"))
+        moved = [old + path.removeprefix(new) for new, old in self._moves if path.startswith(f"{new}/")]
+        return [f"{folder}{slash}{earlier}" for earlier in list_earlier_names(name)] + moved

@@ -10,7 +10,7 @@ from pbio_spark.formats import Format
 from pbio_spark.tables.file_stream.advance import Advance, ChunkerMaker, advance, formats_before
 from pbio_spark.tables.file_stream.digest import Digest, Mark, read_marks, read_samples
 from pbio_spark.tables.file_stream.indexed import IndexedFile
-from pbio_spark.tables.file_stream.samples import EARLY, is_power
+from pbio_spark.tables.file_stream.samples import EARLY
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged
 from pbio_spark.tables.files.chunking import chunker_of
 from pbio_spark.tables.files.indexing import HEAD
@@ -80,8 +80,8 @@ class FileWalk:
         self, open_chunker: ChunkerMaker, start: Mark, digest: Digest, known: Mapping[bytes, Format], room: int | None
     ) -> Advance:
         step = advance(open_chunker, self.stat.file, self.end, start, digest, known, room)
-        samples = {place: sample for place, sample in digest.samples.items() if is_power(place)} | step.to.to_samples()
-        return replace(step, samples={place: sample for place, sample in samples.items() if place <= step.to.ordinal})
+        count = step.to.ordinal
+        return replace(step, samples={place: sample for place, sample in digest.samples.items() if place <= count})
 
     def _read_last_block(self, room: int, indexed: IndexedFile) -> Advance | None:
         """A part that a limit ends inside the file: only the block in which it ends is read."""

@@ -80,6 +80,28 @@ def test_a_strict_session_refuses_a_doubt_that_a_task_finds(session, tmp_path):
 
 
 @pytest.mark.more
+@pytest.mark.parametrize(
+    ("second", "name"), [(bytes(range(1, 41)), "repeats"), (bytes(4096), "zeros")], ids=["copy", "0"]
+)
+def test_a_strict_session_stops_a_planned_batch_again_until_its_doubt_is_accepted(session, tmp_path, second, name):
+    def run(**options):
+        reader = session.readStream.format("pbio").option("cHeader", "struct tick { long long n; };")
+        sink = reader.load(str(tmp_path / "in"), **options).writeStream.trigger(availableNow=True)
+        sink.start(str(tmp_path / "table"), checkpointLocation=str(tmp_path / "state")).awaitTermination()
+
+    (tmp_path / "in").mkdir()
+    (tmp_path / "in" / "a.bin").write_bytes(bytes(range(1, 41)))
+    (tmp_path / "in" / "b.bin").write_bytes(second)
+    with adapter(session, False):
+        session.conf.set(SETTING, "all")
+        for _ in range(2):
+            with pytest.raises(Exception, match=f"acceptDoubts={name}"):
+                run()
+        run(acceptDoubts=name)
+    assert session.read.parquet(str(tmp_path / "table")).count() == 5 + len(second) // 8
+
+
+@pytest.mark.more
 @pytest.mark.parametrize("has_adapter", [False, pytest.param(True, marks=pytest.mark.release)])
 def test_a_strict_session_stops_each_run_of_a_stream_that_leaves_records_out(session, tmp_path, has_adapter):
     def run():

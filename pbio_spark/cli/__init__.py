@@ -17,6 +17,7 @@ generate   `pbio generate c`: a header with which a C program writes records
 hexdump    `pbio hexdump`: one place, byte by byte
 bp5        `pbio bp5`: ADIOS2's BP5 folders
 space      `pbio space`: channel spaces and the events in them; `derive`: derived channels
+stream     `pbio stream status`: which files a stream has read
 query      the flags that read files as one table: --columns, --predicate, --c-header
 storage    the flag --storage of all commands
 hints      the options in hints, as the flags of each command
@@ -52,6 +53,7 @@ from pbio_spark.cli import (
     matching,
     report,
     space,
+    stream,
     verify,
 )
 from pbio_spark.cli.hints import spell_hints_as_flags
@@ -85,6 +87,7 @@ for verb in (
 ):
     app.command()(verb)
 app.add_typer(space.app, name="space")
+app.add_typer(stream.app, name="stream")
 app.add_typer(gateway.app, name="gateway")
 app.add_typer(bp5.app, name="bp5")
 app.add_typer(generate.app, name="generate")
@@ -111,9 +114,9 @@ def main() -> None:
 
     Exit code 0: done; 1: an error, reported on standard error; 2: wrong usage; 141: the reader of the output is gone.
     """
-    for stream in (sys.stdout, sys.stderr):
-        if hasattr(stream, "reconfigure"):
-            stream.reconfigure(encoding="utf-8", errors="backslashreplace")
+    for output in (sys.stdout, sys.stderr):
+        if hasattr(output, "reconfigure"):
+            output.reconfigure(encoding="utf-8", errors="backslashreplace")
     with ends_with_its_reader():
         try:
             with console.usage_in_one_line():

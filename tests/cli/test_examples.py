@@ -84,6 +84,9 @@ def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     space.channel("readings").submit([{"n": 2, "v": [1.0, 2.0], "unit": "kPa"}])
     steps = [{"x": np.arange(3.0) + step, "y": np.arange(3.0), "time": np.float64(2.0 + step)} for step in range(2)]
     make(tmp_path / "run.bp", steps)
+    Path("logs").mkdir()
+    Path("logs/a.ffs").write_bytes(Path("old.ffs").read_bytes())
+    Path("checkpoint/offsets").mkdir(parents=True)
     return tmp_path
 
 

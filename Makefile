@@ -64,7 +64,7 @@ coverage: tools  ## Run the tests of CI, and report their line and branch covera
 	@$(SPARK) $(PYTEST) --tier test --tier more --cov=ecode --cov=morph --cov=pbio_spark --cov-branch
 
 tools:
-	@scripts/install-for-tests.sh $(BIN)/python mvn npm go g++ clang zstd logrotate chromium gcc-m32 || true
+	@scripts/install-for-tests.sh $(BIN)/python mvn npm go g++ clang zstd logrotate rsync curl chromium gcc-m32 || true
 	@$(MAKE) --silent $(READY)
 
 lock:  ## Pin the versions in conf/ again after a change of pyproject.toml; UPGRADE=1 takes the newest

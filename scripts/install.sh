@@ -31,6 +31,8 @@ look_up() {
     logrotate)
         what="logrotate, for the test of rotated logs"
         choices="apt-get:logrotate dnf:logrotate apk:logrotate brew:logrotate" ;;
+    rsync) what="rsync, for the test of cut transfers" choices="apt-get:rsync dnf:rsync apk:rsync brew:rsync" ;;
+    curl) what="curl, for the test of repeated downloads" choices="apt-get:curl dnf:curl apk:curl brew:curl" ;;
     chromium) what="Chromium, for the test of the HTML report" choices="apt-get:chromium dnf:chromium apk:chromium" ;;
     *) echo "install.sh: unknown need $1" >&2 && exit 2 ;;
     esac

@@ -116,8 +116,8 @@ def test_where_no_manager_is_known_that_is_said(commands: Path) -> None:
 
 
 PACKAGES = (
-    *("python3.13-venv", "openjdk-17-jre-headless", "maven", "g++", "clang", "zstd", "logrotate", "chromium"),
-    "gcc-multilib",
+    *("python3.13-venv", "openjdk-17-jre-headless", "maven", "g++", "clang", "zstd", "logrotate"),
+    *("rsync", "curl", "chromium", "gcc-multilib"),
 )
 """What a machine with nothing but npm and Go lacks."""
 

@@ -33,8 +33,8 @@ def status(
     nothing, and the query may be running.
 
     A file is `read` if nothing is left up to its present end. It has `more` if it has unread records, or bytes that
-    may become records, such as a torn tail; a note then says which. It is `behind` if it is shorter than what was
-    read, and the stream waits for the rest. Records that the query leaves out on purpose count as read.
+    may become records, such as a torn tail; a note then says which. It is `behind` if the stream holds it back, as
+    the beginning or a copy of a file that was read. Records that the query leaves out on purpose count as read.
 
     Give the stream's options for C logs and for listing files as flags.
 

@@ -54,7 +54,7 @@ def list_statuses(checkpoint: str, folder: str, options: Options) -> list[FileSt
     Raises PBIO_BAD_OFFSET, and what `read_committed_offsets`, `Folders.look` and `migrate` raise.
     """
     offsets = read_committed_offsets(checkpoint)
-    follower = FileFollower([folder], options)
+    follower = FileFollower([folder], options, compares_all=True)
     stats = follower.folders.look(Progress())
     by_source = [
         _list_for_source(follower, offset, stats) for offset in _select_sources(offsets, checkpoint, folder, stats)
@@ -107,13 +107,13 @@ def _list_for_source(
     else:
         progress = migrate(offset, offset, follower.folders) if is_first_version else progress_from_json(offset)
     matched = follower.match(progress.files, stats)
-    behind: set[str] = set()
+    behind = follower.list_behind(progress, stats, matched)
     lost = {file.key: file for file in matched.gone}
     statuses = []
     for stat in stats:
         origin = matched.origins.get(stat.path)
         if stat.path in behind:
-            known = lost.get(stat.key, origin)
+            known = lost.get(stat.key)
             status = FileStatus(stat.path, 0 if known is None else known.to.ordinal, "behind")
         else:
             status = _find_status(stat, origin)

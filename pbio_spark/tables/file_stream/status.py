@@ -16,6 +16,7 @@ from pbio_spark.storage.locations import for_reading, full_path, locate
 from pbio_spark.tables.file_stream.advance import Advance
 from pbio_spark.tables.file_stream.archives import is_unfinished
 from pbio_spark.tables.file_stream.checkpoint import read_committed_offsets
+from pbio_spark.tables.file_stream.folders import Folders
 from pbio_spark.tables.file_stream.follower import FileFollower
 from pbio_spark.tables.file_stream.migration import migrate
 from pbio_spark.tables.file_stream.progress import NOWHERE, FileProgress, Progress, progress_from_json, version_of
@@ -54,10 +55,10 @@ def list_statuses(checkpoint: str, folder: str, options: Options) -> list[FileSt
     Raises PBIO_BAD_OFFSET, and what `read_committed_offsets`, `Folders.look` and `migrate` raise.
     """
     offsets = read_committed_offsets(checkpoint)
-    follower = FileFollower([folder], options, compares_all=True)
-    stats = follower.folders.look(Progress())
+    stats = Folders([folder], options).look(Progress())
     by_source = [
-        _list_for_source(follower, offset, stats) for offset in _select_sources(offsets, checkpoint, folder, stats)
+        _list_for_source(FileFollower([folder], options, compares_all=True), offset, stats)
+        for offset in _select_sources(offsets, checkpoint, folder, stats)
     ]
     least = (
         min(statuses, key=lambda status: (status.state == "read", status.records))

@@ -265,7 +265,9 @@ class Month:
             self.bring_back(error)
             return
         assert error.code == "PBIO_READ_AGAIN", f"the operator does not expect {error.code}"
-        name = os.path.basename(error.file)
+        # Of a log and its backup, the error names both, and the operator knows which one is the copy.
+        backups = [path.name for path in self.list_visible() if path.name.endswith("~") and str(path) in error.reason]
+        name = backups[0] if backups else os.path.basename(error.file)
         log = next((log for log in self.list_logs() if log.file_name == name), None)
         if log is None and name.endswith(("~", ".filepart")) and self.random.random() < 0.3:
             self.give_option(error, "pathGlobFilter", WITHOUT_LEFTOVERS)
@@ -367,7 +369,7 @@ class MonthOfTransfers(Month):
 
     def cut_upload(self, device):
         """The first upload of a log is cut, and stays so for days."""
-        log = self.begin_log(f"{device[0].name}.9{next(self.serials)}")
+        log = self.begin_log(f"visitor{next(self.serials)}.log")
         self.upload(log.file_name, self.bytes_of(log), is_cut=True)
         self.linger()
         self.send_somehow(log)

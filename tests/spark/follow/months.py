@@ -7,8 +7,10 @@ two steps of an event. The clock is the model's, so nothing sleeps.
 A failure shows the month's diary. To shorten it, give fewer `events` and `days`.
 """
 
+import logging
 import os
 import random
+import re
 import shutil
 import time
 from collections import Counter
@@ -29,13 +31,22 @@ WITHOUT_LEFTOVERS = "*[g0-9z]"
 """A glob for the names that end in `.log`, a number or `.gz`."""
 
 ORDINARY = (
-    *("rsync", "rsync_append", "rsync_partial", "curl", "cut_upload", "restart_device"),
+    *("rsync", "rsync_append", "rsync_partial", "curl", "cut_upload", "overtake_batch", "restart_device"),
     *("rotate_and_mirror", "rotate_in_folder", "compress", "restore_folder", "move_folder", "archive"),
 )
 TROUBLED = (
     *("cut_again", "restore_yesterday", "visible_temporary", "keep_backup"),
     *("send_much_later", "restart_briefly", "restart_twice"),
 )
+
+
+class CodeCollector(logging.Handler):
+    def __init__(self, codes):
+        super().__init__(logging.WARNING)
+        self.codes = codes
+
+    def emit(self, record):
+        self.codes += re.findall(r"PBIO_[A-Z_]+", f"{getattr(record, 'code', '')} {record.getMessage()}")[:1]
 
 
 class Month:
@@ -48,7 +59,7 @@ class Month:
         is_exact: whether no row may come twice.
         idle: the devices that may send a log during today's event.
         archived: the rotated logs that have been moved away.
-        stops: the codes of the errors that have stopped the job.
+        reports: the codes of the job's errors and warnings.
     """
 
     def __init__(self, root, seed, *, is_strict, events):
@@ -58,23 +69,24 @@ class Month:
         self.is_exact = is_strict or self.is_ordinary
         kind = ("ffs", "structs", "frames")[seed % 3]
         is_nightly, self.is_packed = seed // 3 % 2 == 0, seed // 6 % 3 == 2
-        self.has_boot, self.is_dated = choices.random() < 0.6, choices.random() < 0.4
+        self.boot_records, self.is_dated = choices.choice([0, 1, 2]), choices.random() < 0.4
         self.encoding = encoding_of(kind)
         (root / "in").mkdir()
         self.job = Ingest(root, root / "in", is_nightly, **self.encoding.options)
         self.job.options |= {"strict": "all"} if is_strict else {}
         self.now = time.time() + DAY
         self.numbers, self.serials = count(100), count(10)
-        self.logged, self.seen, self.stops, self.archived = Counter(), set(), [], []
+        self.logged, self.seen, self.reports, self.archived = Counter(), set(), [], []
         self.devices = [[self.begin_log(f"d{number}.log")] for number in range(3)]
         self.idle = []
-        self.diary = [f"{kind}, {is_nightly=}, {is_strict=}, {self.is_packed=}, {self.has_boot=}"]
+        self.diary = [f"{kind}, {is_nightly=}, {is_strict=}, {self.is_packed=}, {self.boot_records=}"]
 
     def live(self, days=30):
         with pytest.MonkeyPatch.context() as patches:
             patches.setattr(time, "time", lambda: self.now)
             patches.setattr(time, "monotonic", lambda: self.now)
             patches.setattr(time, "sleep", lambda seconds: None)
+            patches.setattr(logging.getLogger("pbio_spark"), "handlers", [CodeCollector(self.reports)])
             try:
                 self.send_all()
                 self.night()
@@ -95,7 +107,7 @@ class Month:
     def finish(self):
         self.diary.append("== the end")
         self.linger()
-        lost = self.seen - self.job.table.keys() - (self.seen - self.logged.keys() if self.is_strict else set())
+        lost = self.seen - self.job.table.keys()
         assert not lost, f"records that release 1.7.0 delivers are lost: {sorted(lost)}"
         self.send_all()
         self.linger()
@@ -104,7 +116,7 @@ class Month:
     # The devices
 
     def begin_log(self, name, records=None):
-        log = Log(name, [BOOT] * self.has_boot, self.now, self.is_packed)
+        log = Log(name, [BOOT] * self.boot_records, self.now, self.is_packed)
         self.logged.update(log.numbers)
         return self.grow(log, records or self.random.randint(4, 24))
 
@@ -168,13 +180,13 @@ class Month:
 
     def run(self):
         """Let the job deliver what it can, and return the error that stops it."""
-        was_planned = self.job.planned is not None
+        planned = self.job.planned
         sees_all = not (self.job.is_nightly and self.job.reader)  # A run reads what was there when it began.
         before = self.job.table.total()
         try:
             self.job.run()
         except pbio.PbioError as error:
-            self.note_stop(error, was_planned)
+            self.note_stop(error, planned)
             return error
         finally:
             self.diary.append(f"RUN: {self.job.table.total() - before} rows")
@@ -185,23 +197,26 @@ class Month:
             self.seen.update(number for _, data, _ in self.snapshot() for number in self.encoding.decode(data))
         return None
 
-    def note_stop(self, error, was_planned):
+    def note_stop(self, error, planned):
+        """`planned` is the end of the batch that was open before the job went on."""
         self.diary.append(f"STOP: {error}")
         assert error.hint, f"{error.code} has no hint"
         # No task can read rows that a transfer has taken away since they were planned. The scheduler tries again.
-        if not (was_planned and error.code == "PBIO_ROWS_GONE"):
+        is_overtaken = planned is not None and planned is self.job.planned and error.code == "PBIO_ROWS_GONE"
+        if not is_overtaken:
             assert not self.is_ordinary, f"ordinary transfers have stopped the job with {error.code}"
             assert self.is_strict, f"a job without strict has stopped with {error.code}"
-            self.stops.append(error.code)
+        self.reports.append(error.code)
 
     def plan_only(self):
         """Plan a batch that is read after the next step, by this run or, after a crash, by the next."""
-        was_planned, has_tasks, crashes = self.job.planned is not None, *self.random.choices([False, True], k=2)
+        planned = self.job.planned
+        has_tasks, crashes = self.random.choices([False, True], k=2)
         self.diary.append(f"PLAN: {has_tasks=}, {crashes=}")
         try:
             crashes |= not self.job.plan(has_tasks) and self.job.is_nightly
         except pbio.PbioError as error:
-            self.note_stop(error, was_planned)
+            self.note_stop(error, planned)
             crashes = True
         if crashes:
             self.job.stop()
@@ -367,6 +382,12 @@ class MonthOfTransfers(Month):
         data = self.bytes_of(self.grow(device[0]) if self.random.random() < 0.8 else device[0])
         self.upload(device[0].file_name, data)
 
+    def overtake_batch(self, device):
+        """A log is sent again, or rotated, between the planning of a batch and its tasks."""
+        self.send_somehow(self.grow(device[0]))
+        self.plan_only()
+        self.random.choice([self.curl, self.rsync_partial, self.rotate_and_mirror, self.rotate_in_folder])(device)
+
     def cut_upload(self, device):
         """The first upload of a log is cut, and stays so for days."""
         log = self.begin_log(f"visitor{next(self.serials)}.log")
@@ -517,13 +538,19 @@ class MonthOfTransfers(Month):
         self.night()
 
     def restart_twice(self, device):
-        """A short log is there for one run. A strict job that has not read it must say so."""
-        brief = self.begin_log(device[0].name, records=2)
+        """A short log is there for one run.
+
+        If it begins like the log before it, it looks like a cut upload of that one, and waits. This is the one case in
+        which a job without `strict` misses a record that release 1.7.0 delivers, and it must say so.
+        """
+        brief = self.begin_log(device[0].name, records=1)
         self.send(brief)
-        stops = len(self.stops)
-        self.night()
+        earlier = len(self.reports)
+        self.run()
+        self.wait(DAY)
         self.restart_device(device)
         self.linger()
-        if self.job.table.keys().isdisjoint(brief.numbers[-2:]):
-            assert len(self.stops) > stops or not self.is_strict, "a log has been lost in silence"
+        if brief.numbers[-1] not in self.job.table:
+            assert "PBIO_ROWS_GONE" in self.reports[earlier:], "a log has been lost in silence"
+            self.seen.discard(brief.numbers[-1])
             self.logged -= Counter(brief.numbers)

@@ -279,10 +279,11 @@ def decompressed(stored: BinaryIO, name: str, frames: FrameIndex | None = None) 
 
 
 def _starts_well(stored: BinaryIO, name: str) -> bool:
-    """Whether a file decompresses to a first byte or, as a whole, to nothing."""
+    """Whether a file decompresses to a first byte or, as a whole, to nothing. An upload, `a.gz.part`, may be cut."""
+    is_upload = codec_of_name(name.rpartition(".")[0]) is not None
     try:
         plain = Decompressed(stored, name)
-        return bool(plain.read(1)) or not plain.frames.is_truncated
+        return bool(plain.read(1)) or is_upload or not plain.frames.is_truncated
     except PbioError as error:
         return isinstance(error, LimitError)
     finally:

@@ -29,6 +29,8 @@ folders         the files of a stream's paths at one moment
 meanings        what the columns have meant at an offset
 renames         the records that `formatName` misses under their new name
 omissions       the doubts about late files, and about records that a walk does not reach
+checkpoint      the committed offsets in Spark's checkpoint
+status          how far each existing file has been delivered
 follower        from one offset to the next
 stream          the same in JSON, and the tasks that read between two offsets
 """

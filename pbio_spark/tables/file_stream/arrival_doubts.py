@@ -12,12 +12,13 @@ from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.kinship import Kin
 from pbio_spark.tables.file_stream.likeness import ReadFile, has_beginning
 from pbio_spark.tables.file_stream.omissions import name_some
-from pbio_spark.tables.file_stream.outcomes import Original, Overlap
+from pbio_spark.tables.file_stream.outcomes import Original, Overlap, Tie
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress
 from pbio_spark.tables.file_stream.stat import FileStat
 from pbio_spark.tables.options.options import Options
 
 _LEAVE_OUT = Remedy("if it is a copy, remove it, or leave it out with {pathGlobFilter}")
+_LEAVE_OUT_OTHER = Remedy("if that other file is its earlier state, remove that, or leave it out with {pathGlobFilter}")
 _IF_MEANT = "if its records are new or may come twice"
 _SEND_WHOLE = "if its upload was cut or it is an older backup, have it sent again whole"
 _KEEP_APART = "if it was rewritten, move it away and read it in a batch, and have its sender only append to its logs"
@@ -39,6 +40,8 @@ def report_repeats(repeating: Mapping[str, Kin], options: Options) -> None:
 def _choose_hint(kin: Kin) -> str:
     if kin.overlap in Overlap.PART | Overlap.EARLIER:
         return _KEEP_APART
+    if kin.read.stat is not None and kin.whole.to.ordinal > kin.read.progress.to.ordinal and kin.tie is not Tie.NAME:
+        return _LEAVE_OUT_OTHER
     is_awaited = kin.overlap is Overlap.BEGINNING and kin.read.original in Original.VANISHED | Original.MISSED
     return _SEND_WHOLE if is_awaited else _LEAVE_OUT
 

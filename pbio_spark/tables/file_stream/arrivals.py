@@ -159,8 +159,8 @@ class FileArrivals:
         assert file.start is not None
         read, whole = ReadFile(file, Original.VANISHED), self._comparer.walk_whole(stat)
         overlap = Overlap.BEGINNING if whole is None else find_overlap(stat, whole, read, self._comparer)
-        # A sender that restarts may write the same first record.
-        if overlap is not Overlap.BEGINNING and file.start.ordinal >= (1 if overlap is Overlap.PART else 2):
+        # A sender that restarts may write the same first records.
+        if overlap is not Overlap.BEGINNING and file.start.ordinal >= (1 if overlap is Overlap.PART else TELLING):
             overlap = Overlap.EARLIER
         if overlap is Overlap.NONE:
             log.warning("%s has been truncated or overwritten; reading continues at byte 0", stat.path)

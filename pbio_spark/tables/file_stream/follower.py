@@ -34,7 +34,7 @@ from pbio_spark.tables.file_stream.backlog import FileBacklog
 from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.digest import Mark
 from pbio_spark.tables.file_stream.folders import Folders
-from pbio_spark.tables.file_stream.forgotten import ForgottenFiles, select_remembered
+from pbio_spark.tables.file_stream.forgotten import ForgottenFiles, mark_as_gone, select_remembered
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
 from pbio_spark.tables.file_stream.matching import Matched, match
 from pbio_spark.tables.file_stream.omissions import DAMAGE_HINT, Omissions, name_some
@@ -204,7 +204,7 @@ class FileFollower:
         return _Survey(start, start is not given, stats, matched, waiting, backlog, arrivals, began)
 
     def _open_arrivals(self, start: Progress, stats: Sequence[FileStat], matched: Matched) -> FileArrivals:
-        forgotten = partial(self._forgotten.recall, start.forgotten)
+        forgotten = partial(self._forgotten.recall, start.forgotten, self._moves)
         sources = Sources(self._comparer, self._indexed, forgotten, self._is_missed, self._moves)
         return FileArrivals(start, stats, matched, sources, self._options, are_all_listed=not self.folders.absent)
 
@@ -467,8 +467,9 @@ class FileFollower:
         unread = {stat.key for stat in stats if stat.path not in taken and stat.path not in matched.origins}
         expected = survey.arrivals.expected
         gone, forgotten = select_remembered(
-            _mark_as_gone(matched.gone, stats),
-            watermark - self._options.max_file_age,
+            mark_as_gone(matched.gone, stats),
+            watermark,
+            self._options.max_file_age,
             max(REMEMBERED, len(files)),
             lambda file: file.key in unread or file.to.digest in expected,
         )
@@ -507,6 +508,7 @@ class FileFollower:
             start=None,
             folders=(),
             is_gone=False,
+            gone_since=0,
             record_size=self._structs.keep_size(stat, origin),
         )
         is_all = stat.file.size == origin.to.offset or (stat.stamp, origin.to.offset) in self._seen
@@ -600,16 +602,6 @@ def refuse_loss(file: FileProgress, options: Options) -> None:
     if not options.ignore_missing_files:
         raise error
     log.warning("%s", error)
-
-
-def _mark_as_gone(files: Iterable[FileProgress], stats: Iterable[FileStat]) -> list[FileProgress]:
-    """A file whose object has other records no longer has that object."""
-    objects = {stat.id for stat in stats if stat.is_unique}
-    return [
-        replace(file, is_gone=True, has_more=False, start=None, id="" if file.id in objects else file.id)
-        for file in files
-        if file.to.digest
-    ]
 
 
 def _together(

@@ -8,8 +8,11 @@ from __future__ import annotations
 
 import json
 import logging
+import math
+import time
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 
 import msgspec
 
@@ -24,7 +27,11 @@ from pbio_spark.tables.file_stream.kinship import Kinship
 from pbio_spark.tables.file_stream.likeness import ReadFile
 from pbio_spark.tables.file_stream.outcomes import Original
 from pbio_spark.tables.file_stream.progress import FileProgress, pack_files, unpack_files
+from pbio_spark.tables.file_stream.stat import FileStat
+from pbio_spark.tables.options.options import Unstated
 
+RETURN_TIME = 3 * 86400
+"""A move or a restore takes a while. So for these seconds, the default of `maxFileAge` forgets no vanished file."""
 PAGE = 2048
 """How many entries a file has, unless it is the last one."""
 
@@ -36,13 +43,35 @@ class _Page(msgspec.Struct):
     details: str
 
 
+def mark_as_gone(files: Iterable[FileProgress], stats: Iterable[FileStat]) -> list[FileProgress]:
+    """The vanished files as the next offset has them. One whose object has other records no longer has that object."""
+    objects, now = {stat.id for stat in stats if stat.is_unique}, int(time.time())
+    return [
+        replace(
+            file,
+            is_gone=True,
+            has_more=False,
+            start=None,
+            id="" if file.id in objects else file.id,
+            gone_since=file.gone_since if file.is_gone else now,
+        )
+        for file in files
+        if file.to.digest
+    ]
+
+
 def select_remembered(
-    gone: Sequence[FileProgress], oldest: float, most: int, is_expected: Callable[[FileProgress], bool]
+    gone: Sequence[FileProgress],
+    watermark: float,
+    max_age: float,
+    most: int,
+    is_expected: Callable[[FileProgress], bool],
 ) -> tuple[list[FileProgress], list[FileProgress]]:
     """The vanished files that an offset keeps, and the others. One that may be on its way back is always kept."""
     kept, dropped = list[FileProgress](), list[FileProgress]()
+    lately = time.time() - RETURN_TIME if isinstance(max_age, Unstated) else math.inf
     for number, file in enumerate(sorted(gone, key=lambda file: file.modified)):
-        is_recent = file.modified >= oldest and number >= len(gone) - most
+        is_recent = (file.modified >= watermark - max_age or file.gone_since > lately) and number >= len(gone) - most
         (kept if is_recent or is_expected(file) else dropped).append(file)
     return kept, dropped
 
@@ -54,11 +83,13 @@ class ForgottenFiles:
         self._location, self._comparer = location, comparer
         self._listed = "", 0
         self._files: list[FileProgress] = []
-        self._kinship = Kinship((), comparer, ())
+        self._moves: list[tuple[str, str]] = []
+        self._kinship = Kinship((), comparer, self._moves)
 
-    def recall(self, listed: tuple[str, int]) -> Kinship:
-        """The files in the list that an offset names."""
+    def recall(self, listed: tuple[str, int], moves: Sequence[tuple[str, str]]) -> Kinship:
+        """The files in the list that an offset names. `moves` is as for `Ties`."""
         self._load(listed)
+        self._moves[:] = moves
         return self._kinship
 
     def add(self, listed: tuple[str, int], files: Sequence[FileProgress]) -> tuple[str, int]:
@@ -87,7 +118,7 @@ class ForgottenFiles:
         if self._location is None or listed == self._listed:
             return
         name, count = listed
-        self._listed, self._files, self._kinship = ("", -1), [], Kinship((), self._comparer, ())
+        self._listed, self._files, self._kinship = ("", -1), [], Kinship((), self._comparer, self._moves)
         for first in range(0, count, PAGE):
             self._extend(_read_page(self._location, name, first)[: count - first])
         if lacking := count - len(self._files):

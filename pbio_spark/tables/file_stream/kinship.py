@@ -20,7 +20,7 @@ from pbio_spark.tables.file_stream.progress import FileProgress
 from pbio_spark.tables.file_stream.sample_index import SampleIndex
 from pbio_spark.tables.file_stream.samples import last_power
 from pbio_spark.tables.file_stream.stat import FileStat
-from pbio_spark.tables.file_stream.ties import Ties, has_same_time
+from pbio_spark.tables.file_stream.ties import BACKUP, Ties, has_same_time
 
 NEAREST = 4
 """More candidates than these have a beginning in common."""
@@ -104,7 +104,9 @@ class Kinship:
         is_checked = overlap is Overlap.ALL or read.stat is not None or tie is not Tie.NONE
         least = TELLING if is_checked else max(LONG_BEGINNING, last_power(mark.ordinal) // 2)
         is_telling = min(mark.ordinal, whole.to.ordinal) >= least
-        if mark.digest == whole.to.digest:
+        if tie is Tie.PLACE and read.stat is not None and read.stat.path.endswith(BACKUP):
+            is_telling = True
+        elif mark.digest == whole.to.digest:
             is_telling = is_telling or not self._candidates.has_variants(whole.head)
         outcome = decide(read.original, tie, overlap, is_telling=is_telling)
         # The file has changed since it was matched, so the next look finds it.

@@ -32,7 +32,7 @@ class Tie(Flag):
     """What, apart from their records, connects the file with the original.
 
     Attributes:
-        PLACE: it has the same path, or is the same file object.
+        PLACE: it has the same path, is the same file object, or has the original as its backup.
         NAME: it has a name that a transfer or a rotation would give the original.
         TIME: it has the same size and time of modification.
     """
@@ -85,7 +85,7 @@ def decide(original: Original, tie: Tie, overlap: Overlap, *, is_telling: bool =
     Args:
         is_telling: whether the shared records are more than files have in common that merely begin alike.
     """
-    gone, anywhere, any_tie = Original.VANISHED | Original.MISSED, ~Original(0), ~Tie(0)
+    gone, anywhere, any_tie = ~Original.PRESENT, ~Original(0), ~Tie(0)
     all_or_beginning = Overlap.ALL | Overlap.BEGINNING
     # fmt: off
     table = (

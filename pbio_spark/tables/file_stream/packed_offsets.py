@@ -21,6 +21,8 @@ from pbio_spark.formats import Format
 
 Row: TypeAlias = "tuple[str, str, str, str, str, int, int, int, int]"
 """Key of the path, ID, stamp, head, digest, modification in microseconds, offset, ordinal, and a byte of flags."""
+Details: TypeAlias = "tuple[str, int, int]"
+"""The samples, the size of a record, and since when the file is gone."""
 
 _TEXTS = (6, 8, 8, 4, 12)
 _NUMBERS = ("<u8", "<u8", "<u8", "u1")
@@ -69,14 +71,15 @@ def _unpack(text: str, texts: Sequence[int]) -> list[Any]:
     return list(zip(*columns, strict=True))
 
 
-def pack_details(details: Sequence[tuple[str, int]]) -> str:
-    """Pack the samples and the size of a record of each row. Releases up to 1.7.0 know only the rows.
+def pack_details(details: Sequence[Details]) -> str:
+    """Pack what releases up to 1.7.0 do not know of each row.
 
-    >>> unpack_details(pack_details([("beef", 24), ("", 0)]), 2), unpack_details("", 1)
-    ([('beef', 24), ('', 0)], [('', 0)])
+    >>> unpack_details(pack_details([("beef", 24, 0), ("", 0, 1764280000)]), 2), unpack_details("", 1)
+    ([('beef', 24, 0), ('', 0, 1764280000)], [('', 0, 0)])
     """
-    samples = [bytes.fromhex(text) for text, _ in details]
-    columns = bytes(map(len, samples)), [size for _, size in details], b"".join(samples)
+    texts, sizes, times = zip(*details, strict=True)
+    samples = list(map(bytes.fromhex, texts))
+    columns = bytes(map(len, samples)), sizes, times, b"".join(samples)
     packer = zlib.compressobj(6)
     data = memoryview(msgspec.msgpack.encode(columns))
     split = len(data) - len(columns[-1])  # The samples do not compress, and would spoil the codes of the rest.
@@ -84,18 +87,19 @@ def pack_details(details: Sequence[tuple[str, int]]) -> str:
     return b64encode(b"".join(packed)).decode()
 
 
-def unpack_details(text: str, count: int) -> list[tuple[str, int]]:
+def unpack_details(text: str, count: int) -> list[Details]:
     """Raises ValueError for text that `pack_details` did not make for so many rows."""
     if not text:
-        return [("", 0)] * count
+        return [("", 0, 0)] * count
     try:
-        lengths, sizes, samples = msgspec.msgpack.decode(_decompress(text), type=tuple[bytes, list[int], bytes])
+        columns = msgspec.msgpack.decode(_decompress(text), type=tuple[bytes, list[int], list[int], bytes])
     except msgspec.DecodeError as error:
         raise ValueError(str(error)) from None
-    if (len(lengths), len(sizes), sum(lengths)) != (count, count, len(samples)):
+    lengths, sizes, times, samples = columns
+    if (len(lengths), sum(lengths)) != (count, len(samples)):
         raise ValueError("the packed files are corrupt")
-    spans = pairwise(accumulate(lengths, initial=0))
-    return [(samples[start:end].hex(), size) for (start, end), size in zip(spans, sizes, strict=True)]
+    texts = (samples[start:end].hex() for start, end in pairwise(accumulate(lengths, initial=0)))
+    return list(zip(texts, sizes, times, strict=True))
 
 
 @lru_cache(maxsize=1)  # most offsets of a stream have the same

@@ -66,6 +66,7 @@ class FileProgress:
         damaged: the size of a file that is damaged after `to`; None if it is sound.
         is_gone: whether the file had disappeared before this offset.
         record_size: of each record, if the file has structs of one size; otherwise, or if it is unknown, 0.
+        gone_since: when the stream first missed it, in whole seconds since 1970; 0 if that is unknown.
     """
 
     key: str
@@ -82,6 +83,7 @@ class FileProgress:
     damaged: int | None = None
     is_gone: bool = False
     record_size: int = 0
+    gone_since: int = 0
 
 
 class Waiter(msgspec.Struct, frozen=True, array_like=True):
@@ -261,17 +263,18 @@ def _waiter_to_json(waiter: Waiter) -> list[Any]:
 
 def pack_files(files: Sequence[FileProgress]) -> tuple[str, str]:
     """The rows and the details of files that wait for nothing."""
-    return pack(list(map(_to_row, files))), pack_details([(file.to.samples, file.record_size) for file in files])
+    details = [(file.to.samples, file.record_size, file.gone_since) for file in files]
+    return pack(list(map(_to_row, files))), pack_details(details)
 
 
 def unpack_files(remembered: str, details: str, *, has_ids: bool = True) -> list[FileProgress]:
     """Raises ValueError for texts that `pack_files` did not make."""
     files, rows = [], unpack(remembered, has_ids=has_ids)
-    for row, (samples, size) in zip(rows, unpack_details(details, len(rows)), strict=True):
+    for row, (samples, size, since) in zip(rows, unpack_details(details, len(rows)), strict=True):
         key, id_, stamp, head, digest, modified, offset, ordinal, flags = row
         mark = Mark(offset, ordinal, XXH3 + digest if flags & _IS_XXH3 else digest, samples=samples)
         known = key, mark, head, "" if id_ == NO_ID else id_, stamp, modified / 1e6
-        files.append(FileProgress(*known, is_gone=bool(flags & _IS_GONE), record_size=size))
+        files.append(FileProgress(*known, is_gone=bool(flags & _IS_GONE), record_size=size, gone_since=since))
     return files
 
 

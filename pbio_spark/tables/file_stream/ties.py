@@ -13,6 +13,8 @@ from pbio_spark.tables.file_stream.stat import FileStat, key_of
 SAME_TIME = 2e-6
 """The tolerance of times in seconds, since packed times are in microseconds."""
 TEMPORARY = (".filepart", ".part", ".partial", ".tmp", ".crdownload")
+BACKUP = "~"
+"""What `rsync --backup` and `cp --backup` append to the name of the file that they replace."""
 GENERATIONS = 8
 """How often a numbered log may have been rotated between two looks."""
 
@@ -23,16 +25,17 @@ _SUFFIX = re.compile(r"[.~]|(?<=[a-z])-(?=\d{8})", re.ASCII)
 def list_earlier_names(name: str) -> list[str]:
     """The names that a file may have had before it was rotated, compressed or sent again.
 
-    >>> list_earlier_names("a.log.2.gz")[:6]
-    ['a', 'a.log', 'a.log.2', 'a.log.1', 'a.log.1.gz', 'a.log.0']
+    >>> list_earlier_names("a.log.1.gz")[:7]
+    ['a', 'a.log', 'a.log.1', 'a.log.0', 'a.gz', 'a.log.gz', 'a.log.0.gz']
     >>> [list_earlier_names(name)[:2] for name in ("a.log~", "a.log-20270104", "a-2.log")]
     [['a', 'a.log'], ['a', 'a.log'], ['a-2', 'a-2.log.filepart']]
     """
     names = [name[: suffix.start()] for suffix in _SUFFIX.finditer(name, 1)]
-    plain = without_codec_suffix(name) if name.count(".") > 2 else name
+    plain = without_codec_suffix(name) if len(names) > 1 else name
     if numbered := _NUMBERED.fullmatch(plain):
-        for number in range(int(numbered[2]) - 1, -1, -1)[:GENERATIONS]:
-            names += dict.fromkeys(f"{numbered[1]}.{number}{codec}" for codec in ("", name[len(plain) :]))
+        names += (f"{numbered[1]}.{number}" for number in range(int(numbered[2]) - 1, -1, -1)[:GENERATIONS])
+    if codec := name[len(plain) :]:
+        names += [earlier + codec for earlier in names if earlier != plain]
     return [*names, *(name + suffix for suffix in TEMPORARY)]
 
 
@@ -69,7 +72,9 @@ class Ties:
         if not self._has_all_paths:
             named += (number for path in paths for number in self._by_place.get(key_of(path), ()))
         places = (stat.key, stat.id) if stat.is_unique else (stat.key,)
-        placed = (number for place in places for number in self._by_place.get(place, ()))
+        placed = [number for place in places for number in self._by_place.get(place, ())]
+        if (backup := self._by_path.get(stat.path + BACKUP)) is not None:
+            placed.append(backup)
         return dict.fromkeys(named, Tie.NAME) | dict.fromkeys(placed, Tie.PLACE)
 
     def _list_paths(self, path: str) -> list[str]:

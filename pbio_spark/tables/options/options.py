@@ -495,8 +495,9 @@ class Options:
         Unstated(604800.0),
         Scope.STREAM,
         doc="A file that the stream has not read from is ignored while it is older than the newest one by more than "
-        "this time, and a file of that age that has disappeared is forgotten. With `pbio.schemaLocation`, no file is "
-        "ignored unless this option is given; otherwise, a file that the default ignores is a doubt.",
+        "this time, and a file of that age that has disappeared is forgotten; by default, not before it has been gone "
+        "for three days. With `pbio.schemaLocation`, no file is ignored unless this option is given; otherwise, a file "
+        "that the default ignores is a doubt.",
     )
     accept_doubts: tuple[str, ...] = option(
         values.doubt_names,

@@ -175,13 +175,35 @@ def test_half_of_a_move_into_a_subfolder(read, copy):
     assert read.run() == []
 
 
-def test_a_backup_beside_the_log_is_settled_by_a_filter(read):
-    (read.folder / "a.log").rename(read.folder / "a.log~")
-    read.put("a.log", ids(110))
-    error = read.stops(AGAIN)
+@pytest.mark.parametrize("count", [1, 100])
+def test_a_backup_beside_the_log_is_settled_by_a_filter(site, count):
+    path = site.put("a.log", ids(count))
+    site.run()
+    path.rename(site.folder / "a.log~")
+    site.put("a.log", ids(110))
+    error = site.stops(AGAIN)
     assert "a.log~" in error.reason
-    assert "pathGlobFilter" in error.hint
-    assert read.run(pathGlobFilter="*.log") == ids(101, 110)
+    assert "remove that, or leave it out with pathGlobFilter" in error.hint
+    assert site.run(pathGlobFilter="*.log") == ids(count + 1, 110)
+
+
+def test_a_compressed_log_that_is_rotated_and_mirrored(site):
+    for name, numbers, new in (("a.log", ids(9), ids(9)), ("a.log", [500], [500]), ("a.log.1", ids(10), [10])):
+        (site.folder / f"{name}.gz").write_bytes(gzip.compress(site.to_bytes(numbers)))
+        assert site.run() == new
+
+
+def test_a_compressed_upload_that_is_cut_in_its_header_has_no_rows(read):
+    data = gzip.compress(read.to_bytes(ids(500, 900)))
+    for size, numbers in ((2, []), (32, []), (len(data), ids(500, 900))):
+        (read.folder / "b.log.gz.filepart").write_bytes(data[:size])
+        assert read.run() == numbers
+
+
+def test_a_restart_after_a_batch_of_only_boot_records(site):
+    for numbers, new in (([1, 2], [1, 2]), (ids(30), ids(3, 30)), ([1, 2, 500, 501], [1, 2, 500, 501])):
+        site.put("a.log", numbers)
+        assert site.run() == new
 
 
 @pytest.mark.parametrize("count", [10, 100, 110])
@@ -288,6 +310,9 @@ def forget(site):
     (site.folder / "a.log").unlink()
     site.put("other.log", [9000])
     assert site.run() == [9000]
+    site.ahead += 4 * DAY
+    site.put("other.log", [9000, 9001])
+    assert site.run() == [9001]
     assert "remembered" not in site.offset
 
 
@@ -296,12 +321,33 @@ def test_a_forgotten_file_that_returns_is_a_doubt(site):
     site.put("a.log", ids(100), age=8 * DAY)
     assert "long been gone" in site.stops(AGAIN).reason
     site.offset = None  # A new checkpoint has read nothing.
-    assert site.run() == [*ids(100), 9000]
+    assert site.run() == [*ids(100), 9000, 9001]
+
+
+def test_a_forgotten_file_that_returns_bit_by_bit_gives_no_row_before_its_doubt(site):
+    forget(site)
+    site.put("a.log", ids(2))
+    assert site.run() == []
+    site.put("a.log", ids(100))
+    site.stops(AGAIN)
+
+
+def test_an_old_file_is_remembered_for_a_while_after_it_has_gone(site):
+    site.put("a.log", ids(100), age=30 * DAY)
+    site.run()
+    (site.folder / "a.log").unlink()
+    for day in range(2):
+        site.put(f"{day}.log", [9000 + day])
+        assert site.run() == [9000 + day]
+        site.ahead += DAY
+    site.put("a.log", ids(101))
+    assert site.run() == [101]
 
 
 @pytest.mark.more
 def test_forgotten_files_fill_pages_and_follow_an_older_checkpoint(site, monkeypatch):
     monkeypatch.setattr(forgotten, "PAGE", 2)
+    monkeypatch.setattr(forgotten, "RETURN_TIME", 0)
     site.put("today.log", [9000])
     offsets = []
     for day in range(5):

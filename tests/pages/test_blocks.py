@@ -5,8 +5,10 @@ from __future__ import annotations
 import doctest
 
 import pytest
+from typer.testing import CliRunner
 
 from pbio_spark import read_arrow
+from pbio_spark.cli import app
 from pbio_spark.spark.compat import VERSION
 from tests.pages.guides import blocks_in_folder
 from tests.pages.manual import DOCS, EXAMPLES, PROSE, blocks, code, run_examples
@@ -46,7 +48,7 @@ RUN_BY = {
         "sh": "tests/cli/test_examples.py",
     },
     "docs/speed.md": {"python": "tests/pages/test_performance.py"},
-    "docs/streams.md": {"python": HERE},
+    "docs/streams.md": {"python sh": HERE},
     "docs/tutorial.md": {"python": "tests/pages/test_fleet.py"},
     "docs/versions.md": {"python": "tests/pages/test_evolution.py"},
 }
@@ -106,6 +108,9 @@ def test_streams(on, tmp_path) -> None:
     assert read_arrow(tmp_path / "copy" / "day=2").to_pylist() == [{"celsius": 20}]
     assert progress.sink.description == f"pbio[{tmp_path}/copy]"
     assert progress.sources[0].description == f"pbio[{tmp_path}/logs]" or VERSION < (4, 2)
+    (command,) = [text for language, text in examples if language == "sh"]
+    listed = CliRunner().invoke(app, command.split()[1:])
+    assert [line.split()[1:3] for line in listed.stdout.splitlines()[1:]] == 2 * [["1", "read"]] + 3 * [["0", "more"]]
 
 
 @pytest.mark.more

@@ -4,6 +4,7 @@ Every release can run it. To cover a new format, add to it; what it stores alrea
 """
 
 import json
+import os
 import socket
 import subprocess
 import sys
@@ -27,6 +28,7 @@ IS_SINCE_1_2 = find_spec("morph.history") is not None
 IS_SINCE_1_3 = IS_SINCE_1_2 and find_spec("morph.planning.pins") is not None
 IS_SINCE_1_4 = find_spec("pbio_spark.formats.versioning") is not None
 IS_SINCE_1_7 = hasattr(pbio_spark, "CodedError")
+IS_SINCE_1_8 = IS_SINCE_1_7 and find_spec("pbio_spark.tables.file_stream.forgotten") is not None
 ROOT = "@ROOT@"
 """Stands for the folder of the data in the offsets of streams."""
 
@@ -219,6 +221,22 @@ def store_schema(root):
     path.unlink()
 
 
+def store_forgotten(root):
+    """Since 1.8: the offset of a stream that has forgotten a file, which its stored schema's folder still lists."""
+    from pbio_spark.spark.datasource import PbioDataSource
+
+    options = {"path": str(root / "moved"), "schemalocation": str(root / "moved-schema"), "maxfileage": "1h"}
+    offset = None
+    for day in (1, 2):
+        append(path := root / f"moved/{day}.ffs", day)
+        os.utime(path, (86400 * day,) * 2)
+        stream = PbioDataSource(options)
+        reader = stream.streamReader(stream.schema())
+        offset = reader.latestOffset(offset or reader.initialOffset(), reader.getDefaultReadLimit())
+        path.unlink()
+    (root / "moved-offset.json").write_text(json.dumps(offset).replace(str(root), ""))
+
+
 def store_skipped(root):
     """Since 1.3: a channel whose earlier version came second, with code for that version."""
     space = ChannelSpace.create(str(root / "skipped"))
@@ -320,5 +338,7 @@ if __name__ == "__main__":
         store(Path(sys.argv[1]))
     if IS_SINCE_1_7:
         store_fee(Path(sys.argv[1]))
+    if IS_SINCE_1_8:
+        store_forgotten(Path(sys.argv[1]))
     if not IS_FIRST_RELEASE:
         store_in_kafka(Path(sys.argv[1]), sys.argv[2])

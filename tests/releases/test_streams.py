@@ -1,5 +1,6 @@
 """Streams continue from the checkpoints of each release: every row arrives once."""
 
+import json
 import shutil
 
 import pytest
@@ -18,6 +19,7 @@ from tests.releases.store import (
     copy_to_folder,
     feed,
     in_unit,
+    store_forgotten,
     store_receipt,
     store_schema,
     store_senders,
@@ -132,6 +134,15 @@ def test_a_stored_schema_keeps_its_columns(root):
     job = Job(root / "landing", schemaLocation=root / "schema")
     job.land(LATER, {"tenths": 21, "site": "roof"})
     assert job.run() == [{"n": 2, "site": "roof", "tenths": 21}]
+
+
+@pytest.mark.triggers
+@since("1.8", store_forgotten)
+def test_a_forgotten_file_is_still_known(root):
+    append(root / "moved/1.ffs", 1)
+    stream = source(root / "moved", schemaLocation=root / "moved-schema", strict="all")
+    with pytest.raises(pbio.PbioError, match="PBIO_READ_AGAIN"):
+        next_offset(stream.streamReader(stream.schema()), json.loads((root / "moved-offset.json").read_text()))
 
 
 @pytest.mark.more  # its example takes a run of a query to store

@@ -40,7 +40,11 @@ def report_repeats(repeating: Mapping[str, Kin], options: Options) -> None:
 def _choose_hint(kin: Kin) -> str:
     if kin.overlap in Overlap.PART | Overlap.EARLIER:
         return _KEEP_APART
-    if kin.read.stat is not None and kin.whole.to.ordinal > kin.read.progress.to.ordinal and kin.tie is not Tie.NAME:
+    if (
+        kin.read.stat is not None
+        and kin.whole.to.ordinal > kin.read.progress.to.ordinal
+        and kin.tie in Tie.PLACE | Tie.NONE
+    ):
         return _LEAVE_OUT_OTHER
     is_awaited = kin.overlap is Overlap.BEGINNING and kin.read.original in Original.VANISHED | Original.MISSED
     return _SEND_WHOLE if is_awaited else _LEAVE_OUT
@@ -51,6 +55,8 @@ def _describe(kin: Kin) -> str:
     other = "a file that is gone" if kin.read.stat is None else kin.read.stat.path
     if kin.read.original is Original.FORGOTTEN:
         other = "a file that has long been gone"
+    elif kin.read.stat is None and kin.tie is Tie.PLACE:
+        other = "this path"
     taken = "that the stream reads from" if kin.read.is_in_batch else "that the stream has read from"
     if kin.overlap is Overlap.ALL:
         return f"the file {'has' if count == read else 'begins with'} the {read} records {taken} {other}"

@@ -21,7 +21,7 @@ from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
 from pbio_spark.tables.file_stream.kinship import Kin, Kinship, choose_kin
 from pbio_spark.tables.file_stream.likeness import TELLING, ReadFile, find_overlap
-from pbio_spark.tables.file_stream.matching import Matched
+from pbio_spark.tables.file_stream.matching import Matched, prefer_longer
 from pbio_spark.tables.file_stream.outcomes import FileOutcome, Original, Overlap, Tie, decide
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress, Waiter
 from pbio_spark.tables.file_stream.stat import FileStat, key_of
@@ -52,7 +52,7 @@ class Sources:
 
 
 class FileArrivals:
-    """The decisions of one look. It changes `matched`, where a file does not resume before the last batch after all."""
+    """The decisions of one look. It corrects `matched` for files that were taken back, or had been forgotten."""
 
     def __init__(
         self,
@@ -70,9 +70,15 @@ class FileArrivals:
         self._waiting: dict[str, Waiter] = {}
         self._repeating: dict[str, Kin] = {}
         self._lost: list[str] = []
+        self._overdue: set[str] = set()
+        """The keys of the files that have waited long enough, and that a limit may leave for a later batch."""
         for stat in stats if matched.taken_back else ():
             if (file := matched.taken_back.pop(stat.path, None)) is not None:
                 self._review(stat, file)
+        prefer_longer(matched, stats, self._comparer)
+        for stat in stats if start.forgotten[1] else ():
+            if stat.path not in matched.origins and sources.recall().is_tied(stat):
+                self._resume_forgotten(stat)
 
     @property
     def expected(self) -> set[str]:
@@ -94,7 +100,7 @@ class FileArrivals:
     def is_behind(self, stat: FileStat) -> bool:
         """Whether an unread file has a reason to wait, however long it has waited."""
         kin = self._find_kin(stat, None)
-        return kin is not None and kin.outcome is FileOutcome.WAITS
+        return kin is not None and kin.outcome >= FileOutcome.WAITS
 
     def is_still_waiting(self, stat: FileStat) -> bool:
         """Whether an unread file that has waited goes on waiting, so that it need not be walked from its start."""
@@ -116,6 +122,7 @@ class FileArrivals:
             kin = choose_kin(one.find_for_rest(stat, step, origin) for one in (self._kinship, self._sources.recall()))
         else:
             kin = None
+        self._overdue.discard(stat.key)
         if kin is not None and not self._is_written(stat):
             self._repeating.setdefault(stat.path, kin)
         if step.start.ordinal < TELLING:
@@ -144,23 +151,41 @@ class FileArrivals:
 
     def _find_kin(self, stat: FileStat, whole: Advance | None) -> Kin | None:
         head = self._comparer.read_head(stat) if whole is None else whole.head
-        likely = [kinship for kinship in (self._kinship, self._sources.recall()) if kinship.may_have_kin(stat, head)]
+        forgotten = self._sources.recall()
+        likely = [kinship for kinship in (self._kinship, forgotten) if kinship.may_have_kin(stat, head)]
         if not (head and likely) or self._is_written(stat):
             return None
-        whole = whole or self._comparer.walk_whole(stat)
-        return None if whole is None else choose_kin(kinship.find(stat, whole) for kinship in likely)
+        if (whole := whole or self._comparer.walk_whole(stat)) is None:
+            return None
+        return choose_kin(
+            kinship.find(stat, whole, is_superseded=kinship is forgotten and self._kinship.has_place(stat))
+            for kinship in likely
+        )
 
     def _is_written(self, stat: FileStat) -> bool:
         """Whether the file is as this package has written it. Equal rows that a job writes are meant."""
         return bool(_WRITTEN.fullmatch(stat.path)) and self._sources.indexed.find(stat) is not None
+
+    def _resume_forgotten(self, stat: FileStat) -> None:
+        kin = self._find_kin(stat, None)
+        if kin is None or kin.outcome is not FileOutcome.SAME or kin.read.original is not Original.FORGOTTEN:
+            return
+        # If the log has been read on since, under another name, this is a copy.
+        if self._kinship.find(stat, kin.whole) is None:
+            self._matched.origins[stat.path] = kin.read.progress
+            self._kinship.add(ReadFile(kin.read.progress, Original.PRESENT, stat))
 
     def _review(self, stat: FileStat, file: FileProgress) -> None:
         """Decide about a file that has the records before the last batch, but not all of that batch."""
         assert file.start is not None
         read, whole = ReadFile(file, Original.VANISHED), self._comparer.walk_whole(stat)
         overlap = Overlap.BEGINNING if whole is None else find_overlap(stat, whole, read, self._comparer)
+        found, before = overlap, self._before.get(stat.key)
+        is_waiting = overlap is Overlap.BEGINNING and (
+            whole is None or _find_since(before, whole.to.digest) is not None
+        )
         # A sender that restarts may write the same first records.
-        if overlap is not Overlap.BEGINNING and file.start.ordinal >= (1 if overlap is Overlap.PART else TELLING):
+        if not is_waiting and file.start.ordinal >= (1 if overlap is Overlap.PART else TELLING):
             overlap = Overlap.EARLIER
         if overlap is Overlap.NONE:
             log.warning("%s has been truncated or overwritten; reading continues at byte 0", stat.path)
@@ -168,25 +193,38 @@ class FileArrivals:
             del self._matched.origins[stat.path]
             self._matched.gone.append(replace(file, has_more=False))
         else:
-            self._repeating[stat.path] = Kin(outcome, overlap, Tie.PLACE, read, whole)
+            shown = found if found is Overlap.BEGINNING else overlap
+            self._repeating[stat.path] = Kin(outcome, shown, Tie.PLACE, read, whole)
 
     def _hold(self, stat: FileStat, kin: Kin | None) -> bool:
         """Let a file wait if it has a reason, and has not waited too long."""
-        if kin is None or kin.outcome is not FileOutcome.WAITS:
+        # A file that is the same has changed since it was matched, and the next look finds it.
+        if kin is None or kin.outcome < FileOutcome.WAITS:
             return False
-        mark, before = kin.whole.to, self._before.get(stat.key)
-        if (since := _find_since(before, mark.digest)) is None:
+        if kin.tie is Tie.TIME and "repeats" in self._options.accept_doubts:  # Devices without a clock have one time.
             return False
+        mark, original, before = kin.whole.to, kin.read.progress, self._before.get(stat.key)
+        # Further records of a whole copy bring no decision nearer, so they do not prolong the wait.
+        digest = original.to.digest if kin.overlap is Overlap.ALL else mark.digest
+        if (since := _find_since(before, digest)) is None:
+            self._overdue.add(stat.key)
+            return False
+        longest = mark
         if before is None:
             log.info("%s begins like a file that was read, and waits", stat.path)
-        is_shorter = before is not None and before.head == kin.whole.head and before.longest.ordinal > mark.ordinal
-        longest = before.longest if before is not None and is_shorter else mark
-        original = kin.read.progress.to.digest
-        self._waiting[stat.key] = Waiter(stat.path, stat.id, kin.whole.head, longest, mark.digest, since, original)
+        elif before.head == kin.whole.head and before.longest.ordinal > mark.ordinal:
+            longest = before.longest
+        elif before.original == original.to.digest and not self._has_turned_up(before, stat):
+            return False  # Two different logs have agreed with the samples, so these tell nothing.
+        earlier = original.start if kin.read.stat is None and original.start and original.start.offset else None
+        known = longest, digest, since, original.to.digest, earlier
+        self._waiting[stat.key] = Waiter(stat.path, stat.id, kin.whole.head, *known)
         return True
 
     def _is_lost(self, key: str, waiter: Waiter, stat: FileStat | None) -> bool:
         """Whether no file has the records of one that has waited. An upload that begins again may bring them back."""
+        if key in self._overdue:
+            self._waiting[key] = waiter
         now = self._waiting.get(key)
         is_shorter = stat is not None and stat.path in self._repeating and stat.file.size < waiter.longest.offset
         if is_shorter or (now is not None and now.longest == waiter.longest) or self._has_turned_up(waiter, stat):
@@ -213,6 +251,14 @@ class FileArrivals:
 
         others = (stat for stat in self._stats if stat is not own and stat.file.size >= file.to.offset)
         return any(self._comparer.is_same(stat, file, file.to, whole=True) for stat in filter(may_have_it, others))
+
+
+def restore_starts(progress: Progress) -> Sequence[FileProgress]:
+    """The files of an offset, where those that other files wait for may still resume before their last batch."""
+    starts = {waiter.original: waiter.earlier for waiter in progress.waiting if waiter.earlier is not None}
+    if not starts:
+        return progress.files
+    return [replace(file, start=starts.get(file.to.digest)) if file.is_gone else file for file in progress.files]
 
 
 def _find_since(waiter: Waiter | None, digest: str) -> float | None:

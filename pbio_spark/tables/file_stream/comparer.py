@@ -83,7 +83,8 @@ class Comparer:
     def list_contained(self, stat: FileStat, whole: Advance, groups: Iterable[Ends]) -> list[list[int]]:
         """The numbers of the candidates of which a file has all records, the longest first, and equal ones together."""
         groups, own = list(groups), (whole.to.offset, whole.to.is_sha256)
-        ends = {end for group in groups for end in group if end[0] <= whole.to.offset}
+        reach = stat.file.size if whole.is_provisional else whole.to.offset
+        ends = {end for group in groups for end in group if end[0] <= reach}
         digests = self._find_digests(stat, whole.head, ends - {own}) | {own: whole.to.digest}
         found = ((end, group.get(end, {}).get(digest)) for group in groups for end, digest in digests.items())
         return [numbers for _, numbers in sorted((pair for pair in found if pair[1]), reverse=True) if numbers]

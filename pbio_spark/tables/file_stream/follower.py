@@ -29,7 +29,7 @@ from pbio_spark.tables.base import PARTITION_BYTES, Errand
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance, formats_before
 from pbio_spark.tables.file_stream.archives import ArchiveWatch, is_unfinished
 from pbio_spark.tables.file_stream.arrival_doubts import report_overwritten, report_planned
-from pbio_spark.tables.file_stream.arrivals import FileArrivals, Sources
+from pbio_spark.tables.file_stream.arrivals import FileArrivals, Sources, restore_starts
 from pbio_spark.tables.file_stream.backlog import FileBacklog
 from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.digest import Mark
@@ -40,7 +40,7 @@ from pbio_spark.tables.file_stream.matching import Matched, match
 from pbio_spark.tables.file_stream.omissions import DAMAGE_HINT, Omissions, name_some
 from pbio_spark.tables.file_stream.progress import NOWHERE, SHOWN, FileProgress, Progress, read_to
 from pbio_spark.tables.file_stream.queue import FileQueue
-from pbio_spark.tables.file_stream.stat import FileStat, await_transfer, open_unchanged, stat_files
+from pbio_spark.tables.file_stream.stat import FileStat, await_transfer, key_of, open_unchanged, stat_files
 from pbio_spark.tables.file_stream.struct_doubts import StructDoubts
 from pbio_spark.tables.file_stream.ties import SAME_TIME
 from pbio_spark.tables.file_stream.walks import FileWalk
@@ -190,7 +190,8 @@ class FileFollower:
         is_being_archived = self._archives.look(stats)
         unread = [stat for stat in stats if stat.path not in matched.origins]
         held = {stat.key for stat in unread if is_being_archived(stat) or arrivals.is_still_waiting(stat)}
-        self._omissions.report_late(start, [stat for stat in unread if stat.key not in held])
+        timely = held | {key_of(waiter.path) for waiter in start.waiting}
+        self._omissions.report_late(start, [stat for stat in unread if stat.key not in timely])
         self.left_out |= dict.fromkeys(self._omissions.late, "tooOldFiles")
         waiting: list[FileWalk] = []
         for stat in self._queue.order(stats):
@@ -274,13 +275,13 @@ class FileFollower:
         """The existing files and what was read of them; twice, if a file may have moved during the listing."""
         self._moves = self.folders.list_moves(start.roots)
         self._expected = {waiter.original for waiter in start.waiting}
-        stats = self._list(start)
-        matched = self.match(start.files, stats)
+        stats, files = self._list(start), restore_starts(start)
+        matched = self.match(files, stats)
         misses_waiter = bool(start.waiting) and not {w.path for w in start.waiting} <= {stat.path for stat in stats}
         has_archive = any(is_unfinished(stat) and stat.path not in matched.origins for stat in stats)
         if misses_waiter or any(file.has_more or (has_archive and not file.is_gone) for file in matched.gone):
             stats = self._list(start)
-            matched = self.match(start.files, stats)
+            matched = self.match(files, stats)
         return stats, matched
 
     def _list(self, progress: Progress) -> list[FileStat]:
@@ -294,8 +295,7 @@ class FileFollower:
         return match(files, stats, self._comparer, self._is_missed, self._moves)
 
     def _is_missed(self, file: FileProgress) -> bool:
-        is_gone = file.is_gone or (file.key, file.to.digest) in self._missed
-        return is_gone and file.to.digest not in self._expected
+        return file.is_gone or (file.key, file.to.digest) in self._missed
 
     def formats_of(self, mark: Mark, stat: FileStat) -> Mapping[bytes, Format]:
         """The known formats of a file before a mark."""

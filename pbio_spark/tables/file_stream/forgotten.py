@@ -34,6 +34,8 @@ RETURN_TIME = 3 * 86400
 """A move or a restore takes a while. So for these seconds, the default of `maxFileAge` forgets no vanished file."""
 PAGE = 2048
 """How many entries a file has, unless it is the last one."""
+RECALLED = 50_000
+"""How many entries a stream reads at least, the latest ones."""
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -83,6 +85,8 @@ class ForgottenFiles:
         self._location, self._comparer = location, comparer
         self._listed = "", 0
         self._files: list[FileProgress] = []
+        self._skipped = 0
+        """How many entries of the list precede these files."""
         self._moves: list[tuple[str, str]] = []
         self._kinship = Kinship((), comparer, self._moves)
 
@@ -97,17 +101,20 @@ class ForgottenFiles:
         if self._location is None or not files:
             return listed
         self._load(listed)
-        name, stored = listed if 0 < listed[1] == len(self._files) else (uuid.uuid4().hex[:12], 0)
-        self._listed = "", -1  # If storing fails, the list is read again.
+        is_whole = listed[1] > 0 and listed[1] == self._skipped + len(self._files)
+        name, skipped, stored = (
+            (listed[0], self._skipped, len(self._files)) if is_whole else (uuid.uuid4().hex[:12], 0, 0)
+        )
+        begin = stored - stored % PAGE
+        try:
+            _write_pages(self._location, name, skipped + begin, [*self._files[begin:], *files])
+        except PbioError as error:  # Earlier releases ran with a stored schema that they could only read.
+            log.warning("the stream cannot note the files that it forgets, so they would come twice: %s", error)
+            return listed
         self._extend(files)
-        fs, folder = locate(self._location, use_listings_cache=False)
-        with translated(folder, fs):
-            make_folder(fs, f"{folder}/_forgotten")
-            for first in range(stored - stored % PAGE, len(self._files), PAGE):
-                page = FORGOTTEN.marked(msgspec.to_builtins(_Page(*pack_files(self._files[first : first + PAGE]))))
-                replace_file(fs, _page_path(folder, name, first), json.dumps(page).encode())
-        self._listed = name, len(self._files)
-        return self._listed
+        self._skipped, listed = skipped, (name, skipped + len(self._files))
+        self._listed = listed if len(self._files) < 2 * RECALLED else ("", -1)
+        return listed
 
     def _extend(self, files: Sequence[FileProgress]) -> None:
         self._files += files
@@ -119,9 +126,10 @@ class ForgottenFiles:
             return
         name, count = listed
         self._listed, self._files, self._kinship = ("", -1), [], Kinship((), self._comparer, self._moves)
-        for first in range(0, count, PAGE):
+        self._skipped = max(count - RECALLED, 0) // PAGE * PAGE
+        for first in range(self._skipped, count, PAGE):
             self._extend(_read_page(self._location, name, first)[: count - first])
-        if lacking := count - len(self._files):
+        if lacking := count - self._skipped - len(self._files):
             message = "%s lacks %d files that the stream has read and forgotten: if they return, their rows come twice"
             log.warning(message, self._location, lacking)
         self._listed = listed
@@ -129,6 +137,16 @@ class ForgottenFiles:
 
 def _page_path(folder: str, name: str, first: int) -> str:
     return f"{folder}/_forgotten/{name}-{first // PAGE}.json"
+
+
+def _write_pages(location: str, name: str, first: int, files: Sequence[FileProgress]) -> None:
+    """Store the entries of a list from the start of a page on."""
+    fs, folder = locate(location, use_listings_cache=False)
+    with translated(folder, fs):
+        make_folder(fs, f"{folder}/_forgotten")
+        for start in range(0, len(files), PAGE):
+            page = FORGOTTEN.marked(msgspec.to_builtins(_Page(*pack_files(files[start : start + PAGE]))))
+            replace_file(fs, _page_path(folder, name, first + start), json.dumps(page).encode())
 
 
 def _read_page(location: str, name: str, first: int) -> list[FileProgress]:

@@ -9,13 +9,14 @@ from pbio_spark.tables.file_stream.advance import Advance
 from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.likeness import (
     LONG_BEGINNING,
+    MAJORITY,
     TELLING,
     ReadFile,
     agrees,
     find_overlap,
     has_beginning,
 )
-from pbio_spark.tables.file_stream.outcomes import FileOutcome, Original, Overlap, Tie, decide
+from pbio_spark.tables.file_stream.outcomes import FileOutcome, Overlap, Tie, decide
 from pbio_spark.tables.file_stream.progress import FileProgress
 from pbio_spark.tables.file_stream.sample_index import SampleIndex
 from pbio_spark.tables.file_stream.samples import last_power
@@ -24,6 +25,8 @@ from pbio_spark.tables.file_stream.ties import BACKUP, Ties, has_same_time
 
 NEAREST = 4
 """More candidates than these have a beginning in common."""
+LENGTHS = 64
+"""The same for candidates of more lengths than these."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,19 +57,39 @@ class Kinship:
 
     def may_have_kin(self, stat: FileStat, head: str) -> bool:
         """Whether all records of a file with that first one have to be known for `find`."""
-        return head in self._candidates or bool(self._ties.find(stat))
+        return head in self._candidates or self.is_tied(stat)
 
-    def find(self, stat: FileStat, whole: Advance) -> Kin | None:
-        """The kin of a file of which nothing has been read; None if it is new."""
+    def has_place(self, stat: FileStat) -> bool:
+        """Whether a file that is gone was read at the place of an existing one."""
+        return any(tie is Tie.PLACE and not self._files[number].stat for number, tie in self._ties.find(stat).items())
+
+    def is_tied(self, stat: FileStat) -> bool:
+        return bool(self._ties.find(stat))
+
+    def find(self, stat: FileStat, whole: Advance, *, is_superseded: bool = False) -> Kin | None:
+        """The kin of a file of which nothing has been read; None if it is new.
+
+        Only the latest file at a place is likely to be sent there again, so no file waits there for an earlier one.
+
+        Args:
+            is_superseded: whether a later file than all of these was read at that place.
+        """
         tied = [(self._files[number], tie) for number, tie in self._ties.find(stat).items()]
-        latest = max((read for read, _ in tied), key=lambda read: read.progress.modified, default=None)
+        gone = [(read, tie) for read, tie in tied if read.stat is None]
+        placed = [read for read, tie in gone if tie is Tie.PLACE]
+        latest = max(placed or (read for read, _ in gone), key=_order_by_time, default=None)
+        earlier = {id(read) for read in placed if is_superseded or read is not latest}
+        tied = [pair for pair in tied if id(pair[0]) not in earlier or pair[0].progress.to.ordinal <= whole.to.ordinal]
         kin = [
             self._judge(whole, read, tie, find_overlap(stat, whole, read, self._comparer))
             for read, tie in tied
-            if agrees(whole, read.progress) or (read is latest and _may_be_rewritten(whole, read))
+            if agrees(whole, read.progress) or read is latest or tie is Tie.UPLOAD
         ]
-        if not any(one.outcome is FileOutcome.WAITS for one in kin):
-            kin += (self._judge(whole, read, _tie(stat, read), overlap) for read, overlap in self._search(stat, whole))
+        if not any(one.outcome >= FileOutcome.WAITS for one in kin):
+            kin += (
+                self._judge(whole, read, _tie(stat, read, overlap), overlap)
+                for read, overlap in self._search(stat, whole)
+            )
         return choose_kin(kin)
 
     def find_for_rest(self, stat: FileStat, step: Advance, origin: FileProgress) -> Kin | None:
@@ -87,16 +110,26 @@ class Kinship:
             return
         # A file that ends before the mark of `origin` was compared earlier.
         least = TELLING if origin is None else max(TELLING, last_power(origin.to.ordinal))
-        groups = list(candidates.list_contained(whole, least))
+        groups = [ends for ends in candidates.list_contained(whole, least) if len(ends) <= LENGTHS]
         after = 0 if origin is None else origin.to.offset
         groups = [{end: same for end, same in ends.items() if end[0] > after} for ends in groups] if after else groups
         for numbers in self._comparer.list_contained(stat, whole, groups)[:1] if groups else ():
-            yield files[numbers[0]], Overlap.ALL
+            if not self._is_common_beginning(files[numbers[0]].progress, origin):
+                yield files[numbers[0]], Overlap.ALL
         numbers = candidates.list_nearest(whole, TELLING)
         nearest = [files[number] for number in numbers[: NEAREST + 1] if files[number].progress is not origin]
         is_only = len(numbers) <= NEAREST and len({read.progress.key for read in nearest}) == 1
         if is_only and has_beginning(whole, nearest[-1], self._comparer):
             yield nearest[-1], Overlap.BEGINNING
+
+    def _is_common_beginning(self, file: FileProgress, origin: FileProgress | None) -> bool:
+        """Whether a third, longer file begins alike, so that a short one may have only boot records."""
+        if file.to.ordinal >= MAJORITY:
+            return False
+        others = (self._files[number].progress for number in self._candidates.list_alike(file)[: NEAREST + 1])
+        return any(
+            other.to.ordinal > file.to.ordinal and other.key != file.key and other is not origin for other in others
+        )
 
     def _judge(self, whole: Advance, read: ReadFile, tie: Tie, overlap: Overlap) -> Kin:
         mark = read.progress.to
@@ -106,11 +139,10 @@ class Kinship:
         is_telling = min(mark.ordinal, whole.to.ordinal) >= least
         if tie is Tie.PLACE and read.stat is not None and read.stat.path.endswith(BACKUP):
             is_telling = True
-        elif mark.digest == whole.to.digest:
+        elif mark.digest == whole.to.digest and tie is not Tie.NAME:
             is_telling = is_telling or not self._candidates.has_variants(whole.head)
-        outcome = decide(read.original, tie, overlap, is_telling=is_telling)
-        # The file has changed since it was matched, so the next look finds it.
-        return Kin(FileOutcome.WAITS if outcome is FileOutcome.SAME else outcome, overlap, tie, read, whole)
+        outcome = decide(read.original, tie, overlap, is_telling=is_telling, is_longer=whole.to.ordinal > mark.ordinal)
+        return Kin(outcome, overlap, tie, read, whole)
 
 
 def choose_kin(kin: Iterable[Kin | None]) -> Kin | None:
@@ -118,15 +150,19 @@ def choose_kin(kin: Iterable[Kin | None]) -> Kin | None:
     return None if best is None or best.outcome is FileOutcome.NEW else best
 
 
-def _may_be_rewritten(whole: Advance, read: ReadFile) -> bool:
-    return read.original is not Original.PRESENT or read.progress.head == whole.head
+def _order_by_time(read: ReadFile) -> tuple[bool, int, float]:
+    file = read.progress
+    return not file.is_gone, file.gone_since, file.modified
 
 
-def _tie(stat: FileStat, read: ReadFile) -> Tie:
-    """A move between file systems shows a file and its copy. Equal files that arrive together are no such pair."""
+def _tie(stat: FileStat, read: ReadFile, overlap: Overlap) -> Tie:
+    """A move between file systems copies a file under its name, and then gives the copy its time.
+
+    Equal files that arrive together are no such pair.
+    """
     if read.stat is None or read.is_in_batch:
         return Tie.NONE
     if has_same_time(read.progress, stat):
         return Tie.TIME
     has_same_name = read.stat.path.rpartition("/")[2] == stat.path.rpartition("/")[2]
-    return Tie.NAME if has_same_name and read.stat.file.partition == stat.file.partition else Tie.NONE
+    return Tie.NAME if has_same_name and overlap is Overlap.BEGINNING else Tie.NONE

@@ -15,8 +15,8 @@ TELLING = 4
 """Files that share fewer first records merely begin alike, even if one of them has no others."""
 LONG_BEGINNING = 256
 """Files that are known to share so many first records do not merely begin alike, even if they then differ."""
-MAJORITY = 16
-"""The same for so many, if they are more than half of the original."""
+MAJORITY, QUARTER = 16, 64
+"""The same for so many, if they are more than half, or more than a quarter, of the original."""
 COMPARED = 1 << 16
 """From so many records on, the samples suffice to take a file for the beginning of an existing one."""
 
@@ -46,11 +46,12 @@ def agrees(whole: Advance, file: FileProgress) -> bool:
 def has_beginning(whole: Advance, read: ReadFile, comparer: Comparer) -> bool:
     """Whether a walk has found fewer records than were read of a file, and none that is known to differ."""
     file, count = read.progress, whole.to.ordinal
-    if count >= file.to.ordinal or not agrees(whole, file) or EARLY[0] not in file.to.to_samples():
+    if count >= file.to.ordinal or not agrees(whole, file):
         return False
-    if read.stat is not None and count < COMPARED:
+    has_samples = EARLY[0] in file.to.to_samples()
+    if read.stat is not None and (count < COMPARED or not has_samples):
         return comparer.is_same(read.stat, file, whole.to, whole=True)
-    return True
+    return has_samples
 
 
 def find_overlap(stat: FileStat, whole: Advance, read: ReadFile, comparer: Comparer) -> Overlap:
@@ -61,8 +62,7 @@ def find_overlap(stat: FileStat, whole: Advance, read: ReadFile, comparer: Compa
     if has_beginning(whole, read, comparer):
         return Overlap.BEGINNING
     kept, own, count = file.to.to_samples(), whole.samples, file.to.ordinal
-    is_near = whole.to.ordinal == count or any(own.get(place) == sample for place, sample in kept.items())
-    if is_near and (missing := [place for place in kept if place not in own and place <= whole.to.ordinal]):
+    if missing := [place for place in kept if place not in own and place <= whole.to.ordinal]:
         own = {**own, **comparer.read_samples(stat, missing)}
     is_part = is_rewritten(kept, count, own, has_same_head=is_alike, has_same_count=whole.to.ordinal == count)
     return Overlap.PART if is_part else Overlap.NONE
@@ -78,7 +78,8 @@ def is_rewritten(kept: Samples, count: int, own: Samples, *, has_same_head: bool
     agreeing = {place for place, sample in kept.items() if own.get(place) == sample}
     first_other = min((kept.keys() & own.keys()) - agreeing, default=count + 1) if has_same_head else 1
     shared = max((place for place in agreeing if place < first_other), default=0)
-    is_most = shared >= min(max(count - 1, 2), max(last_power(count), MAJORITY), LONG_BEGINNING)
-    # One sample may agree by chance. A ring buffer that has wrapped around keeps only records in its middle.
-    middle = [place for place in agreeing if place > max(first_other, MAJORITY)]
-    return is_most or {count - 2, count - 1} <= agreeing or (has_same_count and len(middle) >= 2)
+    power = last_power(count)
+    is_most = shared >= min(max(count - 1, 2), max(power, MAJORITY), max(power // 2, QUARTER), LONG_BEGINNING)
+    # A ring buffer that has wrapped around keeps only records in its middle.
+    has_middle = any(place > max(first_other, MAJORITY) for place in agreeing)
+    return is_most or {count - 2, count - 1} <= agreeing or (has_same_count and has_middle)

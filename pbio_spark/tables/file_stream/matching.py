@@ -18,10 +18,11 @@ path, or one that has just vanished.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import product
 
 from pbio_spark.tables.file_stream.comparer import Comparer
+from pbio_spark.tables.file_stream.likeness import TELLING
 from pbio_spark.tables.file_stream.outcomes import FileOutcome, Original, Overlap, Tie, decide
 from pbio_spark.tables.file_stream.progress import FileProgress, read_to
 from pbio_spark.tables.file_stream.sample_index import SampleIndex
@@ -59,6 +60,22 @@ def match(
         moves: as for `Ties`.
     """
     return _Matching(files, stats, comparer, is_missed).run(moves)
+
+
+def prefer_longer(matched: Matched, stats: Sequence[FileStat], comparer: Comparer) -> None:
+    """Correct a result where a cut upload that was read as a new file has become its original again."""
+    by_place: dict[tuple[str, str], list[int]] = {}
+    for number, file in enumerate(matched.gone):
+        by_place.setdefault((file.key, file.head), []).append(number)
+    for stat in stats if by_place else ():
+        if (origin := matched.origins.get(stat.path)) is None or origin.stamp == stat.stamp:
+            continue
+        for number in by_place.get((stat.key, origin.head), ()):
+            file, samples = matched.gone[number], origin.to.to_samples()
+            is_likely = all(samples.get(place, sample) == sample for place, sample in file.to.to_samples().items())
+            if is_likely and origin.to.offset < file.to.offset and comparer.is_same(stat, file, file.to, whole=True):
+                matched.gone[number] = replace(origin, has_more=False)
+                matched.origins[stat.path] = origin = file
 
 
 class _Matching:
@@ -180,7 +197,8 @@ class _Matching:
         if (file := self._files.get(number)) is None:
             return False
         tie = tie or (Tie.TIME if has_same_time(file, stat) else Tie.NONE)
-        return decide(self._locate(file), tie, Overlap.ALL) is FileOutcome.SAME
+        outcome = decide(self._locate(file), tie, Overlap.ALL, is_telling=file.to.ordinal >= TELLING)
+        return outcome is FileOutcome.SAME
 
     def _take_back(self) -> dict[str, FileProgress]:
         taken_back = {}

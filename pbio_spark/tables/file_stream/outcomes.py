@@ -17,7 +17,7 @@ class Original(Flag):
 
     Attributes:
         PRESENT: another existing file is it.
-        VANISHED: it existed at the last look, or a file waits for its records.
+        VANISHED: it existed at the last look.
         MISSED: it was gone at an earlier look.
         FORGOTTEN: only the stored schema's folder remembers it.
     """
@@ -32,12 +32,14 @@ class Tie(Flag):
     """What, apart from their records, connects the file with the original.
 
     Attributes:
-        PLACE: it has the same path, is the same file object, or has the original as its backup.
-        NAME: it has a name that a transfer or a rotation would give the original.
+        PLACE: it is the same object, or has the path that the original has had, maybe in a folder that has moved.
+        UPLOAD: one of the two has the temporary name of an upload of the other.
+        NAME: it has a name that a rotation would give the original.
         TIME: it has the same size and time of modification.
     """
 
     PLACE = auto()
+    UPLOAD = auto()
     NAME = auto()
     TIME = auto()
     NONE = auto()
@@ -79,23 +81,35 @@ class FileOutcome(IntEnum):
 
 
 @cache
-def decide(original: Original, tie: Tie, overlap: Overlap, *, is_telling: bool = False) -> FileOutcome:
+def decide(
+    original: Original, tie: Tie, overlap: Overlap, *, is_telling: bool = False, is_longer: bool = False
+) -> FileOutcome:
     """The first row that fits decides.
 
     Args:
         is_telling: whether the shared records are more than files have in common that merely begin alike.
+        is_longer: whether the file has more records than were read of the original.
     """
-    gone, anywhere, any_tie = ~Original.PRESENT, ~Original(0), ~Tie(0)
+    vanished, missed, present, lost = Original.VANISHED, Original.MISSED, Original.PRESENT, Original.FORGOTTEN
+    has_grown = is_telling and is_longer
+    anywhere, any_tie, named = ~Original(0), ~Tie(0), Tie.NAME | Tie.UPLOAD
     all_or_beginning = Overlap.ALL | Overlap.BEGINNING
     # fmt: off
     table = (
-        (Original.VANISHED, any_tie,              Overlap.ALL,       True,       FileOutcome.SAME),
-        (Original.MISSED,   ~Tie.NONE,            Overlap.ALL,       True,       FileOutcome.SAME),
-        (gone,              Tie.PLACE | Tie.NAME, Overlap.BEGINNING, True,       FileOutcome.WAITS),
-        (Original.PRESENT,  Tie.NAME | Tie.TIME,  all_or_beginning,  True,       FileOutcome.WAITS),
-        (Original.VANISHED, Tie.PLACE,            Overlap.EARLIER,   True,       FileOutcome.RESUMES),
-        (anywhere,          Tie.PLACE | Tie.NAME, Overlap.PART,      True,       FileOutcome.REPEATS),
-        (anywhere,          any_tie,              all_or_beginning,  is_telling, FileOutcome.REPEATS),
+        (vanished, any_tie,                           Overlap.ALL,       True,       FileOutcome.SAME),
+        (missed,   Tie.PLACE | Tie.UPLOAD | Tie.TIME, Overlap.ALL,       True,       FileOutcome.SAME),
+        (missed,   Tie.NAME,                          Overlap.ALL,       is_telling, FileOutcome.SAME),
+        (lost,     Tie.PLACE | named,                 Overlap.ALL,       has_grown,  FileOutcome.SAME),
+        (present,  Tie.UPLOAD | Tie.TIME,             Overlap.ALL,       True,       FileOutcome.WAITS),
+        (present,  Tie.NAME,                          Overlap.ALL,       is_telling, FileOutcome.WAITS),
+        (anywhere, named,                             Overlap.BEGINNING, True,       FileOutcome.WAITS),
+        (~present, Tie.PLACE,                         Overlap.BEGINNING, True,       FileOutcome.WAITS),
+        (present,  Tie.PLACE,                         Overlap.BEGINNING, is_telling, FileOutcome.WAITS),
+        (vanished, Tie.PLACE,                         Overlap.EARLIER,   True,       FileOutcome.RESUMES),
+        (~present, Tie.PLACE | named,                 Overlap.PART,      True,       FileOutcome.REPEATS),
+        (present,  Tie.UPLOAD,                        Overlap.PART,      True,       FileOutcome.REPEATS),
+        (anywhere, named,                             Overlap.ALL,       True,       FileOutcome.REPEATS),
+        (anywhere, any_tie,                           all_or_beginning,  is_telling, FileOutcome.REPEATS),
     )
     # fmt: on
     for originals, ties, overlaps, applies, outcome in table:

@@ -92,8 +92,9 @@ class Waiter(msgspec.Struct, frozen=True, array_like=True):
     Attributes:
         path, id, head: of the file.
         longest: after the most records that it has had.
-        digest: of the records that it has had `since` a time, in seconds since 1970.
+        digest: of the original's records that it has had `since` a time, in seconds since 1970.
         original: the digest of the file that was read.
+        earlier: where the last batch that read the original began, if the file may resume there.
     """
 
     path: str
@@ -103,6 +104,7 @@ class Waiter(msgspec.Struct, frozen=True, array_like=True):
     digest: str
     since: float
     original: str
+    earlier: Mark | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -258,7 +260,7 @@ def _mark_to_json(mark: Mark) -> list[Any]:
 
 def _waiter_to_json(waiter: Waiter) -> list[Any]:
     file = str(waiter.path), waiter.id, waiter.head, _mark_to_json(waiter.longest)
-    return [*file, waiter.digest, waiter.since, waiter.original]
+    return [*file, waiter.digest, waiter.since, waiter.original, waiter.earlier and _mark_to_json(waiter.earlier)]
 
 
 def pack_files(files: Sequence[FileProgress]) -> tuple[str, str]:

@@ -70,6 +70,11 @@ class SampleIndex:
         keys = sorted((key for key in whole.samples.items() if key[0] >= least), reverse=True)
         return next((by_sample[key] for key in keys if key in by_sample), [])
 
+    def list_alike(self, file: FileProgress) -> list[int]:
+        """The files that have the sample of a read one at its last power of two."""
+        last = last_power(file.to.ordinal)
+        return self._sort(file.head).by_sample.get((last, file.to.to_samples().get(last, "")), [])
+
     def _sort(self, head: str) -> _Family:
         """Most first records are never asked for again, so their files stay unsorted."""
         family = self._families.get(head) or _Family()

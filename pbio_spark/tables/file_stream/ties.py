@@ -18,17 +18,17 @@ BACKUP = "~"
 GENERATIONS = 8
 """How often a numbered log may have been rotated between two looks."""
 
-_NUMBERED = re.compile(r"(.+\.[^.]+)\.(\d{1,4})", re.ASCII | re.DOTALL)
+_NUMBERED = re.compile(r"(.+)\.(\d{1,4})", re.ASCII | re.DOTALL)
 _SUFFIX = re.compile(r"[.~]|(?<=[a-z])-(?=\d{8})", re.ASCII)
 
 
 def list_earlier_names(name: str) -> list[str]:
-    """The names that a file may have had before it was rotated, compressed or sent again.
+    """The names that a file may have had before it was rotated or compressed.
 
-    >>> list_earlier_names("a.log.1.gz")[:7]
+    >>> list_earlier_names("a.log.1.gz")
     ['a', 'a.log', 'a.log.1', 'a.log.0', 'a.gz', 'a.log.gz', 'a.log.0.gz']
-    >>> [list_earlier_names(name)[:2] for name in ("a.log~", "a.log-20270104", "a-2.log")]
-    [['a', 'a.log'], ['a', 'a.log'], ['a-2', 'a-2.log.filepart']]
+    >>> [list_earlier_names(name) for name in ("a.log~", "a.log-20270104", "a-2.log")]
+    [['a', 'a.log'], ['a', 'a.log'], ['a-2']]
     """
     names = [name[: suffix.start()] for suffix in _SUFFIX.finditer(name, 1)]
     plain = without_codec_suffix(name) if len(names) > 1 else name
@@ -36,7 +36,7 @@ def list_earlier_names(name: str) -> list[str]:
         names += (f"{numbered[1]}.{number}" for number in range(int(numbered[2]) - 1, -1, -1)[:GENERATIONS])
     if codec := name[len(plain) :]:
         names += [earlier + codec for earlier in names if earlier != plain]
-    return [*names, *(name + suffix for suffix in TEMPORARY)]
+    return names
 
 
 def has_same_time(file: FileProgress, stat: FileStat) -> bool:
@@ -67,17 +67,20 @@ class Ties:
         """By its number, how a read file is tied to an existing one through its place or its name."""
         if not self._by_place:
             return {}
-        paths = self._list_paths(stat.path)
-        named = [self._by_path[path] for path in paths if path in self._by_path]
-        if not self._has_all_paths:
-            named += (number for path in paths for number in self._by_place.get(key_of(path), ()))
-        places = (stat.key, stat.id) if stat.is_unique else (stat.key,)
-        placed = [number for place in places for number in self._by_place.get(place, ())]
-        if (backup := self._by_path.get(stat.path + BACKUP)) is not None:
-            placed.append(backup)
-        return dict.fromkeys(named, Tie.NAME) | dict.fromkeys(placed, Tie.PLACE)
-
-    def _list_paths(self, path: str) -> list[str]:
+        path = stat.path
         folder, slash, name = path.rpartition("/")
+        final = name.rpartition(".")[0] if name.endswith(TEMPORARY) else name
+        rotated = [folder + slash + earlier for earlier in list_earlier_names(final)]
+        uploads = [path.removesuffix(suffix) if name.endswith(suffix) else path + suffix for suffix in TEMPORARY]
         moved = [old + path.removeprefix(new) for new, old in self._moves if path.startswith(f"{new}/")]
-        return [f"{folder}{slash}{earlier}" for earlier in list_earlier_names(name)] + moved
+        places = [stat.key, *map(key_of, moved), *([stat.id] if stat.is_unique else [])]
+        placed = [number for place in places for number in self._by_place.get(place, ())]
+        placed += (self._by_path[path + suffix] for suffix in (BACKUP, ".1") if path + suffix in self._by_path)
+        ties = dict.fromkeys(self._look_up(rotated), Tie.NAME) | dict.fromkeys(self._look_up(uploads), Tie.UPLOAD)
+        return ties | dict.fromkeys(placed, Tie.PLACE)
+
+    def _look_up(self, paths: Sequence[str]) -> list[int]:
+        numbers = [self._by_path[path] for path in paths if path in self._by_path]
+        if not self._has_all_paths:
+            numbers += (number for path in paths for number in self._by_place.get(key_of(path), ()))
+        return numbers

@@ -86,6 +86,8 @@ def test_other_jobs_then_read_it_from_its_start(read, options, caplog):
     assert caplog.text.count(AGAIN) == is_warned
     assert query.planner._follower.count_left_out() == {"filesReadAgain": 1} | ({"doubts": 1} if is_warned else {})
     assert read.run() == []
+    read.put("a.log", ids(110))
+    assert read.run() == ids(101, 110)
 
 
 @pytest.mark.parametrize("fate", ["removed", "replaced", "emptied"])
@@ -101,7 +103,7 @@ def test_a_waiting_file_that_goes_is_a_doubt(read, fate):
         assert read.run() == []
         read.ahead += 601
     assert "acceptDoubts=vanished" in read.stops(GONE).hint
-    assert read.run(acceptDoubts="vanished") == []
+    assert read.run(acceptDoubts="vanished,repeats") == ([1, 2, 888] if fate == "replaced" else [])
     assert read.run() == []
 
 
@@ -165,14 +167,92 @@ def test_half_of_a_folder_that_has_moved(read):
     assert read.run() == [101]
 
 
-@pytest.mark.parametrize("copy", [shutil.copy, shutil.copy2])
-def test_half_of_a_move_into_a_subfolder(read, copy):
-    (read.folder / "old").mkdir()
-    copy(read.folder / "a.log", read.folder / "old" / "a.log")
+def test_half_of_a_move_into_a_subfolder(read):
+    path = read.put("old/a.log", ids(50))
+    assert read.run() == []
+    shutil.copy2(read.folder / "a.log", path)
     assert read.run() == []
     (read.folder / "a.log").unlink()
     read.ahead += DAY
     assert read.run() == []
+
+
+@pytest.mark.parametrize("has_clock", [True, False])
+def test_the_equal_file_of_another_device_is_not_taken_for_a_move(site, has_clock):
+    for name in ("one/a.log", "two/a.log"):
+        path = site.put(name, ids(20))
+        if not has_clock:
+            os.utime(path, (1e9, 1e9))
+        assert site.run(acceptDoubts="repeats") == ids(20)
+
+
+@pytest.mark.parametrize("is_gone", [False, True])
+def test_a_log_of_only_a_boot_record_takes_nothing_from_the_next_one(read, is_gone):
+    path = read.put("log.bin.1", [700])
+    assert read.run() == [700]
+    if is_gone:
+        path.unlink()
+        read.put("b.log", [9001])
+        assert read.run() == [9001]
+    read.put("log.bin.2", ids(700, 720))
+    assert read.run(strict=False) == ids(700, 720)
+
+
+def test_a_copy_that_keeps_growing_does_not_wait_for_ever(read):
+    read.put("a.log.1", ids(110))
+    assert read.run() == []
+    read.ahead += 601
+    read.put("a.log.1", ids(120))
+    read.stops(AGAIN)
+
+
+def test_a_file_does_not_become_too_old_while_it_waits(site):
+    site.options |= {"maxFileAge": "7d", "acceptDoubts": "repeats"}
+    for name, numbers, age in (("a.log", ids(9), 20 * DAY), ("a.log.1", ids(10), 19 * DAY), ("b.log", [500], 0)):
+        site.put(name, numbers, age=age)
+    assert site.run() == [*ids(9), 500]
+    site.ahead += 601
+    assert site.run() == ids(10)
+
+
+@pytest.mark.triggers
+def test_a_limit_does_not_renew_a_wait(site):
+    logs = {f"{number}.log": ids(100 * number + 1, 100 * number + 20) for number in range(3)}
+    for count in (20, 10):
+        for name, numbers in logs.items():
+            site.put(name, numbers[:count])
+        site.run()
+    site.ahead += 601
+    assert len(site.run(strict=False, maxFilesPerTrigger=1)) == 30
+
+
+@pytest.mark.parametrize("further", [[], ids(500, 502), ids(500, 530)])
+def test_a_log_that_has_lost_its_last_batch_resumes_before_it(site, further):
+    for count in (100, 110, 100):
+        site.put("a.log", ids(count))
+        site.run()
+    site.ahead += 100
+    site.put("a.log", [*ids(100), *further])
+    numbers = site.run(strict=False)
+    site.ahead += 601
+    assert numbers + site.run(strict=False) == further
+    assert site.run() == []
+
+
+def test_only_the_first_of_several_short_logs_waits(read):
+    read.put("a.log", [1, 2, 777])
+    assert read.run() == []
+    for last in (888, 999):
+        read.put("a.log", [1, 2, last])
+        read.ahead += DAY
+        assert read.run(strict=False) == [1, 2, last]
+
+
+def test_a_rotated_log_whose_successor_is_seen_in_its_boot_records(read):
+    (read.folder / "a.log").rename(read.folder / "a.log.1")
+    for numbers, new in ((ids(6), []), ([*ids(6), 500], [*ids(6), 500])):
+        read.put("a.log", numbers)
+        assert read.run() == new
 
 
 @pytest.mark.parametrize("count", [1, 100])
@@ -185,6 +265,34 @@ def test_a_backup_beside_the_log_is_settled_by_a_filter(site, count):
     assert "a.log~" in error.reason
     assert "remove that, or leave it out with pathGlobFilter" in error.hint
     assert site.run(pathGlobFilter="*.log") == ids(count + 1, 110)
+
+
+def test_a_rotation_that_is_mirrored_under_temporary_names(site):
+    site.put("log.1", ids(100))
+    site.run()
+    site.put("log.1", ids(500, 520), is_in_place=False)
+    assert site.run() == ids(500, 520)
+    for count in (30, 100):
+        path = site.put("log.2.filepart", ids(count))
+        assert site.run() == []
+    path.rename(site.folder / "log.2")
+    assert site.run() == []
+
+
+def test_a_short_log_is_rotated_and_its_successor_begins_alike(site):
+    path = site.put("a.log", [1, 2, 3])
+    site.run()
+    path.rename(site.folder / "a.log.1")
+    site.put("a.log", [1, 2, 500])
+    assert site.run() == [1, 2, 500]
+
+
+def test_a_log_of_only_boot_records_is_doubted_once(site):
+    site.put("0.log", ids(4))
+    site.run()
+    for day, options in ((1, {"acceptDoubts": "repeats"}), (2, {})):
+        site.put(f"{day}.log", numbers := [*ids(4), *ids(100 * day, 100 * day + 9)])
+        assert site.run(**options) == numbers
 
 
 def test_a_compressed_log_that_is_rotated_and_mirrored(site):
@@ -244,7 +352,8 @@ REWRITTEN = {
     "the last records": [*ids(80), *ids(500, 530)],
     "one in the middle": [*ids(9), 500, *ids(11, 100)],
     "a ring buffer": [*ids(500, 519), *ids(21, 100)],
-    "a ring buffer that wraps": [*ids(500, 519), *ids(21, 80), *ids(600, 619)],
+    "a ring buffer that wraps": [*ids(500, 539), *ids(41, 80), *ids(600, 619)],
+    "a ring buffer that was not full": [*ids(500, 589), *ids(91, 100), *ids(600, 619)],
 }
 
 
@@ -332,6 +441,15 @@ def test_a_forgotten_file_that_returns_bit_by_bit_gives_no_row_before_its_doubt(
     site.stops(AGAIN)
 
 
+def test_a_forgotten_log_that_returns_longer_is_read_on(site):
+    forget(site)
+    for count in (50, 110):
+        site.put("a.log", ids(count))
+        assert site.run() == ids(101, count)
+    site.put("a.log.1", ids(120))
+    assert site.run() == []
+
+
 def test_an_old_file_is_remembered_for_a_while_after_it_has_gone(site):
     site.put("a.log", ids(100), age=30 * DAY)
     site.run()
@@ -361,6 +479,11 @@ def test_forgotten_files_fill_pages_and_follow_an_older_checkpoint(site, monkeyp
         path = site.put("again.log", ids(100 * day + 1, 100 * day + 9))
         site.offset = offsets[-1]
         site.stops(AGAIN)
+    monkeypatch.setattr(forgotten, "RECALLED", 1)
+    site.put("again.log", ids(9))
+    assert site.start().end() != site.offset  # Only the last page is read.
+    site.put("again.log", ids(401, 409))
+    site.stops(AGAIN)
     site.offset = offsets[2]
     assert site.run() == [9004, 9005, *ids(401, 409)]
 
@@ -373,6 +496,13 @@ def test_a_lost_list_of_forgotten_files_is_a_warning(site, content, caplog):
     site.put("b.log", [500])
     assert site.run() == [500]
     assert "lacks 1 files" in caplog.text
+
+
+def test_a_list_of_forgotten_files_that_cannot_be_stored_is_a_warning(site, caplog):
+    (site.root / "schema").mkdir()
+    (site.root / "schema" / "_forgotten").touch()
+    forget(site)
+    assert "cannot note" in caplog.text
 
 
 def test_a_list_of_forgotten_files_of_a_later_release_is_refused(site):
@@ -408,6 +538,12 @@ def without_samples(offset):
     for file in offset["files"].values():
         file.update({key: file[key][:4] for key in ("from", "to") if key in file})
     return {key: value for key, value in offset.items() if key not in ("details", "roots")}
+
+
+def test_an_upload_beside_a_file_of_an_earlier_release_waits(read):
+    read.offset = without_samples(read.offset)
+    read.put("a.log.filepart", ids(40))
+    assert read.run() == []
 
 
 def test_a_file_of_an_earlier_release_gets_samples_when_it_grows(site, small_blocks):

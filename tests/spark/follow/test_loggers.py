@@ -49,9 +49,6 @@ def test_an_archive_whose_original_stays_is_a_copy(tmp_path, monkeypatch):
     query = Query(tmp_path, schema=SCHEMA)
     assert drain(query) == [1]
     monkeypatch.setattr(archives, "GRACE", -1)
-    assert drain(query) == []
-    later = time.time() + 601
-    monkeypatch.setattr(time, "time", lambda: later)
     assert drain(query) == [1]
 
 

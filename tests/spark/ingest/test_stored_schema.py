@@ -362,7 +362,7 @@ def test_no_file_is_too_old_unless_an_age_is_given(job):
     assert [row["id"] for row in job.run()] == [2]
     job.archive()
     job.land(F, {"id": 3, "temp": 32})
-    job.run()
+    job.run(maxFileAge="7d")
     assert len(progress_from_json(job.done).files) == 2
 
 

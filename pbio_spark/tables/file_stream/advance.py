@@ -49,6 +49,7 @@ class Advance:
         samples: those of the digest, as far as this walk has passed them.
         record_size: of each record, if the file has structs of one size; otherwise 0.
         is_provisional: whether a later walk may get farther although the file has not changed.
+        holds_record: whether the walk has stopped before a record that is whole if its zeros are real.
         zero_run: where a long run of records of only zeros begins in it, if it has one.
         may_end_torn: whether the zeros with which its last record ends may be space that was never written.
         is_text: whether it is the start of a C log, and reads as text.
@@ -68,6 +69,7 @@ class Advance:
     samples: Mapping[int, str] = field(default_factory=dict)
     record_size: int = 0
     is_provisional: bool = False
+    holds_record: bool = False
     zero_run: int | None = None
     may_end_torn: bool = False
     is_text: bool = False

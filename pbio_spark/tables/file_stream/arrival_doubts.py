@@ -73,8 +73,8 @@ def report_vanished(
         return
     more = f". The same holds for {name_some(paths[1:])}" if paths[1:] else ""
     reason = (
-        "the stream was waiting for the rest of the file, since it began like one that was read, and then it was "
-        f"removed or replaced: any new records that it had are lost{more}"
+        "the file was removed or replaced while the stream was waiting for its rest, so any new records that were "
+        f"held back are lost{more}"
     )
     _report_lost(Doubt("PBIO_ROWS_GONE", reason, hint), paths[0], options)
 

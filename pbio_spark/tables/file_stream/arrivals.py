@@ -70,6 +70,8 @@ class FileArrivals:
         self._waiting: dict[str, Waiter] = {}
         self._repeating: dict[str, Kin] = {}
         self._lost: list[str] = []
+        self._were_held, self._held = dict(start.held), dict[str, str]()
+        """By its path, the ID of each file whose last record is held back."""
         self._overdue: set[str] = set()
         """The keys of the files that have waited long enough, and that a limit may leave for a later batch."""
         for stat in stats if matched.taken_back else ():
@@ -88,14 +90,18 @@ class FileArrivals:
     @property
     def is_news(self) -> bool:
         """Whether the waiting files need a new offset, from which a later run knows how long they have waited."""
-        if self._lost or self._waiting.keys() != self._before.keys():
+        if self._lost or self._waiting.keys() != self._before.keys() or self._held != self._were_held:
             return True
         return any(abs(waiter.since - self._before[key].since) >= NOTED for key, waiter in self._waiting.items())
 
     def add_to(self, after: Progress) -> Progress:
         """The next offset with the decisions of this look."""
         waiting, repeating = tuple(self._waiting.values()), tuple(map(key_of, self._repeating))
-        return replace(after, waiting=waiting, repeating=repeating, lost=tuple(self._lost))
+        return replace(after, waiting=waiting, repeating=repeating, lost=tuple(self._lost), held=(*self._held.items(),))
+
+    def note_held(self, stat: FileStat) -> None:
+        """Note that the last record of a file is held back, so that a later look can tell if it is lost."""
+        self._held[stat.path] = stat.id
 
     def is_behind(self, stat: FileStat) -> bool:
         """Whether an unread file has a reason to wait, however long it has waited."""
@@ -134,6 +140,7 @@ class FileArrivals:
         """Report the doubts of this look, after the last call of `admit`."""
         by_key = {stat.key: stat for stat in self._stats} if self._before else {}
         self._lost = [one.path for key, one in self._before.items() if self._is_lost(key, one, by_key.get(key))]
+        self._lost += self._list_lost_held() if self._were_held and self._are_all_listed else ()
         self._comparer.keep_walks({stat.path for stat in self._stats} - self._matched.origins.keys())
         report_vanished(self._lost, self._options)
         report_repeats(self._repeating, self._options)
@@ -236,6 +243,17 @@ class FileArrivals:
         else:
             self._waiting[key] = msgspec.structs.replace(waiter, digest="", since=since)
         return False
+
+    def _list_lost_held(self) -> list[str]:
+        """The paths of the files that were removed or replaced while their last record was held back."""
+        found = {origin.key for origin in self._matched.origins.values()} | self._waiting.keys()
+        vanished = {file.key for file in self._matched.gone if not file.is_gone}
+        existing = {place for stat in self._stats for place in (stat.key, stat.id) if place}
+        return [
+            path
+            for path, id_ in self._were_held.items()
+            if (key := key_of(path)) not in found and (key in vanished or existing.isdisjoint((key, id_)))
+        ]
 
     def _has_turned_up(self, waiter: Waiter, own: FileStat | None) -> bool:
         file = FileProgress("", waiter.longest, waiter.head, waiter.id, "", 0.0)

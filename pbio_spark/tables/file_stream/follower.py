@@ -224,7 +224,7 @@ class FileFollower:
             if len(taken) == max_files or (room is not None and room <= 0):
                 if (stat.stamp, walk.start.offset) not in self._seen:
                     left_over.append((stat, walk.start.offset))
-            elif (step := self._advance(walk, origin, room, walked.get(stat.path))) is not None:
+            elif (step := self._advance(survey, walk, room, walked.get(stat.path))) is not None:
                 if not survey.arrivals.admit(stat, origin, step, is_whole=step.is_all and walk.end == stat.file.size):
                     continue
                 taken[stat.path] = step
@@ -398,11 +398,9 @@ class FileFollower:
     def _formats_of(self, mark: Mark) -> Mapping[bytes, Format]:
         return self._formats.get(mark.digest, {})
 
-    def _advance(
-        self, walk: FileWalk, origin: FileProgress | None, room: int | None, walked: Advance | None
-    ) -> Advance | None:
+    def _advance(self, survey: _Survey, walk: FileWalk, room: int | None, walked: Advance | None) -> Advance | None:
         """How far a file can be read now; None if it cannot. `walked` is the result of its walk, if that has run."""
-        stat, start, end = walk.stat, walk.start, walk.end
+        stat, start, end, origin = walk.stat, walk.start, walk.end, survey.matched.origins.get(walk.stat.path)
         if end <= start.offset:
             return None
         if (stat.stamp, start.offset) in self._seen:
@@ -433,6 +431,8 @@ class FileFollower:
             raise junk_to_error(junk).at(file=stat.path, offset=step.to.offset)
         if step is not None:
             self._omissions.note_rest(stat, step)
+            if step.holds_record:
+                survey.arrivals.note_held(stat)
         damage = None if step is None else step.damage
         if step is not None and damage is not None:
             if origin is not None and origin.damaged is not None and step.to.offset == start.offset:

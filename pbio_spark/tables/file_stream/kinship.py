@@ -146,7 +146,12 @@ class Kinship:
 
 
 def choose_kin(kin: Iterable[Kin | None]) -> Kin | None:
-    best = max(filter(None, kin), key=lambda one: (one.outcome, one.read.progress.to.ordinal), default=None)
+    """The one with the greatest outcome. A file that has all of one original still waits for a longer one."""
+
+    def rank(one: Kin) -> tuple[int, int]:
+        return min(one.outcome, FileOutcome.WAITS), one.read.progress.to.ordinal
+
+    best = max(filter(None, kin), key=rank, default=None)
     return None if best is None or best.outcome is FileOutcome.NEW else best
 
 

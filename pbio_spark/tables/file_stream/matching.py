@@ -206,5 +206,5 @@ class _Matching:
             file = self._files[number]
             if file.start is not None and self._comparer.is_same(stat, file, file.start, whole=True):
                 taken_back[stat.path] = file
-                self._take(number, stat, read_to(file, file.start))
+                self._take(number, stat, read_to(replace(file, is_gone=False), file.start))
         return taken_back

@@ -125,6 +125,7 @@ class Progress:
             `formatName` misses, as far as a warning has named them.
         column_types: those of `columns`, if they were inferred; offsets of release 1.6.0 and earlier lack them.
         waiting: the files that are held back.
+        held: the path and the ID of each file whose last record is held back, since it may be half written.
         roots: the last few paths that the stream has been given, today's first.
         forgotten: the name and the length of the list of forgotten files beside the stored schema.
         repeating, lost: the keys of the files of which the batch repeats records, and the paths of the waiting files
@@ -148,6 +149,7 @@ class Progress:
     forgotten: tuple[str, int] = ("", 0)
     repeating: tuple[str, ...] = ()
     lost: tuple[str, ...] = ()
+    held: tuple[tuple[str, str], ...] = ()
 
 
 class _File(msgspec.Struct, rename={"start": "from"}):
@@ -185,6 +187,7 @@ class _Stored(msgspec.Struct):
     forgotten: tuple[Annotated[str, msgspec.Meta(pattern="^[0-9a-f]*$")], Annotated[int, msgspec.Meta(ge=0)]] = ("", 0)
     repeating: tuple[str, ...] = ()
     lost: tuple[str, ...] = ()
+    held: tuple[tuple[str, str], ...] = ()
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
@@ -227,6 +230,7 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
     lists = {"columns": list(map(list, progress.columns)), "late": [*progress.late], "renamed": [*progress.renamed]}
     lists |= {"waiting": list(map(_waiter_to_json, progress.waiting)), "roots": [*progress.roots]}
     lists |= {"repeating": [*progress.repeating], "lost": list(map(str, progress.lost))}
+    lists["held"] = [[str(path), id_] for path, id_ in progress.held]
     return FILE_OFFSET.marked(offset | {key: values for key, values in lists.items() if values})
 
 
@@ -314,6 +318,7 @@ def progress_from_json(stored_json: Mapping[str, Any]) -> Progress:
             stored.forgotten,
             stored.repeating,
             stored.lost,
+            stored.held,
         )
 
 

@@ -450,6 +450,20 @@ def test_a_forgotten_log_that_returns_longer_is_read_on(site):
     assert site.run() == []
 
 
+def test_a_log_that_was_forgotten_twice_waits_for_its_latest_records(site):
+    forget(site)
+    site.put("a.log", ids(200), age=8 * DAY)
+    assert site.run() == ids(101, 200)
+    (site.folder / "a.log").unlink()
+    for last in (9002, 9003):
+        site.put("other.log", ids(9000, last))
+        site.run()
+        site.ahead += 4 * DAY
+    for count in (150, 201):
+        site.put("a.log", ids(count))
+        assert site.run() == ids(201, count)
+
+
 def test_an_old_file_is_remembered_for_a_while_after_it_has_gone(site):
     site.put("a.log", ids(100), age=30 * DAY)
     site.run()

@@ -35,6 +35,7 @@ def status(
     A file is `read` if nothing is left up to its present end. It has `more` if it has unread records, or bytes that
     may become records, such as a torn tail; a note then says which. It is `behind` if the stream holds it back, as
     the beginning or a copy of a file that was read. Records that the query leaves out on purpose count as read.
+    So do those of a file that a batch has missed under ignoreMissingFiles=true, even if the file has come back.
 
     Give the stream's options for C logs and for listing files as flags.
 

@@ -9,6 +9,9 @@
 
 from __future__ import annotations
 
+import errno
+import io
+import os
 from contextlib import suppress
 
 from pbio_spark.base.errors import PbioError
@@ -22,40 +25,55 @@ _MAX_ENTRIES = (ENTRY_LIMIT - HEAD.size) // 20
 """The most items that an index block names, since an entry has at least 20 bytes."""
 
 
-def find_hole(source: Source, offset: int) -> range | None:
+def find_hole(source: Source, offset: int, *, is_thorough: bool = False) -> range | None:
     """Return the hole at an item boundary where a scanner has stopped, or None if the file is only unfinished."""
-    end = skip_padding(source, offset)
+    end = skip_padding(source, offset, is_thorough=is_thorough)
     if end is None or end < offset + INDEX_BLOCK:
         return None
     is_block = end == offset + INDEX_BLOCK and _is_block_due(source, offset)
     if is_block and (last := _skip_announced_items(source, end)) is not None:
-        hole = find_hole(source, last)
+        hole = find_hole(source, last, is_thorough=is_thorough)
     else:
         hole = range(offset, end)
     # A writer may have filled the zeros, and gone on, while they were searched.
-    return hole if hole and skip_padding(source, hole.start) == hole.stop else None
+    return hole if hole and skip_padding(source, hole.start, is_thorough=is_thorough) == hole.stop else None
 
 
-def skip_padding(source: Source, offset: int, padding: bytes = b"\0") -> int | None:
+def skip_padding(source: Source, offset: int, padding: bytes = b"\0", *, is_thorough: bool = False) -> int | None:
     """Return the place of the first other byte than `padding` from an offset on, or None if there is none.
 
-    A stream asks in each batch, so of a log that ends in padding only the next `MOST_SEARCHED` bytes are read.
+    A stream asks in each batch, so of a log that ends in padding only the next `MOST_SEARCHED` bytes are read,
+    unless the search `is_thorough`.
 
     >>> skip_padding(b"a\\0\\0b\\0", 1), skip_padding(b"a\\0\\0b\\0", 4)
     (3, None)
     """
     window = Window(source)
-    size = window.size()
-    for start in range(offset, size, CHUNK):
-        if start == offset + MOST_SEARCHED and not window.read(size - CHUNK, CHUNK).strip(padding):
+    size, start = window.size(), offset
+    while start < size:
+        is_far = not is_thorough and start == offset + MOST_SEARCHED
+        if is_far and not window.read(size - CHUNK, CHUNK).strip(padding):
             break
         data = window.read(start, CHUNK)
         if data != padding * len(data):
             return start + len(data) - len(data.lstrip(padding))
+        start += CHUNK
+        if is_thorough and padding == b"\0":
+            start = _skip_unallocated(source, start, size)
     return None
 
 
-def find_zero_tail(source: Source, start: int, end: int) -> int | None:
+def _skip_unallocated(source: Source, offset: int, size: int) -> int:
+    """Return the first place from an offset on at which a sparse file may have data, or its size."""
+    if isinstance(source, io.BufferedReader) and isinstance(source.raw, io.FileIO) and hasattr(os, "SEEK_DATA"):
+        try:
+            return max(source.seek(offset, os.SEEK_DATA), offset)
+        except OSError as error:
+            return size if error.errno == errno.ENXIO else offset
+    return offset
+
+
+def find_zero_tail(source: Source, start: int, end: int, *, is_thorough: bool = False) -> int | None:
     """Return the place from which a part of a file has only zeros, or None if its last byte is another.
 
     It leaps over data, and reads no more zeros than `skip_padding`.
@@ -68,7 +86,7 @@ def find_zero_tail(source: Source, start: int, end: int) -> int | None:
     if (last := near + len(window.read(near, end - near).rstrip(b"\0"))) > near or near == start:
         return last if last < end else None
     tail = start
-    while (found := skip_padding(source, tail)) is not None and found < end:
+    while (found := skip_padding(source, tail, is_thorough=is_thorough)) is not None and found < end:
         tail = _skip_data(window, found, end)
     return tail if tail < end else None
 

@@ -116,6 +116,18 @@ def test_a_file_with_a_rest_is_not_read_and_a_note_says_why(job, list_files, enc
     assert (file["records"], file["state"], word in file["note"]) == (5, "more", True)
 
 
+@pytest.mark.parametrize("age", [0, 3600])
+@pytest.mark.parametrize("has_hole", [False, True])
+def test_a_file_whose_zeros_begin_with_a_sector_is_not_read(job, status, age, has_hole):
+    count = next(count for count in range(1, 513) if len(FFS.encode(range(count))) % 512 == 0)
+    rest = bytes(17 << 20) + FFS.encode([999])[len(FFS.start) :] if has_hole else b""
+    land(job, a=FFS.encode(range(count)))
+    job.run()
+    land(job, a=FFS.encode(range(count)) + rest + bytes(1 << 20))
+    os.utime(job.folder / "a", (time.time() - age,) * 2)
+    assert status() == {"a": f"{count} more note"}
+
+
 def test_zeros_that_were_delivered_as_structs_get_a_note(job, status):
     job.options |= STRUCTS.options | {"acceptDoubts": "zeros"}
     land(job, a=STRUCTS.encode([1]) + bytes(1024))

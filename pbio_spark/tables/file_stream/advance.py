@@ -99,22 +99,48 @@ def advance(
 
     Raises PBIO_NOT_FFS, or what is wrong with a format body.
     """
-    before, is_growing = digest.copy(), time.time() - file.modified < ABANDONED
+    before, is_growing = digest.copy(), _is_growing(file)
     chunker = open_chunker(known.values())
+
+    def walk(tail: ZeroTail | None) -> tuple[Advance, set[int]]:
+        return _walk_checking(
+            open_chunker(known.values()), file, end, start, _rewind(digest, before.copy()), room, tail
+        )
+
     # The end of a file on a disk is looked at first. That of others costs a download, or decompressing them.
     is_end_near = file.frames is None and "://" not in file.path
     tail = find_tail(chunker, start.offset, end, is_growing=is_growing) if is_end_near else None
-    step, used = _walk_checking(chunker, end, start, digest, room, tail, is_growing)
+    step, used = walk(tail)
+    if not is_end_near and (step.cut or step.damage or step.junk or step.zero_run is not None):
+        near = max(start.offset, step.to.offset - CHUNK) if step.zero_run is None else step.zero_run
+        if (tail := find_tail(chunker, near, end, is_growing=is_growing)) is not None:
+            step, used = walk(tail)
+    if (
+        tail is not None
+        and tail.is_guessed
+        and step.holds_record
+        and tail.may_hide_data(_find_held_end(chunker, tail, step))
+    ):
+        step, used = walk(find_tail(chunker, tail.start, end, is_growing=True, is_thorough=True))
     if UNKNOWN_FORMAT in used and start.offset:
         earlier = formats_before(open_chunker, start.offset)
         if not earlier.keys() <= known.keys():
             return advance(open_chunker, file, end, start, _rewind(digest, before), {**known, **earlier}, room)
-    if not is_end_near and (step.cut or step.damage or step.junk or step.zero_run is not None):
-        near = max(start.offset, step.to.offset - CHUNK) if step.zero_run is None else step.zero_run
-        if (tail := find_tail(chunker, near, end, is_growing=is_growing)) is not None:
-            chunker, digest = open_chunker(known.values()), _rewind(digest, before)
-            step, _ = _walk_checking(chunker, end, start, digest, room, tail, is_growing)
     return step
+
+
+def _is_growing(file: ListedFile) -> bool:
+    """Whether the zeros of a file may still be filled. A date in the future does not hold its records until then."""
+    now = time.time()
+    changed = file.version.changed_ns / 1e9 if file.modified > now + ABANDONED else file.modified
+    return abs(now - changed) < ABANDONED
+
+
+def _find_held_end(chunker: Chunker | StructChunker, tail: ZeroTail, step: Advance) -> int | None:
+    if not step.is_all or step.damage is not None:
+        return None
+    item = step.cut.offset if step.cut is not None and isinstance(chunker, Chunker) else None
+    return tail.find_held_end(chunker, item or step.to.offset)
 
 
 def _rewind(digest: Digest, earlier: Digest) -> Digest:
@@ -125,26 +151,30 @@ def _rewind(digest: Digest, earlier: Digest) -> Digest:
 
 def _walk_checking(
     chunker: Chunker | StructChunker,
+    file: ListedFile,
     end: int,
     start: Mark,
     digest: Digest,
     room: int | None,
     tail: ZeroTail | None,
-    is_growing: bool,
 ) -> tuple[Advance, set[int]]:
     """Return what `_walk` returns, with all that is doubtful about the part and about the bytes after it."""
     doubts: list[Doubt] = []
     if isinstance(chunker, FrameChunker):
-        chunker.report_count, chunker.is_growing = doubts.append, is_growing
+        chunker.report_count, chunker.is_growing = doubts.append, time.time() - file.modified < ABANDONED
     chunks = chunker.chunks(start.offset, end, start.ordinal) if tail is None else tail.walk(chunker, start)
     watch = StructWatch(chunker, start) if isinstance(chunker, RawChunker | FrameChunker) else None
     step, used = _walk(chunker, chunks if watch is None else watch.watch(chunks), start, digest, room)
     has_records = step.to.offset > start.offset
     if tail is not None and step.to.offset < end:
-        is_provisional = step.is_all and tail.holds_back(step.to.offset)
-        step = replace(step, is_provisional=is_provisional, may_end_torn=has_records and tail.may_tear(step.to.offset))
+        step = replace(
+            step,
+            is_provisional=step.is_all and tail.holds_back(step.to.offset),
+            holds_record=_find_held_end(chunker, tail, step) is not None,
+            may_end_torn=has_records and tail.may_tear(step.to.offset),
+        )
     if isinstance(chunker, Chunker) and step.cut is not None and step.cut.offset:
-        step = replace(step, hole=find_hole(chunker.source, step.cut.offset))
+        step = replace(step, hole=find_hole(chunker.source, step.cut.offset, is_thorough=not _is_growing(file)))
     if watch is not None and isinstance(chunker, RawChunker | FrameChunker):
         step = replace(
             step,

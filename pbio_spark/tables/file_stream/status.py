@@ -173,4 +173,4 @@ def _describe_rest(stat: FileStat, step: Advance) -> str:
 
 def _has_only_zeros(stat: FileStat, start: int) -> bool:
     with open_unchanged(stat) as source:
-        return skip_padding(source, start) is None
+        return skip_padding(source, start, is_thorough=True) is None

@@ -23,6 +23,9 @@ MIN_RUN = 3
 """The least number of records in a long run, however large they are."""
 TEXT_SAMPLE = 4096
 _CONTROL = re.compile(rb"[\0-\x08\x0e-\x1f\x7f]")
+_SEPARATOR = re.compile(rb"[ \n<{]")
+MOST_REPEATED = 0.4
+"""The share of the bytes of text that may equal the byte one record earlier. In steady numbers, half of them do."""
 
 
 class StructWatch:
@@ -48,7 +51,7 @@ class StructWatch:
             if chunk.error is None:
                 layout = self._chunker.file_layout
                 if chunk.ordinal == 0 and layout.record_size:
-                    self.is_text = _is_text(chunk.data[:TEXT_SAMPLE].tobytes())
+                    self.is_text = _is_text(chunk.data[:TEXT_SAMPLE].tobytes(), layout.record_size)
                 self._size = layout.record_size or measure_zero_record(layout)
                 if self._size and len(self._run) < self._long * self._size:
                     self._find_runs(chunk)
@@ -56,8 +59,7 @@ class StructWatch:
 
     @property
     def _long(self) -> int:
-        """The number of records in a long run: a sector has at least so many whole ones."""
-        return max(SECTOR // self._size - 1, MIN_RUN)
+        return count_long_run(self._size)
 
     def find_zeros(self, to: Mark) -> int | None:
         """Where a long run of zero records begins, or enters the walked part, which ends at a mark."""
@@ -113,12 +115,20 @@ class StructWatch:
         return positions
 
 
-def _is_text(data: bytes) -> bool:
+def count_long_run(size: int) -> int:
+    """The number of records of a size in a long run: a sector has at least so many whole ones."""
+    return max(SECTOR // size - 1, MIN_RUN)
+
+
+def _is_text(data: bytes, record_size: int) -> bool:
     """
-    >>> _is_text("<p>Größe</p>\\n".encode()), _is_text(b"ab\\0c"), _is_text(b"\\xff" * 8)
+    >>> _is_text("<p>Größe</p>\\n".encode(), 4), _is_text(b"a \\0c", 4), _is_text(b"ff A" * 8, 4)
     (True, False, False)
     """
-    if _CONTROL.search(data):
+    if _CONTROL.search(data) or not _SEPARATOR.search(data):
+        return False
+    repeats = [byte == earlier for byte, earlier in zip(data[record_size:], data, strict=False)]
+    if sum(repeats) > MOST_REPEATED * len(repeats):
         return False
     # A sample may end inside a character, and a page in Latin-1 has a few bytes that are no UTF-8.
     return data.decode(errors="replace").count("\ufffd") <= len(data) // 8

@@ -12,6 +12,10 @@ import pytest
 from pyspark.sql.types import LongType, StructField, StructType
 
 import pbio_spark as pbio
+from pbio_spark.tables.api import parse_read
+from pbio_spark.tables.file_stream.folders import Folders
+from pbio_spark.tables.file_stream.progress import NOWHERE, Progress
+from pbio_spark.tables.file_stream.walks import FileWalk
 from pbio_spark.wire import FileWriter
 from tests.c.logs import UBX, framed, position, ubx_log
 from tests.selection import sample
@@ -49,6 +53,11 @@ FRAMED = {
     "ubx": ({**UBX, "formatName": "position"}, lambda *bounds: b"".join(map(position, range(*bounds)))),
 }
 SUMMED = {**PLAIN, "cChecksum": '{"algorithm": "sum", "width": 8}', "cTrailer": 1}
+NOTED = {"cHeader": "struct s { long long magic, time; char note[584]; };", "cSync": "magic == 77"}
+
+
+def pack_noted(*numbers, magic=77):
+    return b"".join(struct.pack("<qq584x", magic, n) for n in numbers)
 
 
 def upload(path, data, age=3600):
@@ -184,6 +193,97 @@ def test_a_look_at_a_huge_preallocated_log_reads_little(tmp_path):
     assert job.run() == []
 
 
+@pytest.mark.parametrize("age", [30, 3600])
+def test_huge_records_of_zeros_are_no_reserved_space(tmp_path, caplog, age):
+    form = pbio.Format.of(pbio.parse_record({"image": {"time": "int64", "pixels": "float64[2200000]"}}))
+    job = Job(tmp_path / "in", strict="all")
+    with FileWriter(path := job.folder / "log") as writer:
+        for n in (1, 2):
+            writer.data(form, {"time": n, "pixels": [0.0] * 2_200_000})
+    os.utime(path, (time.time() - age,) * 2)
+    assert times(job.run(TIME)) == [1, 2]
+    assert not caplog.messages
+
+
+def test_the_records_after_a_huge_hole_are_found_when_the_log_is_left_alone(tmp_path, pass_time):
+    job = Job(tmp_path, **FRAMED["magic"][0], mode="DROPMALFORMED")
+    upload(tmp_path / "log", pack(1, 4) + bytes(24 * 750_000) + pack(4, 10) + bytes(1 << 20), 30)
+    pass_time(5)
+    reader = job.load()
+    delivered = job.drain(reader)
+    pass_time(700)
+    with pytest.raises(pbio.PbioError, match="PBIO_BAD_ITEM"):
+        job.run(mode="FAILFAST")
+    assert times(delivered + job.drain(reader)) == [*range(1, 10)]
+
+
+@pytest.mark.parametrize("first", [1, 3])
+@pytest.mark.parametrize("count", [2, 18])
+def test_a_few_zero_records_at_the_end_of_a_framed_log_arrive_at_once(tmp_path, first, count):
+    upload(tmp_path / "log", pack_summed(first, 3) + bytes(25 * count), 0)
+    assert times(Job(tmp_path, **SUMMED, strict="all").run()) == [*range(first, 3)] + [0] * count
+
+
+@pytest.mark.parametrize(
+    ("options", "data", "holds_record"),
+    [
+        (NOTED, pack_noted(1, 2) + bytes(6000), True),
+        (NOTED, pack_noted(1, 2), False),
+        (NOTED, pack_noted(1, magic=78) + pack_noted(2) + bytes(6000), True),
+        (NOTED, pack_noted(1, magic=78) + pack_noted(2), False),
+        (SUMMED, pack_summed(1, 3) + bytes(2500), True),
+        (FRAMED["magic"][0], pack(1, 3) + bytes(6000), False),
+        (FRAMED["magic"][0], pack(1, 23)[:512] + bytes(6000), False),
+        ({}, 4, True),
+        ({}, 0, False),
+    ],
+    ids=lambda value: len(value) if isinstance(value, bytes) else None,
+)
+def test_a_walk_says_whether_it_holds_a_record_back(tmp_path, pass_time, options, data, holds_record):
+    if isinstance(data, int):  # The bytes of an FFS file's last record that lie in the next sector.
+        logs = (pack_ffs(tmp_path, 3, "x" * n) for n in range(1, 513))
+        data = next(log for log in logs if len(log) % 512 == data) + bytes(4096)
+    upload(Job(tmp_path / "in").folder / "log", data, 0)
+    paths, parsed = parse_read(str(tmp_path / "in"), options)
+    (stat,) = Folders(paths, parsed).look(Progress())
+    walk = FileWalk(stat, NOWHERE, len(data), "", {}, ())
+    assert walk.run(None).holds_record == holds_record
+    pass_time(700)
+    assert not walk.run(None).holds_record
+
+
+def test_a_date_in_the_future_holds_no_record_for_long(tmp_path, pass_time):
+    job = Job(tmp_path, **NOTED)
+    upload(tmp_path / "log", pack_noted(1, 2) + bytes(6000), -365 * 86400)
+    assert times(job.run()) == [1]
+    pass_time(700)
+    assert times(job.run()) == [2]
+
+
+COUNTED = {
+    "cHeader": "struct head { long long count; }; struct s { long long time; };",
+    "cFileHeader": "head",
+    "cStruct": "s",
+    "recordCount": "count",
+    "cSync": "time != 0",
+}
+
+
+@pytest.mark.parametrize(
+    ("options", "data"),
+    [(COUNTED, struct.pack("<6q", 5, 1, 2, 3, 0, 0)), (NOTED, pack_noted(1, 2) + pack_noted(3, magic=78))],
+    ids=["counted", "magic"],
+)
+def test_corrupt_last_records_that_end_in_zeros_are_an_error_in_a_finished_log(tmp_path, pass_time, options, data):
+    job = Job(tmp_path, **options)
+    upload(tmp_path / "log", data, 30)
+    pass_time(5)
+    assert job.run()
+    pass_time(700)
+    with pytest.raises(pbio.PbioError, match="PBIO_BAD_ITEM"):
+        job.run()
+
+
 def test_zeros_that_pass_the_frame_wait_for_ten_minutes_and_then_count_as_plain_ones(tmp_path, pass_time):
     job = Job(tmp_path, **SUMMED, strict="all")
     (tmp_path / "log").write_bytes(pack_summed(1, 3) + bytes(25 * 100))
@@ -308,6 +408,18 @@ def test_text_is_a_doubt_until_it_is_left_out(running, page, age):
     upload(running.folder / "page.html", page, age)
     refuse(running, "lengths")
     assert running.run(pathGlobFilter="*.bin") == []
+
+
+@pytest.mark.parametrize(
+    ("kind", "code", "values"),
+    [
+        *(("float", "f", [value]) for value in (12.7, 14.4, 3.6, 10.025)),
+        *(("unsigned short", "H", range(least, least + 7)) for least in (20040, 0x2041)),
+    ],
+)
+def test_steady_numbers_are_no_text(tmp_path, kind, code, values):
+    upload(tmp_path / "log", struct.pack(f"<{len(values)}{code}", *values) * 300)
+    assert len(Job(tmp_path, cHeader=f"struct s {{ {kind} n; }};", strict="all").run()) == 300 * len(values)
 
 
 def test_records_of_characters_are_no_doubt(tmp_path):

@@ -88,6 +88,7 @@ class _Matching:
     ) -> None:
         self._files = dict(enumerate(files))
         self._stats = {stat.path: stat for stat in stats}
+        self._keys = {stat.key for stat in stats}
         self._comparer = comparer
         self._is_missed = is_missed
         self._back = {stat.id for stat in stats if stat.is_unique}
@@ -197,8 +198,9 @@ class _Matching:
         if (file := self._files.get(number)) is None:
             return False
         tie = tie or (Tie.TIME if has_same_time(file, stat) else Tie.NONE)
-        outcome = decide(self._locate(file), tie, Overlap.ALL, is_telling=file.to.ordinal >= TELLING)
-        return outcome is FileOutcome.SAME
+        # A rotation also puts another file in the place of the log.
+        is_telling = file.to.ordinal >= TELLING or file.key in self._keys
+        return decide(self._locate(file), tie, Overlap.ALL, is_telling=is_telling) is FileOutcome.SAME
 
     def _take_back(self) -> dict[str, FileProgress]:
         taken_back = {}

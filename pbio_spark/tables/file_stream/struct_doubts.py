@@ -118,6 +118,7 @@ class StructDoubts:
             hint = Remedies(
                 Remedy("if a logger has reserved this space, give a {cSync} that zeros fail, such as {}", example),
                 "if a transfer has left a hole, have the file sent again to the same path",
+                "if the log was truncated under its writer, as by copytruncate, rotate it by renaming",
                 by="; or, ",
             )
             self._report(Doubt("PBIO_BAD_ITEM", reason, hint), "zeros", "if the zeros are records", stat.path)

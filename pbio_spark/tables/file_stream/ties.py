@@ -19,6 +19,7 @@ GENERATIONS = 8
 """How often a numbered log may have been rotated between two looks."""
 
 _NUMBERED = re.compile(r"(.+)\.(\d{1,4})", re.ASCII | re.DOTALL)
+_DATE = re.compile(r"[-._]20\d\d-?\d\d-?\d\d(?=\.)", re.ASCII)
 _SUFFIX = re.compile(r"[.~]|(?<=[a-z])-(?=\d{8})", re.ASCII)
 
 
@@ -27,13 +28,15 @@ def list_earlier_names(name: str) -> list[str]:
 
     >>> list_earlier_names("a.log.1.gz")
     ['a', 'a.log', 'a.log.1', 'a.log.0', 'a.gz', 'a.log.gz', 'a.log.0.gz']
-    >>> [list_earlier_names(name) for name in ("a.log~", "a.log-20270104", "a-2.log")]
-    [['a', 'a.log'], ['a', 'a.log'], ['a-2']]
+    >>> [list_earlier_names(name) for name in ("a.log~", "a.log-20270104", "a-2.log", "a_2027-01-04.log")]
+    [['a', 'a.log'], ['a', 'a.log'], ['a-2'], ['a_2027-01-04', 'a.log']]
     """
     names = [name[: suffix.start()] for suffix in _SUFFIX.finditer(name, 1)]
     plain = without_codec_suffix(name) if len(names) > 1 else name
     if numbered := _NUMBERED.fullmatch(plain):
         names += (f"{numbered[1]}.{number}" for number in range(int(numbered[2]) - 1, -1, -1)[:GENERATIONS])
+    if (undated := _DATE.sub("", plain, 1)) != plain:
+        names.append(undated)
     if codec := name[len(plain) :]:
         names += [earlier + codec for earlier in names if earlier != plain]
     return names

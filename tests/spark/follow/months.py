@@ -546,11 +546,11 @@ class MonthOfTransfers(Month):
         brief = self.begin_log(device[0].name, records=1)
         self.send(brief)
         earlier = len(self.reports)
-        self.run()
+        has_stopped = self.run() is not None
         self.wait(DAY)
         self.restart_device(device)
         self.linger()
         if brief.numbers[-1] not in self.job.table:
-            assert "PBIO_ROWS_GONE" in self.reports[earlier:], "a log has been lost in silence"
+            assert has_stopped or "PBIO_ROWS_GONE" in self.reports[earlier:], "a log has been lost in silence"
             self.seen.discard(brief.numbers[-1])
             self.logged -= Counter(brief.numbers)

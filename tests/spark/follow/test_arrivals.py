@@ -10,6 +10,7 @@ import time
 
 import pytest
 
+import pbio_spark as pbio
 from pbio_spark.base.errors import PbioError
 from pbio_spark.tables.file_stream import comparer, forgotten
 from pbio_spark.tables.file_stream.outcomes import FileOutcome, Original, Overlap, Tie, decide
@@ -277,6 +278,26 @@ def test_a_rotation_that_is_mirrored_under_temporary_names(site):
         assert site.run() == []
     path.rename(site.folder / "log.2")
     assert site.run() == []
+
+
+@pytest.mark.parametrize("rotated", ["a.log.1", "a.log-20270104", "a-20270104.log"])
+def test_a_short_log_whose_rotation_is_mirrored_last(site, rotated):
+    for name, numbers, new in (("a.log", [1], [1]), ("a.log", [500], [500]), (rotated, [1, 2], [2])):
+        site.put(name, numbers, is_in_place=False)
+        assert site.run() == new
+
+
+@pytest.mark.parametrize("count", [1, 3])
+def test_a_record_that_is_held_back_is_not_lost_in_silence(tmp_path, monkeypatch, count):
+    site = Landing(tmp_path, "ffs", monkeypatch)
+    path = site.folder / "a.log"
+    with pbio.open_writer(path, {"tick": {"n": "int64", "spare": "uint8[600]"}}) as writer:
+        writer.write([{"n": number, "spare": [0] * 600} for number in ids(count)])
+    os.truncate(path, 8192)
+    assert site.run() == ids(count - 1)
+    path.unlink()
+    assert site.stops(GONE).file == str(path)
+    assert site.run(acceptDoubts="vanished") == site.run() == []
 
 
 def test_a_short_log_is_rotated_and_its_successor_begins_alike(site):

@@ -32,6 +32,8 @@ FILES = max(4, BYTES // 125_000_000)
 COLUMNS, RECORD = 10, 104
 """The columns of a row, and the bytes of its item in a file."""
 SHARE, REPEATS = 0.05, 5
+EQUAL = {"acceptDoubts": "repeats"}
+"""The large files have the same rows."""
 DAILY = 1000
 """How many small files land each day."""
 
@@ -56,7 +58,7 @@ def _fill(table: pa.Table, folder: str, **options: str) -> None:
 def _plan(folder: str, **options: str) -> None:
     """Plan the first batch of a new query, which has all files."""
     with tempfile.TemporaryDirectory() as state:
-        source = PbioDataSource(CaseInsensitiveDict({"path": folder, "schemaLocation": state, **options}))
+        source = PbioDataSource(CaseInsensitiveDict({"path": folder, "schemaLocation": state, **EQUAL, **options}))
         reader = source.streamReader(source.schema())
         start = reader.initialOffset()
         end = reader.latestOffset(start, ReadAllAvailable())
@@ -117,7 +119,9 @@ def _small_files(table: pa.Table, folder: Path) -> Iterator[Row]:
     """Two days of a nightly job, between which the files that it has read are moved away."""
     pbio.write(table, folder)
     (written,) = folder.glob("part-*")
-    template, first = written.read_bytes(), np.float64(table[0][0].as_py()).tobytes()
+    data = bytearray(written.read_bytes())
+    first = data.index(np.float64(table[0][0].as_py()).tobytes())
+    column = np.ndarray(len(table), np.float64, data, first, (RECORD,))
     shutil.rmtree(folder)
     folder.mkdir()
 
@@ -135,7 +139,7 @@ def _small_files(table: pa.Table, folder: Path) -> Iterator[Row]:
         for path in folder.iterdir():
             path.unlink()
         for number in range(day * DAILY, (day + 1) * DAILY):
-            data = template.replace(first, np.float64(number).tobytes(), 1)
+            column[:] = number + np.linspace(0, 0.5, len(column))
             (folder / f"{number}.ffs").write_bytes(data)
 
     land(0)

@@ -18,12 +18,13 @@ from ecode.caching import cached_property
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance
 from pbio_spark.tables.file_stream.arrival_doubts import report_repeats, report_vanished
 from pbio_spark.tables.file_stream.comparer import Comparer
+from pbio_spark.tables.file_stream.held_records import HeldRecords
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
 from pbio_spark.tables.file_stream.kinship import Kin, Kinship, choose_kin
 from pbio_spark.tables.file_stream.likeness import TELLING, ReadFile, find_overlap
 from pbio_spark.tables.file_stream.matching import Matched, prefer_longer
 from pbio_spark.tables.file_stream.outcomes import FileOutcome, Original, Overlap, Tie, decide
-from pbio_spark.tables.file_stream.progress import FileProgress, Progress, Waiter
+from pbio_spark.tables.file_stream.progress import FileProgress, HeldRecord, Progress, Waiter
 from pbio_spark.tables.file_stream.stat import FileStat, key_of
 from pbio_spark.tables.options.options import Options
 
@@ -70,8 +71,9 @@ class FileArrivals:
         self._waiting: dict[str, Waiter] = {}
         self._repeating: dict[str, Kin] = {}
         self._lost: list[str] = []
-        self._were_held, self._held = dict(start.held), dict[str, str]()
-        """By its path, the ID of each file whose last record is held back."""
+        self._were_held, self.held = start.held, HeldRecords(start.held)
+        self.resumed: list[FileProgress] = []
+        """The forgotten files that have returned."""
         self._overdue: set[str] = set()
         """The keys of the files that have waited long enough, and that a limit may leave for a later batch."""
         for stat in stats if matched.taken_back else ():
@@ -90,18 +92,14 @@ class FileArrivals:
     @property
     def is_news(self) -> bool:
         """Whether the waiting files need a new offset, from which a later run knows how long they have waited."""
-        if self._lost or self._waiting.keys() != self._before.keys() or self._held != self._were_held:
+        if self._lost or self._waiting.keys() != self._before.keys() or self.held.now != self._were_held:
             return True
         return any(abs(waiter.since - self._before[key].since) >= NOTED for key, waiter in self._waiting.items())
 
     def add_to(self, after: Progress) -> Progress:
         """The next offset with the decisions of this look."""
         waiting, repeating = tuple(self._waiting.values()), tuple(map(key_of, self._repeating))
-        return replace(after, waiting=waiting, repeating=repeating, lost=tuple(self._lost), held=(*self._held.items(),))
-
-    def note_held(self, stat: FileStat) -> None:
-        """Note that the last record of a file is held back, so that a later look can tell if it is lost."""
-        self._held[stat.path] = stat.id
+        return replace(after, waiting=waiting, repeating=repeating, lost=tuple(self._lost), held=self.held.now)
 
     def is_behind(self, stat: FileStat) -> bool:
         """Whether an unread file has a reason to wait, however long it has waited."""
@@ -140,7 +138,7 @@ class FileArrivals:
         """Report the doubts of this look, after the last call of `admit`."""
         by_key = {stat.key: stat for stat in self._stats} if self._before else {}
         self._lost = [one.path for key, one in self._before.items() if self._is_lost(key, one, by_key.get(key))]
-        self._lost += self._list_lost_held() if self._were_held and self._are_all_listed else ()
+        self._lost += self.held.list_lost(self._stats, self._matched, self._may_return)
         self._comparer.keep_walks({stat.path for stat in self._stats} - self._matched.origins.keys())
         report_vanished(self._lost, self._options)
         report_repeats(self._repeating, self._options)
@@ -180,6 +178,7 @@ class FileArrivals:
         # If the log has been read on since, under another name, this is a copy.
         if self._kinship.find(stat, kin.whole) is None:
             self._matched.origins[stat.path] = kin.read.progress
+            self.resumed.append(kin.read.progress)
             self._kinship.add(ReadFile(kin.read.progress, Original.PRESENT, stat))
 
     def _review(self, stat: FileStat, file: FileProgress) -> None:
@@ -191,8 +190,9 @@ class FileArrivals:
         is_waiting = overlap is Overlap.BEGINNING and (
             whole is None or _find_since(before, whole.to.digest) is not None
         )
-        # A sender that restarts may write the same first records.
-        if not is_waiting and file.start.ordinal >= (1 if overlap is Overlap.PART else TELLING):
+        # A sender that restarts may write the same first records, as it has done if the file was seen without them.
+        has_restarted = overlap is Overlap.NONE and before is not None and before.longest.ordinal < file.start.ordinal
+        if not (is_waiting or has_restarted) and file.start.ordinal >= (1 if overlap is Overlap.PART else TELLING):
             overlap = Overlap.EARLIER
         if overlap is Overlap.NONE:
             log.warning("%s has been truncated or overwritten; reading continues at byte 0", stat.path)
@@ -244,16 +244,9 @@ class FileArrivals:
             self._waiting[key] = msgspec.structs.replace(waiter, digest="", since=since)
         return False
 
-    def _list_lost_held(self) -> list[str]:
-        """The paths of the files that were removed or replaced while their last record was held back."""
-        found = {origin.key for origin in self._matched.origins.values()} | self._waiting.keys()
-        vanished = {file.key for file in self._matched.gone if not file.is_gone}
-        existing = {place for stat in self._stats for place in (stat.key, stat.id) if place}
-        return [
-            path
-            for path, id_ in self._were_held.items()
-            if (key := key_of(path)) not in found and (key in vanished or existing.isdisjoint((key, id_)))
-        ]
+    def _may_return(self, held: HeldRecord, own: FileStat | None) -> bool:
+        is_empty = own is not None and not self._comparer.read_head(own)
+        return is_empty or held.digest in self.expected or not self._are_all_listed
 
     def _has_turned_up(self, waiter: Waiter, own: FileStat | None) -> bool:
         file = FileProgress("", waiter.longest, waiter.head, waiter.id, "", 0.0)

@@ -34,7 +34,7 @@ from pbio_spark.tables.file_stream.backlog import FileBacklog
 from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.digest import Mark
 from pbio_spark.tables.file_stream.folders import Folders
-from pbio_spark.tables.file_stream.forgotten import ForgottenFiles, mark_as_gone, select_remembered
+from pbio_spark.tables.file_stream.forgotten import ForgottenFiles, mark_as_gone, mark_as_returned, select_remembered
 from pbio_spark.tables.file_stream.indexed import IndexedFiles
 from pbio_spark.tables.file_stream.matching import Matched, match
 from pbio_spark.tables.file_stream.omissions import DAMAGE_HINT, Omissions, name_some
@@ -431,8 +431,7 @@ class FileFollower:
             raise junk_to_error(junk).at(file=stat.path, offset=step.to.offset)
         if step is not None:
             self._omissions.note_rest(stat, step)
-            if step.holds_record:
-                survey.arrivals.note_held(stat)
+            survey.arrivals.held.note(stat, step)
         damage = None if step is None else step.damage
         if step is not None and damage is not None:
             if origin is not None and origin.damaged is not None and step.to.offset == start.offset:
@@ -481,8 +480,8 @@ class FileFollower:
         self._new, self._stats = new, {stat.path: stat for stat in stats if stat.path in taken}
         self._were_found = {}
         after = Progress(names, formats, watermark, (*files, *gone), late=tuple(sorted(self._omissions.keys)))
-        roots, listed = self.folders.keep_roots(start.roots), self._forgotten.add(start.forgotten, forgotten)
-        return replace(after, roots=roots, forgotten=listed)
+        listed = self._forgotten.add(start.forgotten, [*forgotten, *map(mark_as_returned, survey.arrivals.resumed)])
+        return replace(after, roots=self.folders.keep_roots(start.roots), forgotten=listed)
 
     def _is_news(self, origin: FileProgress, stat: FileStat) -> bool:
         """Whether the next offset must record the identity of a file of which nothing is read, in case it returns.

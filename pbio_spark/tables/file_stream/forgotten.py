@@ -62,6 +62,11 @@ def mark_as_gone(files: Iterable[FileProgress], stats: Iterable[FileStat]) -> li
     ]
 
 
+def mark_as_returned(file: FileProgress) -> FileProgress:
+    """The entry which says that an earlier one has been resumed, so that no other file resumes there."""
+    return replace(file, is_gone=False)
+
+
 def select_remembered(
     gone: Sequence[FileProgress],
     watermark: float,
@@ -119,7 +124,10 @@ class ForgottenFiles:
     def _extend(self, files: Sequence[FileProgress]) -> None:
         self._files += files
         for file in files:
-            self._kinship.add(ReadFile(file, Original.FORGOTTEN))
+            if file.is_gone:
+                self._kinship.add(ReadFile(file, Original.FORGOTTEN))
+            else:
+                self._kinship.resumed.add(file.to.digest)
 
     def _load(self, listed: tuple[str, int]) -> None:
         if self._location is None or listed == self._listed:

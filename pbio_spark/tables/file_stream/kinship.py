@@ -41,10 +41,15 @@ class Kin:
 
 
 class Kinship:
-    """The files that a stream has read, at one look."""
+    """The files that a stream has read, at one look.
+
+    Attributes:
+        resumed: the digests of the forgotten ones that have returned since.
+    """
 
     def __init__(self, files: Iterable[ReadFile], comparer: Comparer, moves: Sequence[tuple[str, str]]) -> None:
         self._files: list[ReadFile] = []
+        self.resumed: set[str] = set()
         self._comparer, self._ties, self._candidates = comparer, Ties(moves), SampleIndex()
         for file in files:
             self.add(file)
@@ -81,7 +86,9 @@ class Kinship:
         earlier = {id(read) for read in placed if is_superseded or read is not latest}
         tied = [pair for pair in tied if id(pair[0]) not in earlier or pair[0].progress.to.ordinal <= whole.to.ordinal]
         kin = [
-            self._judge(whole, read, tie, find_overlap(stat, whole, read, self._comparer))
+            self._judge(
+                whole, read, tie, find_overlap(stat, whole, read, self._comparer), is_last=id(read) not in earlier
+            )
             for read, tie in tied
             if agrees(whole, read.progress) or read is latest or tie is Tie.UPLOAD
         ]
@@ -131,7 +138,8 @@ class Kinship:
             other.to.ordinal > file.to.ordinal and other.key != file.key and other is not origin for other in others
         )
 
-    def _judge(self, whole: Advance, read: ReadFile, tie: Tie, overlap: Overlap) -> Kin:
+    def _judge(self, whole: Advance, read: ReadFile, tie: Tie, overlap: Overlap, *, is_last: bool = False) -> Kin:
+        """`is_last` says that no later file was read at the place of the original."""
         mark = read.progress.to
         # Of a stranger that is gone, only the samples say how far the beginning is the same.
         is_checked = overlap is Overlap.ALL or read.stat is not None or tie is not Tie.NONE
@@ -141,7 +149,8 @@ class Kinship:
             is_telling = True
         elif mark.digest == whole.to.digest and tie is not Tie.NAME:
             is_telling = is_telling or not self._candidates.has_variants(whole.head)
-        outcome = decide(read.original, tie, overlap, is_telling=is_telling, is_longer=whole.to.ordinal > mark.ordinal)
+        is_sequel = is_last and whole.to.ordinal > mark.ordinal and mark.digest not in self.resumed
+        outcome = decide(read.original, tie, overlap, is_telling=is_telling, is_sequel=is_sequel)
         return Kin(outcome, overlap, tie, read, whole)
 
 

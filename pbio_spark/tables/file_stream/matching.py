@@ -67,6 +67,7 @@ def prefer_longer(matched: Matched, stats: Sequence[FileStat], comparer: Compare
     by_place: dict[tuple[str, str], list[int]] = {}
     for number, file in enumerate(matched.gone):
         by_place.setdefault((file.key, file.head), []).append(number)
+    found = set()
     for stat in stats if by_place else ():
         if (origin := matched.origins.get(stat.path)) is None or origin.stamp == stat.stamp:
             continue
@@ -74,8 +75,9 @@ def prefer_longer(matched: Matched, stats: Sequence[FileStat], comparer: Compare
             file, samples = matched.gone[number], origin.to.to_samples()
             is_likely = all(samples.get(place, sample) == sample for place, sample in file.to.to_samples().items())
             if is_likely and origin.to.offset < file.to.offset and comparer.is_same(stat, file, file.to, whole=True):
-                matched.gone[number] = replace(origin, has_more=False)
+                found.add(number)
                 matched.origins[stat.path] = origin = file
+    matched.gone[:] = (file for number, file in enumerate(matched.gone) if number not in found)
 
 
 class _Matching:

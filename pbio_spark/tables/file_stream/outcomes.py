@@ -82,16 +82,16 @@ class FileOutcome(IntEnum):
 
 @cache
 def decide(
-    original: Original, tie: Tie, overlap: Overlap, *, is_telling: bool = False, is_longer: bool = False
+    original: Original, tie: Tie, overlap: Overlap, *, is_telling: bool = False, is_sequel: bool = False
 ) -> FileOutcome:
     """The first row that fits decides.
 
     Args:
         is_telling: whether the shared records are more than files have in common that merely begin alike.
-        is_longer: whether the file has more records than were read of the original.
+        is_sequel: whether the file has further records, and no other one has followed the original.
     """
     vanished, missed, present, lost = Original.VANISHED, Original.MISSED, Original.PRESENT, Original.FORGOTTEN
-    has_grown = is_telling and is_longer
+    has_grown = is_telling and is_sequel
     anywhere, any_tie, named = ~Original(0), ~Tie(0), Tie.NAME | Tie.UPLOAD
     all_or_beginning = Overlap.ALL | Overlap.BEGINNING
     # fmt: off

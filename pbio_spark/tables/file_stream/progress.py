@@ -18,7 +18,7 @@ import math
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 
 import msgspec
 
@@ -86,6 +86,14 @@ class FileProgress:
     gone_since: int = 0
 
 
+class HeldRecord(NamedTuple):
+    """A file whose last record is held back, with the digest of the records before that."""
+
+    path: str
+    id: str
+    digest: str
+
+
 class Waiter(msgspec.Struct, frozen=True, array_like=True):
     """A file that is not read yet, since it may be a read one that is being sent again.
 
@@ -125,7 +133,7 @@ class Progress:
             `formatName` misses, as far as a warning has named them.
         column_types: those of `columns`, if they were inferred; offsets of release 1.6.0 and earlier lack them.
         waiting: the files that are held back.
-        held: the path and the ID of each file whose last record is held back, since it may be half written.
+        held: the files whose last record is held back, since it may be half written.
         roots: the last few paths that the stream has been given, today's first.
         forgotten: the name and the length of the list of forgotten files beside the stored schema.
         repeating, lost: the keys of the files of which the batch repeats records, and the paths of the waiting files
@@ -149,7 +157,7 @@ class Progress:
     forgotten: tuple[str, int] = ("", 0)
     repeating: tuple[str, ...] = ()
     lost: tuple[str, ...] = ()
-    held: tuple[tuple[str, str], ...] = ()
+    held: tuple[HeldRecord, ...] = ()
 
 
 class _File(msgspec.Struct, rename={"start": "from"}):
@@ -187,7 +195,7 @@ class _Stored(msgspec.Struct):
     forgotten: tuple[Annotated[str, msgspec.Meta(pattern="^[0-9a-f]*$")], Annotated[int, msgspec.Meta(ge=0)]] = ("", 0)
     repeating: tuple[str, ...] = ()
     lost: tuple[str, ...] = ()
-    held: tuple[tuple[str, str], ...] = ()
+    held: tuple[HeldRecord, ...] = ()
 
 
 def progress_to_json(progress: Progress) -> dict[str, Any]:
@@ -230,7 +238,7 @@ def progress_to_json(progress: Progress) -> dict[str, Any]:
     lists = {"columns": list(map(list, progress.columns)), "late": [*progress.late], "renamed": [*progress.renamed]}
     lists |= {"waiting": list(map(_waiter_to_json, progress.waiting)), "roots": [*progress.roots]}
     lists |= {"repeating": [*progress.repeating], "lost": list(map(str, progress.lost))}
-    lists["held"] = [[str(path), id_] for path, id_ in progress.held]
+    lists["held"] = [list(map(str, held)) for held in progress.held]
     return FILE_OFFSET.marked(offset | {key: values for key, values in lists.items() if values})
 
 

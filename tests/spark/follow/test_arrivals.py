@@ -87,8 +87,9 @@ def test_other_jobs_then_read_it_from_its_start(read, options, caplog):
     assert caplog.text.count(AGAIN) == is_warned
     assert query.planner._follower.count_left_out() == {"filesReadAgain": 1} | ({"doubts": 1} if is_warned else {})
     assert read.run() == []
-    read.put("a.log", ids(110))
-    assert read.run() == ids(101, 110)
+    for count, new in ((110, ids(101, 110)), (90, []), (120, ids(111, 120))):
+        read.put("a.log", ids(count))
+        assert read.run() == new
 
 
 @pytest.mark.parametrize("fate", ["removed", "replaced", "emptied"])
@@ -240,6 +241,13 @@ def test_a_log_that_has_lost_its_last_batch_resumes_before_it(site, further):
     assert site.run() == []
 
 
+def test_a_restart_that_was_seen_in_its_boot_records_loses_none_of_them(site):
+    again = [*ids(6), *ids(500, 519)]
+    for numbers, new in ((ids(6), ids(6)), (ids(56), ids(7, 56)), ([1, 2], []), (again, again)):
+        site.put("a.log", numbers)
+        assert site.run() == new
+
+
 def test_only_the_first_of_several_short_logs_waits(read):
     read.put("a.log", [1, 2, 777])
     assert read.run() == []
@@ -287,17 +295,40 @@ def test_a_short_log_whose_rotation_is_mirrored_last(site, rotated):
         assert site.run() == new
 
 
-@pytest.mark.parametrize("count", [1, 3])
-def test_a_record_that_is_held_back_is_not_lost_in_silence(tmp_path, monkeypatch, count):
-    site = Landing(tmp_path, "ffs", monkeypatch)
+def preallocate(site, count):
+    """An FFS file whose last record may be half written."""
     path = site.folder / "a.log"
     with pbio.open_writer(path, {"tick": {"n": "int64", "spare": "uint8[600]"}}) as writer:
         writer.write([{"n": number, "spare": [0] * 600} for number in ids(count)])
     os.truncate(path, 8192)
     assert site.run() == ids(count - 1)
+    return path
+
+
+@pytest.mark.parametrize("count", [1, 3])
+@pytest.mark.parametrize("is_emptied", [False, True])
+def test_a_record_that_is_held_back_is_not_lost_in_silence(tmp_path, monkeypatch, count, is_emptied):
+    site = Landing(tmp_path, "ffs", monkeypatch)
+    path = preallocate(site, count)
+    if is_emptied:
+        os.truncate(path, 0)
+        assert site.run() == []
     path.unlink()
     assert site.stops(GONE).file == str(path)
     assert site.run(acceptDoubts="vanished") == site.run() == []
+
+
+@pytest.mark.parametrize("count", [1, 3])
+def test_a_record_that_is_held_back_may_move_and_is_not_missed_once_read(tmp_path, monkeypatch, count):
+    site = Landing(tmp_path, "ffs", monkeypatch)
+    path = preallocate(site, count)
+    shutil.copy(path, site.folder / "a.log.1")
+    path.unlink()
+    assert site.run() == []
+    site.ahead += 601
+    assert site.run(acceptDoubts="zeros") == [count]
+    (site.folder / "a.log.1").unlink()
+    assert site.run() == []
 
 
 def test_a_short_log_is_rotated_and_its_successor_begins_alike(site):
@@ -483,6 +514,19 @@ def test_a_log_that_was_forgotten_twice_waits_for_its_latest_records(site):
     for count in (150, 201):
         site.put("a.log", ids(count))
         assert site.run() == ids(201, count)
+
+
+def test_a_forgotten_log_is_resumed_only_once(site):
+    forget(site)
+    path = site.put("a.log", ids(120))
+    assert site.run() == ids(101, 120)
+    path = path.rename(site.folder / "b.log")
+    site.run()
+    path.unlink()
+    numbers = [*ids(100), *ids(500, 540)]
+    site.put("a.log", numbers)
+    site.stops(AGAIN)
+    assert site.run(strict=False) == numbers
 
 
 def test_an_old_file_is_remembered_for_a_while_after_it_has_gone(site):

@@ -1,4 +1,4 @@
-"""What a stream remembers of completely read files, packed to about 80 bytes per file, and of formats, as text.
+"""What a stream remembers of completely read files, packed to about 75 bytes per file, and of formats, as text.
 
 >>> row = ("c0ffee" * 2, "0b" * 8, "f00d" * 4, "beadbead", "0123456789ab" * 2, 1764280000, 4096, 17, 0)
 >>> unpack(pack([row])) == [row]

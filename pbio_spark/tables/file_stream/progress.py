@@ -8,8 +8,8 @@
 reads from a file, `from` says where it starts. `docs/reference/streams.md` explains the consequences.
 
 `files` has the files that the batch reads, those that wait for something, and the last `SHOWN` others; the rest,
-including vanished files, is packed into about 80 bytes each. A file that was read is remembered while it exists; one
-that has vanished is forgotten after `maxFileAge`. `waiting` has the files that the stream holds back; see `arrivals`.
+including vanished files, is packed into about 75 bytes each. A file that was read is remembered while it exists; one
+that has vanished is forgotten after `maxFileAge`. `waiting` has the files that are held back.
 """
 
 from __future__ import annotations

@@ -63,9 +63,9 @@ def test_notes_change_no_value_of_files_or_channels(job, tmp_path, notes, option
 def test_a_stream_may_change_its_notes_at_a_restart(job, tmp_path, stored):
     job.options = {"pbio.schemaLocation": tmp_path / "schema"} if stored else {"readerFormat": "sensor@1"}
     job.run()
-    for notes in ("comment", "units", "all"):
-        job.land(NEW, ROWS[1])
-        assert job.run(columnNotes=notes, strict="all") == [pytest.approx({"id": 2, "temp": 68, "load": 0.75})]
+    for number, notes in enumerate(("comment", "units", "all"), 3):
+        job.land(NEW, ROWS[1] | {"id": number})
+        assert job.run(columnNotes=notes, strict="all") == [pytest.approx({"id": number, "temp": 68, "load": 0.75})]
 
 
 @pytest.mark.parametrize(("notes", "has_adapter"), [("units", False), ("comment", True)])

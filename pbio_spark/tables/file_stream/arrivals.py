@@ -25,6 +25,7 @@ from pbio_spark.tables.file_stream.likeness import TELLING, ReadFile, find_overl
 from pbio_spark.tables.file_stream.matching import Matched, prefer_longer
 from pbio_spark.tables.file_stream.outcomes import FileOutcome, Original, Overlap, Tie, decide
 from pbio_spark.tables.file_stream.progress import FileProgress, HeldRecord, Progress, Waiter
+from pbio_spark.tables.file_stream.samples import samples_agree
 from pbio_spark.tables.file_stream.stat import FileStat, key_of
 from pbio_spark.tables.options.options import Options
 
@@ -257,8 +258,7 @@ class FileArrivals:
         def may_have_it(stat: FileStat) -> bool:
             if (origin := origins.get(stat.path)) is None:
                 return self._comparer.read_head(stat) == waiter.head
-            kept = origin.to.to_samples() if origin.head == waiter.head else None
-            return kept is not None and all(kept.get(place, sample) == sample for place, sample in samples.items())
+            return origin.head == waiter.head and samples_agree(samples, origin.to.to_samples())
 
         others = (stat for stat in self._stats if stat is not own and stat.file.size >= file.to.offset)
         return any(self._comparer.is_same(stat, file, file.to, whole=True) for stat in filter(may_have_it, others))

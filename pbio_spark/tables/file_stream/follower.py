@@ -448,7 +448,7 @@ class FileFollower:
 
     def _walk_of(self, stat: FileStat, origin: FileProgress | None, end: int) -> FileWalk:
         start, head = (NOWHERE, "") if origin is None else (origin.to, origin.head)
-        return FileWalk(stat, start, end, head, self._formats.get(start.digest, {}), self._options.format_name)
+        return FileWalk(stat, start, end, head, self._formats_of(start), self._options.format_name)
 
     def _next(self, survey: _Survey, taken: Mapping[str, Advance]) -> Progress:
         """The offset after a batch."""

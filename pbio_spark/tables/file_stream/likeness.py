@@ -8,7 +8,7 @@ from pbio_spark.tables.file_stream.advance import Advance
 from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.outcomes import Original, Overlap
 from pbio_spark.tables.file_stream.progress import FileProgress
-from pbio_spark.tables.file_stream.samples import EARLY, Samples, last_power
+from pbio_spark.tables.file_stream.samples import EARLY, Samples, last_power, samples_agree
 from pbio_spark.tables.file_stream.stat import FileStat
 
 TELLING = 4
@@ -38,9 +38,7 @@ class ReadFile:
 
 def agrees(whole: Advance, file: FileProgress) -> bool:
     """Whether a walk from the start has found no record that is known to differ from those of a read file."""
-    if whole.head != file.head:
-        return False
-    return all(whole.samples.get(place, sample) == sample for place, sample in file.to.to_samples().items())
+    return whole.head == file.head and samples_agree(file.to.to_samples(), whole.samples)
 
 
 def has_beginning(whole: Advance, read: ReadFile, comparer: Comparer) -> bool:

@@ -26,6 +26,7 @@ from pbio_spark.tables.file_stream.likeness import TELLING
 from pbio_spark.tables.file_stream.outcomes import FileOutcome, Original, Overlap, Tie, decide
 from pbio_spark.tables.file_stream.progress import FileProgress, read_to
 from pbio_spark.tables.file_stream.sample_index import SampleIndex
+from pbio_spark.tables.file_stream.samples import samples_agree
 from pbio_spark.tables.file_stream.stat import FileStat
 from pbio_spark.tables.file_stream.ties import Ties, has_same_time
 
@@ -72,9 +73,11 @@ def prefer_longer(matched: Matched, stats: Sequence[FileStat], comparer: Compare
         if (origin := matched.origins.get(stat.path)) is None or origin.stamp == stat.stamp:
             continue
         for number in by_place.get((stat.key, origin.head), ()):
-            file, samples = matched.gone[number], origin.to.to_samples()
-            is_likely = all(samples.get(place, sample) == sample for place, sample in file.to.to_samples().items())
-            if is_likely and origin.to.offset < file.to.offset and comparer.is_same(stat, file, file.to, whole=True):
+            file = matched.gone[number]
+            is_likely = origin.to.offset < file.to.offset and samples_agree(
+                file.to.to_samples(), origin.to.to_samples()
+            )
+            if is_likely and comparer.is_same(stat, file, file.to, whole=True):
                 found.add(number)
                 matched.origins[stat.path] = origin = file
     matched.gone[:] = (file for number, file in enumerate(matched.gone) if number not in found)

@@ -36,9 +36,6 @@ class SampleIndex:
     def __init__(self) -> None:
         self._families: dict[str, _Family] = {}
 
-    def __bool__(self) -> bool:
-        return bool(self._families)
-
     def __contains__(self, head: str) -> bool:
         return head in self._families
 

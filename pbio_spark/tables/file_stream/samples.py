@@ -30,6 +30,11 @@ def sample_of(record: memoryview) -> str:
     return f"{xxhash.xxh3_64_intdigest(record) % 0xFFFF + 1:04x}"
 
 
+def samples_agree(some: Samples, others: Samples) -> bool:
+    """Whether two files have the same sample at each place that is known of both."""
+    return all(others.get(place, sample) == sample for place, sample in some.items())
+
+
 def is_power(place: int) -> bool:
     return place > 1 and not place & (place - 1)
 

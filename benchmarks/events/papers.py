@@ -37,9 +37,9 @@ from pbio_spark.connectors.gateways.grid.values.compiled import EventWriter
 from pbio_spark.connectors.gateways.grid.values.plan import record_to_plan
 from pbio_spark.connectors.gateways.grid.values.shapes import ShapeReader
 from pbio_spark.engine.columns import RowWriter, SingleConverter
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
+from pbio_spark.versioning.catalogue import Catalogue
 
 Curves: TypeAlias = dict[str, dict[Any, float]]
 """By its name, each curve's values at some places."""

@@ -21,7 +21,6 @@ from morph import Rejection, compile_transform
 from pbio_spark.engine.columns.encode.encoder import format_to_encoder
 from pbio_spark.engine.columns.programs.converter import AnyConverter
 from pbio_spark.engine.columns.programs.output import ProgramOutput
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.planner import FUSED, InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
@@ -30,6 +29,7 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import MemoryStore
+from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.wire import decode
 
 SIZES = (100, 1_000, 10_000, 100_000, 1_000_000)

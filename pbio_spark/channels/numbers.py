@@ -9,13 +9,13 @@ from functools import lru_cache
 
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.channels.versions import ChannelVersions, load_versions
-from pbio_spark.engine.reading.catalogue import Catalogue
-from pbio_spark.engine.reading.doubts.names import check_number, counts_from_root
-from pbio_spark.engine.reading.version_names import suggest_ids
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.formats.versioning.forks import doubt_fork
-from pbio_spark.formats.versioning.history import KnownVersions
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.doubts import check_number, counts_from_root
+from pbio_spark.versioning.names.forks import doubt_fork
+from pbio_spark.versioning.names.numbers import suggest_ids
 
 
 @lru_cache(maxsize=256)

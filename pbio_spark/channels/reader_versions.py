@@ -49,7 +49,6 @@ from pbio_spark.channels.subscribe.consumer import Handlers
 from pbio_spark.channels.subscribe.options import check_handlers
 from pbio_spark.channels.types import AnyType, channel_format, event_format, stored_format
 from pbio_spark.channels.versions import as_read, find_redefined, find_version, needs_step
-from pbio_spark.engine.reading.catalogue import resolve_label
 from pbio_spark.engine.reading.names import is_mentioned
 from pbio_spark.engine.reading.planning.reader_programs import check_filter
 from pbio_spark.formats import Format
@@ -57,6 +56,7 @@ from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.catalogue import resolve_label
 
 if TYPE_CHECKING:
     from pbio_spark.channels.channel import Channel

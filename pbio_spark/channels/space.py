@@ -54,12 +54,12 @@ from pbio_spark.channels.upkeep.evolution import Evolution
 from pbio_spark.channels.upkeep.retention import Removed, vacuum
 from pbio_spark.channels.versions import find_version, is_successor
 from pbio_spark.engine.columns import checksum_kernel
-from pbio_spark.engine.reading.catalogue import resolve_label
 from pbio_spark.formats import Format
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FolderStore
-from pbio_spark.formats.versioning.forks import doubt_new_format
 from pbio_spark.storage.settings import with_storage_options
+from pbio_spark.versioning.catalogue import resolve_label
+from pbio_spark.versioning.names.forks import doubt_new_format
 
 if TYPE_CHECKING:  # ZeroMQ is imported with the first live channel
     from pbio_spark.channels.live.recording import Recording

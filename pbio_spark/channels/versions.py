@@ -17,14 +17,14 @@ from morph.resolution import Verdict
 from morph.units import NO_UNITS, Path, record_to_leaves
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.types import WHOLE, AnyType, event_format, is_format_of, stored_format, successor_format
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.formats.versioning.history import KnownVersions
-from pbio_spark.formats.versioning.implied import find_root, imply_step, link_lineage, only_adds
-from pbio_spark.formats.versioning.schema_names import has_type
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.implied import find_root, imply_step, link_lineage, only_adds
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.schema_names import has_type
 
 
 class ChannelVersions:

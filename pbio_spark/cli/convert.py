@@ -312,7 +312,7 @@ def _record_type(
     from pbio_spark.engine.values.inference import infer_columns
     from pbio_spark.formats.arrow.written import columns_to_record
     from pbio_spark.formats.layout import record_to_format
-    from pbio_spark.formats.versioning.history import KnownVersions
+    from pbio_spark.versioning.known import KnownVersions
 
     if type_ is not None and like is not None:
         raise typer.BadParameter("use only one of --type and --like")

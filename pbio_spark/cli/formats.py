@@ -151,9 +151,9 @@ def schema(
         found = FoundFormats()
         each_file(files, found.add)
         if not (spark or arrow or json):
-            from pbio_spark.engine.reading.catalogue import Catalogue
             from pbio_spark.engine.reading.planner import ReadPlanner
             from pbio_spark.engine.reading.request import ReadRequest
+            from pbio_spark.versioning.catalogue import Catalogue
 
             planner = ReadPlanner(ReadRequest(), Catalogue(found.formats.values()))
             for record in map(planner.find_table_type, found.versions(name).values()):

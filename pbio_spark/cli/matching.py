@@ -235,7 +235,7 @@ def chosen_among(formats: tuple[Format, ...], spec: str) -> list[Format]:
     chosen = [f for f in formats if not which or f.is_called((which,)) or f.id.hex().startswith(which.lower())]
     types = versions(formats)
     if not chosen:
-        from pbio_spark.engine.reading.version_names import find_numbered  # It loads pyarrow.
+        from pbio_spark.versioning.names.numbers import find_numbered  # It loads pyarrow.
 
         with suppress(PbioError):
             key, _ = find_numbered(which, formats_to_history(formats))

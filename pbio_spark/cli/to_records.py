@@ -77,7 +77,7 @@ def _unify_meanings(columns: pa.Schema, files: Mapping[str, pa.Schema]) -> pa.Sc
     import pyarrow as pa
 
     from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
-    from pbio_spark.formats.versioning.tags import ColumnTags
+    from pbio_spark.versioning.rows.tags import ColumnTags
 
     first_files: dict[bytes, str] = {}
     for path, schema in files.items():

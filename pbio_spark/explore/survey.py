@@ -20,7 +20,6 @@ from morph.history import History
 from morph.twins import count_nullable
 from morph.units import count_paths
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.explore.evidence.findings import (
     Finding,
     FindingKind,
@@ -46,6 +45,7 @@ from pbio_spark.formats.formats_to_graph import formats_to_graph
 from pbio_spark.formats.merge import nulls_to_pointers
 from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.type_names import TypeNames
+from pbio_spark.versioning.catalogue import Catalogue
 
 MOST_COMPARED = 100
 """Of more versions of one record type, only so many of the newest are compared all with all."""

@@ -6,7 +6,6 @@ format            `Format`: a body and its meaning
 layout            record type -> format for a named machine
 c                 a struct in a C header -> format
 c_parser          a C or C++ header -> its structs, by libclang in a child process
-versioning        the history that folders and channels share, and the version of written rows
 spellings         a type of records in any spelling -> format
 evolve            a format with a transform to an older one
 history           the older formats that writers store with a format

@@ -32,7 +32,6 @@ from pbio_spark.channels import (
     find_labelled,
     stored_format,
 )
-from pbio_spark.engine.reading.version_names import LATEST
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.tags import list_carried
@@ -40,13 +39,14 @@ from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.storage.locations import arguments_of
 from pbio_spark.storage.reconnect import reconnect
 from pbio_spark.tables.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.write.numbers import doubt_latest
 from pbio_spark.tables.write.steps import find_parent
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.numbers import LATEST
 
 log = logging.getLogger("pbio_spark.channels")
 

@@ -8,10 +8,10 @@ import pytest
 import pbio_spark as pbio
 from pbio_spark.engine.reading import batches
 from pbio_spark.engine.reading.binary import ValueReader
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats.store import FolderStore
+from pbio_spark.versioning.catalogue import Catalogue
 from tests.entries import entries
 from tests.entries.inputs import Input
 

@@ -45,12 +45,12 @@ from pbio_spark.engine.columns import (
     with_samples,
     with_state,
 )
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ProgramContext, ReadRequest, Selection
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.wire import ITEM_HEAD
 
 PARAMETERS_TYPE, STATE_TYPE = "parameter_block", "state_block"

@@ -28,7 +28,6 @@ from pbio_spark.channels.rejections import reject_events
 from pbio_spark.channels.types import WHOLE, channel_format
 from pbio_spark.channels.versions import ChannelVersions, load_versions
 from pbio_spark.engine.columns import Encoded
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
@@ -39,8 +38,9 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.formats.versioning.choice import Ambiguity
-from pbio_spark.formats.versioning.schema_names import find_alias
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.rows.choice import Ambiguity
+from pbio_spark.versioning.schema_names import find_alias
 
 _FOREIGN_PLANS = 64
 _LINK = "give their format a transform to its version: pbio_spark.evolve(version, format, changes={})"

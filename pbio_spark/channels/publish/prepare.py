@@ -50,9 +50,9 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.formats.versioning.copied_types import keep_copied_types
-from pbio_spark.formats.versioning.forks import doubt_new_format
-from pbio_spark.formats.versioning.history import KnownVersions
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.forks import doubt_new_format
+from pbio_spark.versioning.rows.copied_types import keep_copied_types
 
 log = logging.getLogger("pbio_spark.channels")
 

@@ -37,7 +37,7 @@ from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import Trust, find_common_tag, find_trust, without_plain_tags
 from pbio_spark.formats.arrow.written import columns_to_record
-from pbio_spark.formats.versioning.choice import (
+from pbio_spark.versioning.rows.choice import (
     Ambiguity,
     Preferred,
     VersionChoice,
@@ -46,8 +46,8 @@ from pbio_spark.formats.versioning.choice import (
     find_ambiguity,
     is_complete,
 )
-from pbio_spark.formats.versioning.evidence import RowEvidence, list_columns
-from pbio_spark.formats.versioning.tags import ColumnTags
+from pbio_spark.versioning.rows.evidence import RowEvidence, list_columns
+from pbio_spark.versioning.rows.tags import ColumnTags
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,8 +23,8 @@ from pbio_spark.channels.versions import ChannelVersions
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import Trust, were_corrected
-from pbio_spark.formats.versioning.history import KnownVersions
-from pbio_spark.formats.versioning.tags import LOST_CORRECTION, NAME_ONE_VERSION, ColumnTags, TagConflict
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.rows.tags import LOST_CORRECTION, NAME_ONE_VERSION, ColumnTags, TagConflict
 
 
 class TagVerdict(NamedTuple):

@@ -22,7 +22,6 @@ from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
 from pbio_spark.channels.types import AnyType, channel_format, event_format, stored_format
 from pbio_spark.channels.versions import describe_event, load_versions
-from pbio_spark.engine.reading.catalogue import Catalogue, ReaderType, resolve_label
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.planning.reader_programs import check_filter
@@ -32,6 +31,7 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.spellings import has_class_defaults, with_reader_defaults
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.catalogue import Catalogue, ReaderType, resolve_label
 
 log = logging.getLogger("pbio_spark.channels")
 

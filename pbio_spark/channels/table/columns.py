@@ -28,7 +28,7 @@ from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.arrow.tags import list_tags, with_tags
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.formats.versioning.history import KnownVersions
+from pbio_spark.versioning.known import KnownVersions
 
 
 class ColumnConflict(NamedTuple):

@@ -37,14 +37,14 @@ from pbio_spark.channels.table.log import ChannelLog
 from pbio_spark.channels.table.tasks import ChannelTasks, read_events
 from pbio_spark.channels.table.unbound_offsets import read_types
 from pbio_spark.engine.pushdown.pruning import Pushdown
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.tables.base import UNREAD, Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.reader_types import ReaderTypes
-from pbio_spark.tables.query.restart import paths_to_json
 from pbio_spark.tables.stored_schema.tracker import SchemaTracker
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.columns.restart import paths_to_json
 
 LONGEST_PAUSE = 0.5
 """The longest wait, in seconds, between checks for the next commit, where each takes a request to a server."""

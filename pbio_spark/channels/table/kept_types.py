@@ -21,15 +21,15 @@ from pbio_spark.channels import ChannelInfo, ChannelSpace, describe_event, find_
 from pbio_spark.channels.table.columns import ChannelColumns
 from pbio_spark.channels.table.log import ChannelLog
 from pbio_spark.engine.pushdown.pruning import leaves
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.names import warn_of_dropped
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.formats.versioning.history import KnownVersions
-from pbio_spark.formats.versioning.implied import link_aliases
 from pbio_spark.tables.options.options import Options
-from pbio_spark.tables.query.restart import StreamMeanings, find_changes, json_to_paths
 from pbio_spark.tables.stored_schema.tracker import InputTypes
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.columns.restart import StreamMeanings, find_changes, json_to_paths
+from pbio_spark.versioning.implied import link_aliases
+from pbio_spark.versioning.known import KnownVersions
 
 _PathAndValue: TypeAlias = Annotated[list[str], msgspec.Meta(min_length=1)]
 

@@ -19,7 +19,6 @@ from pbio_spark.channels.table.kept_types import find_input_types
 from pbio_spark.channels.table.log import ChannelLog, channels_hint, read_formats
 from pbio_spark.channels.table.tasks import ChannelTasks, read_events
 from pbio_spark.engine.pushdown.pruning import Pushdown
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.spellings import is_label
@@ -30,6 +29,7 @@ from pbio_spark.tables.query.request import options_to_request
 from pbio_spark.tables.query.schema import infer_schema, tag_columns, with_special_columns
 from pbio_spark.tables.stored_schema.tracker import SchemaTracker, refuse_given_columns, stream_hints
 from pbio_spark.tables.task_sizes import gains_by_threads
+from pbio_spark.versioning.catalogue import Catalogue
 
 _log = logging.getLogger("pbio_spark.source")
 

@@ -28,7 +28,6 @@ from pbio_spark.channels.table.columns import ChannelColumns, ColumnConflict
 from pbio_spark.channels.table.log import ChannelLog
 from pbio_spark.engine.columns import BlockFilter
 from pbio_spark.engine.pushdown.pruning import Pushdown
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.counters import COUNTERS
 from pbio_spark.engine.reading.plan import ReadPlan, plan_to_block_filter
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
@@ -41,6 +40,7 @@ from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import options_to_stream_pushdown
 from pbio_spark.tables.query.schema import announce, new_format
 from pbio_spark.tables.task_sizes import count_tasks, distribute
+from pbio_spark.versioning.catalogue import Catalogue
 
 _log = logging.getLogger("pbio_spark.source")
 

@@ -34,7 +34,6 @@ from pbio_spark.channels.types import WHOLE, AnyType, channel_format, stored_for
 from pbio_spark.channels.upkeep.value_checks import may_refuse_values
 from pbio_spark.channels.versions import ChannelVersions, find_version, load_versions
 from pbio_spark.engine.columns import RecordRoute
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.planner import ReadPlanner
 from pbio_spark.engine.reading.planning.column_paths import is_below
 from pbio_spark.engine.reading.planning.trial_read import TrialRead, misfit_to_doubt
@@ -42,7 +41,8 @@ from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore, MemoryStore
-from pbio_spark.formats.versioning.schema_names import find_alias
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.schema_names import find_alias
 
 _OF_VALUES = ("PBIO_REJECTED", "PBIO_TRAP", "PBIO_VALUE_BEYOND_TYPE", "PBIO_UNEXPECTED_NULL", "PBIO_INCOMPATIBLE_TYPE")
 """The errors of events that are due to the new type, rather than to the space."""

@@ -17,7 +17,6 @@ from pbio_spark.channels import WHOLE, Channel, Submission, stored_format
 from pbio_spark.cli.console import each_file, expand, opened, scanner_of
 from pbio_spark.cli.formats import FoundFormats
 from pbio_spark.cli.from_json import BATCH_BYTES, is_lines, lines_of, lines_to_records
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
@@ -28,6 +27,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.merge import merge
+from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.wire import Item, ItemKind
 
 

@@ -35,8 +35,6 @@ from pbio_spark.connectors.kafka.stores import format_of_record
 from pbio_spark.engine.columns import RowWriter, SingleConverter, format_to_item_check, with_row
 from pbio_spark.engine.reading.batches import MODE_HINT
 from pbio_spark.engine.reading.binary import ValueReader
-from pbio_spark.engine.reading.catalogue import Catalogue, resolve_label
-from pbio_spark.engine.reading.doubts.names import check_number
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
@@ -50,6 +48,8 @@ from pbio_spark.formats.open_store import to_store
 from pbio_spark.formats.spellings import RecordType, is_label, is_spelling, type_to_format, type_to_reader_type
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.storage.settings import with_storage_options
+from pbio_spark.versioning.catalogue import Catalogue, resolve_label
+from pbio_spark.versioning.names.doubts import check_number
 from pbio_spark.wire import DATA_ITEM, ITEM_HEAD, decode, encode
 from pbio_spark.wire.container import legible_id
 

@@ -4,7 +4,6 @@ Planning:
 
     request          `ReadRequest`: what a reader asks for
     planner          `ReadPlanner`: a request and formats -> a plan
-    catalogue        the known formats, and the names of their types; `version_names` are `latest` and `name@N`
     planning         the planner's steps
     doubts           where a column may not mean what the reader takes it for
     names            renamed columns, and columns that a schema lacks

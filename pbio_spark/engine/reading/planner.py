@@ -43,7 +43,6 @@ from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.engine.columns import RecordRoute, SharedPlans
 from pbio_spark.engine.pushdown.pruning import Pushdown
-from pbio_spark.engine.reading.catalogue import Catalogue, ReaderType, order_versions
 from pbio_spark.engine.reading.doubts.report import check_meanings, check_splits
 from pbio_spark.engine.reading.names import warn_of_new_columns
 from pbio_spark.engine.reading.plan import ReadPlan
@@ -74,6 +73,7 @@ from pbio_spark.engine.reading.walking.sweep import LEAST_SWEPT, sweep_kernel
 from pbio_spark.engine.reading.walking.walk import walk_kernel
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
+from pbio_spark.versioning.catalogue import Catalogue, ReaderType, order_versions
 
 if TYPE_CHECKING:
     from pbio_spark.engine.columns import AnyConverter

@@ -28,7 +28,6 @@ walks           `advance` as work for a thread or an executor, by the file's ind
 backlog         many such walks at once
 folders         the files of a stream's paths at one moment
 meanings        what the columns have meant at an offset
-renames         the records that `formatName` misses under their new name
 omissions       the doubts about late files, and about records that a walk does not reach
 checkpoint      the committed offsets in Spark's checkpoint
 status          how far each existing file has been delivered

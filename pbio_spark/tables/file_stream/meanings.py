@@ -24,7 +24,7 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import list_carried, list_tags
 from pbio_spark.formats.merge import merge
 from pbio_spark.tables.file_stream.progress import Progress
-from pbio_spark.tables.query.restart import StreamMeanings, find_changes, with_parents
+from pbio_spark.versioning.columns.restart import StreamMeanings, find_changes, with_parents
 
 log = logging.getLogger("pbio_spark.source")
 

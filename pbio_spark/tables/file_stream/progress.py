@@ -38,7 +38,7 @@ from pbio_spark.tables.file_stream.packed_offsets import (
     unpack_details,
 )
 from pbio_spark.tables.file_stream.stat import key_of, short_id
-from pbio_spark.tables.query.restart import json_to_paths, paths_to_json
+from pbio_spark.versioning.columns.restart import json_to_paths, paths_to_json
 
 SHOWN = 100
 _IS_GONE, _IS_XXH3 = 1, 2

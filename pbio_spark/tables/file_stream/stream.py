@@ -19,8 +19,6 @@ from morph.units import Path, same_unit
 from pbio_spark.base.doubts import Doubt, note_doubts, report_doubt
 from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.engine.pushdown.pruning import Pushdown, leaves
-from pbio_spark.engine.reading.catalogue import Catalogue, order_versions
-from pbio_spark.engine.reading.doubts.names import FileHistories, counts_from_root, find_name_doubts
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.formats import Format
@@ -51,7 +49,6 @@ from pbio_spark.tables.file_stream.progress import (
     progress_to_json,
     version_of,
 )
-from pbio_spark.tables.file_stream.renames import is_renamed
 from pbio_spark.tables.file_stream.stat import FileStat, await_transfer, open_unchanged, stat_file, stat_files
 from pbio_spark.tables.files.indexing import index_heads, indexes_to_formats, sample_files
 from pbio_spark.tables.files.listing import ListedFile
@@ -70,6 +67,9 @@ from pbio_spark.tables.query.request import (
 )
 from pbio_spark.tables.query.schema import formats_with_records, is_wanted, new_format
 from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker, stream_hints
+from pbio_spark.versioning.catalogue import Catalogue, order_versions
+from pbio_spark.versioning.names.doubts import FileHistories, counts_from_root, find_name_doubts
+from pbio_spark.versioning.names.renames import is_renamed
 
 log = logging.getLogger("pbio_spark.source")
 

@@ -9,13 +9,13 @@ import pyarrow as pa
 from pbio_spark.base.doubts import Doubt, resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.pruning import Pushdown
-from pbio_spark.engine.reading.doubts.names import FileHistories
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import FUSED, InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.tables.files.partitions import folder_names, with_tested_folders
 from pbio_spark.tables.files.planning import FileScan
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
+from pbio_spark.versioning.names.doubts import FileHistories
 
 
 class ScanPlanner:

@@ -23,11 +23,11 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import metadata_to_notes
 from pbio_spark.formats.arrow.tags import had_steps, list_carried, list_tags
 from pbio_spark.formats.spellings import RecordType
-from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.tables.api import Path, TableQuery, open_table, parse_read, query_table
 from pbio_spark.tables.base import ScanTask
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.options.from_python import collect_options
+from pbio_spark.versioning.known import KnownVersions
 
 if TYPE_CHECKING:
     import duckdb

@@ -9,11 +9,11 @@ from ecode.remedies import Remedies, Remedy
 from ecode.types import Record
 from morph.versions import record_to_shape
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.planner import ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.versioning.catalogue import Catalogue
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,7 +16,6 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.binding import bound
 from pbio_spark.engine.pushdown.predicates import Predicate, all_of
 from pbio_spark.engine.pushdown.pruning import Pushdown
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.plan import CORRUPT_TYPE, METADATA_TYPE
 from pbio_spark.engine.reading.request import BatchLimits, ErrorPolicy, ReadRequest, Selection
 from pbio_spark.formats import Format
@@ -25,6 +24,7 @@ from pbio_spark.formats.arrow.schema import Presentation
 from pbio_spark.formats.open_store import open_store
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.tables.options.options import Options, Unstated, declared_formats, tolerates_tail
+from pbio_spark.versioning.catalogue import Catalogue
 
 
 def options_to_request(

@@ -19,11 +19,9 @@ from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.versions import record_to_shape
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.names import is_mentioned, renamed
 from pbio_spark.engine.reading.plan import CORRUPT_TYPE
 from pbio_spark.engine.reading.request import ReadRequest
-from pbio_spark.engine.reading.version_names import is_end
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import carries_steps, mark_varying, with_tags
@@ -32,15 +30,17 @@ from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.formats.versioning.history import KnownVersions
-from pbio_spark.formats.versioning.varying import list_varying
 from pbio_spark.tables.options.options import Options, declared_formats
 from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.columns.varying import list_varying
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.numbers import is_end
 from pbio_spark.wire.indexes.sidecar import FileIndex
 
 if TYPE_CHECKING:
-    from pbio_spark.engine.reading.catalogue import Catalogue
     from pbio_spark.engine.reading.planner import ReadPlanner
+    from pbio_spark.versioning.catalogue import Catalogue
 
 log = logging.getLogger("pbio_spark.source")
 

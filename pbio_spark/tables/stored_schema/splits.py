@@ -18,7 +18,6 @@ from morph.planning.new_fields import find_new_fields
 from morph.transforms import Key
 from morph.units import Path
 from pbio_spark.base.doubts import Doubt
-from pbio_spark.engine.reading.doubts.splits import ColumnSplit, SplitFinder, list_names, list_sources
 from pbio_spark.engine.reading.planning.own_transforms import bind_transforms, select_named
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
@@ -28,6 +27,7 @@ from pbio_spark.tables.query.request import options_to_catalogue
 from pbio_spark.tables.query.schema import is_wanted
 from pbio_spark.tables.stored_schema.growth import make_planner
 from pbio_spark.tables.stored_schema.schema import StoredSchema
+from pbio_spark.versioning.columns.splits import ColumnSplit, SplitFinder, list_names, list_sources
 
 _OUTCOME = "The stored schema grows, and the values are split between these columns"
 

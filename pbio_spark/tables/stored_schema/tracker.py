@@ -22,12 +22,12 @@ from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import presentation_of
-from pbio_spark.tables.query.restart import StreamMeanings
 from pbio_spark.tables.query.schema import several_formats
 from pbio_spark.tables.stored_schema.growth import field_to_column, grow, plan_format, with_folders, with_formats
 from pbio_spark.tables.stored_schema.location import update_schema
 from pbio_spark.tables.stored_schema.schema import StoredSchema
 from pbio_spark.tables.stored_schema.splits import find_splits
+from pbio_spark.versioning.columns.restart import StreamMeanings
 
 NO_FOLDERS = pa.schema([])
 _WITH_LOCATION = without_options(

@@ -25,17 +25,17 @@ from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.arrow.written import columns_to_record, plain_schema
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import extends, find_wider, merge
-from pbio_spark.formats.versioning.choice import (
+from pbio_spark.tables.write.casts import cast_column, cast_schema
+from pbio_spark.tables.write.placement import Placement, has_type
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.rows.choice import (
     Ambiguity,
     VersionList,
     choose_version,
     find_ambiguity,
     find_tag_conflict,
 )
-from pbio_spark.formats.versioning.evidence import list_columns, read_as, record_to_evidence
-from pbio_spark.formats.versioning.history import KnownVersions
-from pbio_spark.tables.write.casts import cast_column, cast_schema
-from pbio_spark.tables.write.placement import Placement, has_type
+from pbio_spark.versioning.rows.evidence import list_columns, read_as, record_to_evidence
 
 
 class Candidates:

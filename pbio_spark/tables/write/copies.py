@@ -21,16 +21,16 @@ from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.versioning.history import KnownVersions
-from pbio_spark.formats.versioning.implied import link_aliases
-from pbio_spark.formats.versioning.origins import CopyOrigin, comment_to_origin
-from pbio_spark.formats.versioning.tags import ColumnTags, TagConflict
 from pbio_spark.storage.files import opened
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.doubts import find_disturbance
 from pbio_spark.tables.write.placement import Placement
 from pbio_spark.tables.write.target import WriteTarget
+from pbio_spark.versioning.implied import link_aliases
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.origins import CopyOrigin, comment_to_origin
+from pbio_spark.versioning.rows.tags import ColumnTags, TagConflict
 from pbio_spark.wire import ItemKind, Scanner
 
 _NEWEST = 3

@@ -14,17 +14,17 @@ from morph.units import Path, record_to_fields, record_to_leaves
 from morph.versions import Version
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError, path_to_text
-from pbio_spark.engine.reading.version_names import LATEST, OLDEST, find_end
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import are_stored, list_tags
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.merge import extends
 from pbio_spark.formats.spellings import DEFAULT_NAME, with_name
-from pbio_spark.formats.versioning.choice import Ambiguity
-from pbio_spark.formats.versioning.evidence import read_as
-from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.target import WriteMode, WriteTarget
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.numbers import LATEST, OLDEST, find_end
+from pbio_spark.versioning.rows.choice import Ambiguity
+from pbio_spark.versioning.rows.evidence import read_as
 
 _READ_AS_ONE = Remedy("read the rows, or create the table, as one version, such as with {readerFormat}=latest")
 

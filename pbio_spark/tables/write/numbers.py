@@ -14,21 +14,21 @@ from ecode.remedies import Remedy
 from morph.units import record_to_leaves
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.catalogue import Catalogue
-from pbio_spark.engine.reading.doubts.names import check_number
-from pbio_spark.engine.reading.version_names import LATEST
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.versioning.forks import doubt_fork
-from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.tables.files.indexing import index_heads, indexes_to_formats
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.write.placement import Placement
 from pbio_spark.tables.write.target import WriteTarget
 from pbio_spark.tables.write.write_format import find_label
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.doubts import check_number
+from pbio_spark.versioning.names.forks import doubt_fork
+from pbio_spark.versioning.names.numbers import LATEST
 
 
 def find_number_doubt(

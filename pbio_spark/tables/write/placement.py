@@ -33,9 +33,9 @@ from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.formats.versioning.copied_types import keep_copied_types
-from pbio_spark.formats.versioning.history import KnownVersions
-from pbio_spark.formats.versioning.origins import CopyOrigin
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.origins import CopyOrigin
+from pbio_spark.versioning.rows.copied_types import keep_copied_types
 
 log = logging.getLogger("pbio_spark.source.write")
 

@@ -27,8 +27,6 @@ from morph.units import NO_UNITS
 from morph.versions import Version
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError, path_to_text
-from pbio_spark.engine.reading.catalogue import Catalogue
-from pbio_spark.engine.reading.version_names import LATEST, is_end
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import NOTHING
 from pbio_spark.formats.arrow.tags import are_columns_of, find_common_tag, list_carried, list_tags
@@ -36,8 +34,6 @@ from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import are_one_history, base_id
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import DEFAULT_NAME, is_label
-from pbio_spark.formats.versioning.history import KnownVersions
-from pbio_spark.formats.versioning.tags import NAME_ONE_VERSION
 from pbio_spark.tables.options.options import Options, machine_of, name_of, nulls_of
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.write.candidates import Candidates, close_gaps
@@ -53,6 +49,10 @@ from pbio_spark.tables.write.losses import find_loss
 from pbio_spark.tables.write.placement import Placement, is_same_type, with_masks
 from pbio_spark.tables.write.target import WriteMode, WriteTarget, several_there
 from pbio_spark.tables.write.write_format import find_exact_format, find_label
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.numbers import LATEST, is_end
+from pbio_spark.versioning.rows.tags import NAME_ONE_VERSION
 
 
 def apply_rules(options: Options, schema: pa.Schema, target: WriteTarget, gaps: Mapping[str, pa.Array]) -> Placement:

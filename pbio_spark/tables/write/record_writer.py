@@ -29,7 +29,6 @@ from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.format import check_format
 from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.spellings import RecordType, type_to_format
-from pbio_spark.formats.versioning.forks import doubt_new_format
 from pbio_spark.storage.errors import into_what_is_there
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import locate
@@ -42,6 +41,7 @@ from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.target import WriteMode, WriteTarget, files_there, read_target
+from pbio_spark.versioning.names.forks import doubt_new_format
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.indexes.sidecar import drop_sidecar
 from pbio_spark.wire.writer import PATIENCE, ItemWriter, open_items, to_item_writer

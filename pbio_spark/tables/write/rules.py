@@ -25,14 +25,10 @@ from ecode.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.version_names import is_end
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import NOTHING
 from pbio_spark.formats.arrow.tags import Trust, were_corrected, without_plain_tags
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.versioning.history import KnownVersions
-from pbio_spark.formats.versioning.origins import CopyOrigin
-from pbio_spark.formats.versioning.tags import LOST_CORRECTION, NAME_ONE_VERSION, ColumnTags, TagConflict
 from pbio_spark.tables.options.options import Options, machine_of, nulls_of
 from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.copies import (
@@ -48,6 +44,10 @@ from pbio_spark.tables.write.placement import Placement
 from pbio_spark.tables.write.precedence import apply_rules
 from pbio_spark.tables.write.target import WriteTarget
 from pbio_spark.tables.write.write_format import find_label
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.numbers import is_end
+from pbio_spark.versioning.origins import CopyOrigin
+from pbio_spark.versioning.rows.tags import LOST_CORRECTION, NAME_ONE_VERSION, ColumnTags, TagConflict
 
 
 def place_rows(

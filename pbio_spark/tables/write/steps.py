@@ -24,18 +24,18 @@ from morph.units import NO_UNITS, Path, record_to_fields, units_match
 from morph.versions import Version
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.catalogue import Catalogue
-from pbio_spark.engine.reading.version_names import LATEST
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.merge import extends
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.formats.versioning.copied_types import keep_copied_types
-from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.tables.options.options import Options, nulls_of
 from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.placement import Placement, extend, has_type, is_same_type, with_units
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.numbers import LATEST
+from pbio_spark.versioning.rows.copied_types import keep_copied_types
 
 
 def place_steps(

@@ -9,14 +9,11 @@ from typing import TYPE_CHECKING
 
 from ecode.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.doubts.names import NO_FILES, FileHistories
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import visible_fields
 from pbio_spark.formats.arrow.schema import shown
 from pbio_spark.formats.arrow.tags import are_columns_of, had_steps, list_tags
 from pbio_spark.formats.history import are_one_history, base_id
-from pbio_spark.formats.versioning.history import KnownVersions
-from pbio_spark.formats.versioning.origins import CopyOrigin
 from pbio_spark.tables.files.indexing import (
     index_heads,
     indexes_to_formats,
@@ -26,6 +23,9 @@ from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.options.options import Options, name_of
 from pbio_spark.tables.query.schema import check_names, formats_with_records, infer_schema
 from pbio_spark.tables.write.write_format import find_label, is_there
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.doubts import NO_FILES, FileHistories
+from pbio_spark.versioning.origins import CopyOrigin
 
 if TYPE_CHECKING:
     import pyarrow as pa

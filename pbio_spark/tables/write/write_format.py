@@ -7,13 +7,11 @@ from collections.abc import Sequence
 
 from ecode.types import Record
 from pbio_spark.base.errors import PathNotFoundError, PbioError
-from pbio_spark.engine.reading.version_names import is_end
 from pbio_spark.formats import Format
 from pbio_spark.formats.chosen import chosen_format, split_choice
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import is_label
-from pbio_spark.formats.versioning.history import KnownVersions
 from pbio_spark.storage.listing import find_entry
 from pbio_spark.storage.locations import AZURE, like, locate
 from pbio_spark.tables.files.indexing import (
@@ -25,6 +23,8 @@ from pbio_spark.tables.files.listing import list_files
 from pbio_spark.tables.options.options import Options, machine_of, option_name
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.query.schema import formats_with_records
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.numbers import is_end
 
 _ID = re.compile(r"(?:[0-9a-fA-F]{2}){8,12}")
 

@@ -11,13 +11,13 @@ from hypothesis import strategies as st
 import pbio_spark as pbio
 from morph import Rejection
 from pbio_spark.engine.columns import RowWriter, SingleConverter, format_to_item_check, one_by_one
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.null_check import unexpected_nulls
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ProgramContext, ReadRequest
 from pbio_spark.engine.values.python_rows import batch_to_rows
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.layout import record_to_format
+from pbio_spark.versioning.catalogue import Catalogue
 from tests.engine.columns import arrow_rows
 from tests.engine.columns.encode.test_row_encoder import MACHINES, by_columns
 from tests.evolution.folders import Folder

@@ -10,11 +10,11 @@ from morph.evolution.entries import parse_rules
 from morph.suspects.find import check_text, check_units
 from morph.units import record_to_fields
 from pbio_spark.base.doubts import Doubt
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.formats import Format
 from pbio_spark.formats.suspects import suspects_to_doubts
 from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.versioning.catalogue import Catalogue
 
 _FIELDS_SHOWN = 12
 

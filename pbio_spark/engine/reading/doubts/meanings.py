@@ -27,11 +27,11 @@ from morph.versions import Version
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.doubts.query import ReadQuery
-from pbio_spark.engine.reading.version_names import LATEST, OLDEST
 from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.spellings import is_label
+from pbio_spark.versioning.names.numbers import LATEST, OLDEST
 
 SHOWN = 4
 """The most columns that a doubt names."""

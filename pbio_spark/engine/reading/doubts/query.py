@@ -17,13 +17,13 @@ from morph.transforms import Key
 from morph.units import Path, record_to_leaves
 from morph.versions import Version
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.catalogue import Catalogue
-from pbio_spark.engine.reading.doubts.names import FileHistories, find_name_doubts
 from pbio_spark.engine.reading.names import is_mentioned
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planning.entry_hints import find_exact, find_missing_steps
 from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.names.doubts import FileHistories, find_name_doubts
 
 
 @dataclass(frozen=True)

@@ -18,11 +18,11 @@ from morph.planning.columns import fold
 from morph.transforms import Key
 from morph.units import Path, record_to_fields, record_to_leaves
 from pbio_spark.base.doubts import Doubt
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.doubts.query import ReadQuery
-from pbio_spark.engine.reading.doubts.splits import SplitFinder, list_names, list_sources
 from pbio_spark.engine.reading.planning.entry_hints import find_missing_steps, rank_versions
 from pbio_spark.engine.reading.planning.own_transforms import select_named
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.columns.splits import SplitFinder, list_names, list_sources
 
 
 def find_reader_splits(query: ReadQuery) -> Iterator[Doubt]:

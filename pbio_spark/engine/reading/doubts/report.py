@@ -19,7 +19,6 @@ from pbio_spark.engine.reading.doubts.assumed import find_assumed
 from pbio_spark.engine.reading.doubts.expressions import find_expression_doubts
 from pbio_spark.engine.reading.doubts.links import find_link_doubts
 from pbio_spark.engine.reading.doubts.meanings import find_two_meanings
-from pbio_spark.engine.reading.doubts.names import NO_FILES, FileHistories
 from pbio_spark.engine.reading.doubts.query import ReadQuery, is_among, list_columns
 from pbio_spark.engine.reading.doubts.reader_splits import find_reader_splits
 from pbio_spark.engine.reading.doubts.steps import find_step_doubts
@@ -28,6 +27,7 @@ from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planning.entry_hints import suggest_for_conflict
 from pbio_spark.engine.reading.planning.implied_units import find_implied_conversions
 from pbio_spark.formats import Format
+from pbio_spark.versioning.names.doubts import NO_FILES, FileHistories
 
 _of_source, _of_columns = logging.getLogger("pbio_spark.source"), logging.getLogger("pbio_spark.columns")
 

@@ -17,12 +17,10 @@ from morph.planning.reader import ReaderSpec
 from morph.policy import PAPER
 from morph.units import Path, record_to_fields
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.catalogue import Catalogue, ReaderType
 from pbio_spark.engine.reading.names import is_mentioned
 from pbio_spark.engine.reading.planning.own_transforms import bind_transforms
 from pbio_spark.engine.reading.planning.table_type import merge_formats
 from pbio_spark.engine.reading.request import BoundRequest, ReadRequest, records_to_targets
-from pbio_spark.engine.reading.version_names import is_end
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.defaults import with_column_defaults
@@ -31,7 +29,9 @@ from pbio_spark.formats.arrow.nesting import map_nested
 from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.spellings import OF_CLASS, with_name
-from pbio_spark.formats.versioning.history import KnownVersions
+from pbio_spark.versioning.catalogue import Catalogue, ReaderType
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.numbers import is_end
 
 
 def bind_request(

@@ -19,9 +19,7 @@ import pyarrow as pa
 from morph import Rejection
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.pruning import Pushdown
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.doubts.code import find_idle_entries, find_program_doubts
-from pbio_spark.engine.reading.doubts.names import find_name_doubts
 from pbio_spark.engine.reading.doubts.report import check_meanings, check_splits, report_doubts
 from pbio_spark.engine.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.engine.reading.planning.match import find_route
@@ -29,6 +27,8 @@ from pbio_spark.engine.reading.planning.summary import InputSummary
 from pbio_spark.engine.reading.planning.unfilled import Unfilled
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.names.doubts import find_name_doubts
 
 log = logging.getLogger("pbio_spark.source")
 

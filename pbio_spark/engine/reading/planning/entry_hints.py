@@ -18,9 +18,9 @@ from morph.planning.reader import ReaderSpec
 from morph.transforms import Key
 from morph.units import record_to_fields
 from morph.versions import Version
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
+from pbio_spark.versioning.catalogue import Catalogue
 
 _suggest_entry = lru_cache(maxsize=1 << 8)(suggest_entry)
 """The ways of many rejected formats share their steps."""

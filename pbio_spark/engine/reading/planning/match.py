@@ -22,7 +22,6 @@ from morph import Problem, Rejection, Transform
 from morph.planning.scoring import NO_PROBLEMS
 from morph.units import Units, has_units, record_to_paths
 from pbio_spark.engine.columns import RecordRoute
-from pbio_spark.engine.reading.catalogue import order_versions
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planning.entry_hints import suggest_for_rejection
 from pbio_spark.engine.reading.planning.router import Router
@@ -30,6 +29,7 @@ from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.arrow.nesting import nested_fields
+from pbio_spark.versioning.catalogue import order_versions
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,12 +21,12 @@ from morph.transforms import ComposedTransform, record_to_meaning
 from morph.units import Path, field_at
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.catalogue import Catalogue, record_to_known
 from pbio_spark.engine.reading.request import ReadRequest, StepDoubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.suspects import suspects_to_doubts
 from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.versioning.catalogue import Catalogue, record_to_known
 
 log = logging.getLogger("pbio_spark.source")
 

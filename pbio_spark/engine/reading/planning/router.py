@@ -50,7 +50,6 @@ from morph.units import Path, field_at, path_to_column, record_to_fields, struct
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.columns import RecordRoute
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.names import new_columns
 from pbio_spark.engine.reading.planning.reader_programs import ReaderPrograms, compile_reader_programs
 from pbio_spark.engine.reading.request import BoundRequest
@@ -59,6 +58,7 @@ from pbio_spark.formats.arrow.names import record_to_counts
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.merge import merge
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.catalogue import Catalogue
 
 
 @dataclass(eq=False)

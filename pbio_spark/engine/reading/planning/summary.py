@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from morph.units import Path, Units
-from pbio_spark.engine.reading.doubts.names import NO_FILES, FileHistories
 from pbio_spark.formats import Format
+from pbio_spark.versioning.names.doubts import NO_FILES, FileHistories
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,13 +17,13 @@ from morph.planning.format_plan import FormatPlan
 from morph.planning.partial_types import without_fields
 from morph.units import Path, record_to_fields
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.planning.entry_hints import suggest_for_merge
 from pbio_spark.engine.reading.planning.router import make_planner
 from pbio_spark.engine.reading.planning.time_hint import suggest_time_transforms
 from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import join_spellings, merge
+from pbio_spark.versioning.catalogue import Catalogue
 
 
 def merge_formats(

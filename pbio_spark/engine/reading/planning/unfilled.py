@@ -24,7 +24,6 @@ from morph.transforms import ComposedTransform, record_to_meaning
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
-from pbio_spark.engine.reading.catalogue import Catalogue
 from pbio_spark.engine.reading.names import renamed
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planning.column_paths import (
@@ -45,6 +44,7 @@ from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import formats_to_history, versions
 from pbio_spark.formats.merge import merge
+from pbio_spark.versioning.catalogue import Catalogue
 
 log = logging.getLogger("pbio_spark.source")
 

@@ -25,8 +25,8 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.body.opt_info import NOTES
 from pbio_spark.formats.history import base_id
 from pbio_spark.formats.merge import extends
-from pbio_spark.formats.versioning.implied import carries_implied_step
-from pbio_spark.formats.versioning.schema_names import drop_aliases
+from pbio_spark.versioning.implied import carries_implied_step
+from pbio_spark.versioning.schema_names import drop_aliases
 
 LATEST, OLDEST = "latest", "oldest"
 

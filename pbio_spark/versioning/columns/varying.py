@@ -20,7 +20,7 @@ from ecode.types import Record, Type
 from morph.units import Path, record_to_leaves
 from morph.versions import Version
 from pbio_spark.formats import Format
-from pbio_spark.formats.versioning.history import KnownVersions
+from pbio_spark.versioning.known import KnownVersions
 
 
 def list_varying(tags: Mapping[str, Format], known: KnownVersions, *, is_fixed: bool) -> list[str]:

@@ -18,12 +18,12 @@ from morph.units import record_to_leaves
 from morph.versions import Version
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.catalogue import Catalogue
-from pbio_spark.engine.reading.version_names import OLDEST, suggest_ids
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.spellings import DEFAULT_NAME
-from pbio_spark.formats.versioning.implied import carries_implied_step
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.implied import carries_implied_step
+from pbio_spark.versioning.names.numbers import OLDEST, suggest_ids
 from pbio_spark.wire.indexes.sidecar import FileIndex
 
 

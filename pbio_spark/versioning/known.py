@@ -32,8 +32,8 @@ from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_h
 from pbio_spark.formats.history import base_id, prior_ids, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import with_name
-from pbio_spark.formats.versioning.implied import carries_implied_step
-from pbio_spark.formats.versioning.schema_names import are_aliases, is_event
+from pbio_spark.versioning.implied import carries_implied_step
+from pbio_spark.versioning.schema_names import are_aliases, is_event
 
 
 class KnownVersions:

@@ -23,7 +23,6 @@ from morph.twins import count_nullable, without_nulls
 from morph.units import record_to_fields
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.version_names import find_called, find_end, find_numbered, is_end, show_versions
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
 from pbio_spark.formats.history import prior_ids, with_histories, with_history
@@ -32,6 +31,7 @@ from pbio_spark.formats.machine import MACHINES
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.formats.spellings import ANY_NAME, DEFAULT_NAME, OF_CLASS, SCHEMA_NAME, is_label, with_name
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.names.numbers import find_called, find_end, find_numbered, is_end, show_versions
 
 T = TypeVar("T")
 

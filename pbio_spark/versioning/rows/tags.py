@@ -27,11 +27,11 @@ from morph.units import Path, record_to_fields
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import Trust, find_trust, has_own_name, list_carried, list_tags
-from pbio_spark.formats.versioning.choice import VersionList, find_tag_conflict
-from pbio_spark.formats.versioning.evidence import RowEvidence
-from pbio_spark.formats.versioning.history import KnownVersions
-from pbio_spark.formats.versioning.implied import link_aliases
-from pbio_spark.formats.versioning.schema_names import are_one_name
+from pbio_spark.versioning.implied import link_aliases
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.rows.choice import VersionList, find_tag_conflict
+from pbio_spark.versioning.rows.evidence import RowEvidence
+from pbio_spark.versioning.schema_names import are_one_name
 
 LOST_CORRECTION = Doubt(
     "PBIO_TWO_PROGRAMS",

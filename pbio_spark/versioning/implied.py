@@ -27,7 +27,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
 from pbio_spark.formats.history import prior_ids
-from pbio_spark.formats.versioning.schema_names import are_aliases, has_type, make_alias
+from pbio_spark.versioning.schema_names import are_aliases, has_type, make_alias
 
 
 def link_lineage(lineage: Sequence[Format]) -> tuple[Format, ...]:

@@ -20,7 +20,7 @@ from morph.units import NO_UNITS, Path, Units, record_to_leaves, units_differ
 from pbio_spark.base.checkpoint_hints import RENEW_TOGETHER
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
-from pbio_spark.formats.versioning.history import KnownVersions
+from pbio_spark.versioning.known import KnownVersions
 
 
 class Redefinition(NamedTuple):

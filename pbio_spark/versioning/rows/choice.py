@@ -7,7 +7,7 @@ meanings, except what the writer itself has said.
 The examples use this history. Version 2 turns `load` into a percentage, and version 3 adds `host`:
 
 >>> from pbio_spark.formats.evolve import evolve
->>> from pbio_spark.formats.versioning.history import KnownVersions
+>>> from pbio_spark.versioning.known import KnownVersions
 >>> v1 = Format.of({"node": {"load": "float64"}})
 >>> v2 = evolve(v1, v1, changes={"load": "load / 100.0"})
 >>> v3 = evolve(v2, {"node": {"load": "float64", "host": "string"}}, changes={})
@@ -35,7 +35,7 @@ from morph.meanings.table import Certainty
 from morph.twins import is_nullable
 from morph.units import Path, record_to_fields, record_to_leaves, units_match
 from pbio_spark.formats import Format
-from pbio_spark.formats.versioning.evidence import RowEvidence, list_columns
+from pbio_spark.versioning.rows.evidence import RowEvidence, list_columns
 
 
 class VersionList(NamedTuple):

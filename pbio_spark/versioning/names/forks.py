@@ -24,7 +24,7 @@ from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.formats.versioning.history import KnownVersions
+from pbio_spark.versioning.known import KnownVersions
 
 _ACCEPT = Remedy("once all jobs name types or IDs, accept it by this one call without {strict}=all")
 

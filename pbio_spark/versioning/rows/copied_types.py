@@ -21,7 +21,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.body.opt_info import Nulls, renamed
 from pbio_spark.formats.layout import unused_name
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.formats.versioning.evidence import read_as
+from pbio_spark.versioning.rows.evidence import read_as
 
 
 def keep_copied_types(record: Record, steps: Iterable[tuple[Format, TransformText]], nulls: Nulls = "none") -> Record:

@@ -1,0 +1,1 @@
+"""What the columns of a table mean, where its records have several versions."""

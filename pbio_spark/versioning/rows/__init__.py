@@ -1,0 +1,1 @@
+"""The version in which some rows are written."""

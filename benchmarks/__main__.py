@@ -14,7 +14,7 @@ from pathlib import Path
 
 import benchmarks
 from benchmarks.table import run, source_of, title
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 
 
 def main() -> None:

@@ -25,11 +25,8 @@ How a program is processed, in order:
     in_a_row         what programs that run one after another share
     cli              the `ecode` command
 
-All of it uses `semantics` (what C does), `outcome` (what a call leaves), `limits`, `errors` and `suggest`; `json_text`
-reads JSON, `exports` imports a package's names at their first use, `tracebacks` shows errors without our frames,
-`remedies` has the hints that name options,
-`escaping` makes untrusted text printable, `caching` has properties that a fork cannot block, `signals` has steps that
-Ctrl-C cannot divide, and `pipe` serves commands whose reader may go away.
+All of it uses `semantics` (what C does), `outcome` (what a call leaves), `limits` and `errors`. `support` has the
+utilities that `morph` and `pbio_spark` use too.
 
 Record types (`types`) and kernels (`native`) live here although they are not E-code: `morph` and `pbio_spark` use both,
 and this package is the one below them (DESIGN section 3).
@@ -37,7 +34,7 @@ and this package is the one below them (DESIGN section 3).
 
 from typing import TYPE_CHECKING
 
-from ecode.exports import lazy_exports
+from ecode.support.exports import lazy_exports
 
 if TYPE_CHECKING:
     from ecode.analysis.source import check_source as check_source

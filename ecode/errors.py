@@ -11,9 +11,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
-from ecode.escaping import printable, valid_text
-from ecode.remedies import PackedHint, recall_hint, store_hint
-from ecode.tracebacks import CodedError
+from ecode.support.escaping import printable, valid_text
+from ecode.support.remedies import PackedHint, recall_hint, store_hint
+from ecode.support.tracebacks import CodedError
 
 CODES: dict[str, str] = {
     "ECODE_PARSE": "The text of a program is not E-code.",

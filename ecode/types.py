@@ -32,7 +32,7 @@ from enum import StrEnum
 from operator import attrgetter
 from typing import TypeAlias
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 
 
 class Kind(StrEnum):

@@ -43,7 +43,7 @@ use, so that policies and answers stay light.
 
 from typing import TYPE_CHECKING
 
-from ecode.exports import lazy_exports
+from ecode.support.exports import lazy_exports
 
 if TYPE_CHECKING:
     from morph.comparison.convertible import field_fits as field_fits

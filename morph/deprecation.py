@@ -10,7 +10,7 @@ from dataclasses import fields, is_dataclass
 from enum import StrEnum
 from typing import Any, Self, cast, get_args, get_origin, get_type_hints
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from morph.errors import MorphError
 
 

@@ -25,9 +25,9 @@ from typing import TYPE_CHECKING, TypeAlias, cast
 from weakref import WeakKeyDictionary
 
 import ecode
-from ecode.caching import cached_property
 from ecode.defaults import copied_default, shown_default
 from ecode.in_a_row import EACH
+from ecode.support.caching import cached_property
 from ecode.types import Default, Field, Record
 from morph import linear
 from morph.analysis.slots import list_declared_empty, list_fields, list_prefixes, slot_to_path

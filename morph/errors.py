@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ecode.escaping import printable, printable_lines
-from ecode.tracebacks import CodedError
+from ecode.support.escaping import printable, printable_lines
+from ecode.support.tracebacks import CodedError
 
 CODES: dict[str, str] = {
     "MORPH_BAD_CHANGES": "`changes` or `upgrade` names an unknown field, or an old field is left without a value.",

@@ -6,7 +6,7 @@ import html
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ecode.escaping import printable
+from ecode.support.escaping import printable
 from morph.comparison.differences import Comparison
 from morph.field_map import StructMap
 

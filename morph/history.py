@@ -19,7 +19,7 @@ from graphlib import TopologicalSorter
 from heapq import heappop, heappush
 from itertools import permutations
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from ecode.types import Record
 from morph.errors import MorphError
 from morph.graphs import list_components

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import cast
 
-from ecode.remedies import PackedHint, store_hint
+from ecode.support.remedies import PackedHint, store_hint
 from morph.comparison.differences import Comparison
 from morph.deprecation import JsonMethods
 from morph.errors import Problem

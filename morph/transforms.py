@@ -28,8 +28,8 @@ from functools import lru_cache
 from typing import Any, TypeAlias
 
 import ecode
-from ecode.remedies import recall_hint
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import recall_hint
+from ecode.support.suggest import did_you_mean
 from ecode.types import INT32, Field, Record, Struct, references, referring_to
 from morph.analysis.slots import FOR_NULLABLE_TWINS, list_declared_empty
 from morph.deprecation import warn

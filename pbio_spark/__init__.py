@@ -13,8 +13,9 @@ The core reads and writes files. Each of its packages imports only those before 
 
     base        errors, doubts, and the other small things that all packages need
     storage     local disks, object stores and HDFS
-    formats     the layout and the type of a sender's records, and the history of their versions
+    formats     the layout and the type of a sender's records, and the steps to their older versions
     wire        files and records in plain Python: the oracle for everything compiled
+    versioning  which version a name, a column or some rows are
     engine      MaxMatch plans a read, and generated kernels turn records into Arrow columns and back
     tables      the options, and the `Table` that Spark, Python and the command line read; writing folders
 
@@ -41,13 +42,13 @@ from pbio_spark.base.name_clashes import refuse_foreign_packages
 
 refuse_foreign_packages()
 
-from ecode.exports import lazy_exports  # noqa: E402
+from ecode.support.exports import lazy_exports  # noqa: E402
 from pbio_spark.base.text import prepare_logs  # noqa: E402
 
 __version__ = "1.8.0.dev0"
 
 if TYPE_CHECKING:
-    from ecode.tracebacks import CodedError as CodedError
+    from ecode.support.tracebacks import CodedError as CodedError
     from ecode.types import BOOLEAN as BOOLEAN
     from ecode.types import CHAR as CHAR
     from ecode.types import ENUMERATION as ENUMERATION

@@ -13,7 +13,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from ecode import caching
+from ecode.support import caching
 from pbio_spark.base import forks
 from pbio_spark.storage.pool import Threads
 

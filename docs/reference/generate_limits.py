@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ecode.json_text import DEEPEST
 from ecode.limits import MOST_LISTED, PARTS_PER_BYTE, SOURCE_WORK, Limits
-from ecode.text import LONGEST
+from ecode.support.json_text import DEEPEST
+from ecode.support.text import LONGEST
 from ecode.typed_to_numba.emitter import MOST_WRITTEN
 from morph.errors import MAX_PAIRS, MAX_PATHS
 from morph.evolution.names import LONGEST_GUESSED

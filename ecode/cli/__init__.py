@@ -13,15 +13,15 @@ import typer
 
 from ecode.cli.description import described
 from ecode.errors import EcodeError, Trap
-from ecode.escaping import printable
-from ecode.json_text import parse_json
 from ecode.library import PRINTF
-from ecode.pipe import ends_with_its_reader
 from ecode.program import Program
 from ecode.program import compile as compile_program
+from ecode.support.escaping import printable
+from ecode.support.json_text import parse_json
+from ecode.support.pipe import ends_with_its_reader
+from ecode.support.text import TextError, read_text
+from ecode.support.tracebacks import print_frames
 from ecode.syntax.suspects import find_suspects
-from ecode.text import TextError, read_text
-from ecode.tracebacks import print_frames
 
 app = typer.Typer(
     name="ecode",

@@ -11,7 +11,7 @@ from ecode.errors import ParameterError, TrapKind
 from ecode.interpreter.memory import PointerValue, RecordValue, StringValue, Trapped, fresh
 from ecode.semantics.arithmetic import limits, plain, round_single
 from ecode.semantics.values import nest
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from ecode.typed import Structs, ValueType
 from ecode.types import FLOAT32, Array, Basic, Field, Kind, Pointer, Ref, Struct
 

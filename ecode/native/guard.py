@@ -12,7 +12,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ecode.signals import deferring_signals, is_undividable
+from ecode.support.signals import deferring_signals, is_undividable
 
 COMPILER, LINKER = threading.RLock(), threading.RLock()
 

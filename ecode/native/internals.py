@@ -11,7 +11,7 @@ from functools import cache
 from types import BuiltinFunctionType
 from typing import Any
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 
 
 def symbol(compiled: Any) -> str:

@@ -9,11 +9,11 @@ from dataclasses import astuple
 from functools import cache, lru_cache
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from ecode.caching import cached_property
 from ecode.native.compile import compile_kernel
 from ecode.native.kernel import EntryPoint, Kernel
 from ecode.native.plain import is_runnable, to_function
 from ecode.native.table import Table
+from ecode.support.caching import cached_property
 
 if TYPE_CHECKING:
     import ctypes

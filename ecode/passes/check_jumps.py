@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ecode.errors import Category, Diagnostic, diagnostic
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from ecode.typed import Block, Declare, Goto, If, Label, Loop, Statement, TypedProgram, walk
 
 

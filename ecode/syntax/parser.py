@@ -14,7 +14,7 @@ from lark.lexer import Lexer as LarkLexer
 
 from ecode.errors import Category, CompileError, Diagnostic, diagnostic
 from ecode.limits import Limits
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from ecode.syntax import tree as syntax
 from ecode.syntax.builder import Builder, Refused
 from ecode.syntax.foreign import OPERATOR_WORDS

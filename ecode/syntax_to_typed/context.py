@@ -10,9 +10,9 @@ from typing import TypeAlias
 from ecode.environment import Function, Param
 from ecode.errors import Category, CompileError, Diagnostic, diagnostic
 from ecode.limits import Limits
-from ecode.remedies import NearWord
 from ecode.semantics.layout import MEMORY_LAYOUT, StructTable
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import NearWord
+from ecode.support.suggest import did_you_mean
 from ecode.syntax import foreign
 from ecode.typed import Constant, Local, ValueType, Variable
 from ecode.types import Record, Ref

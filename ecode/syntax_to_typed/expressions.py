@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ecode.environment import Function, Mode, Param
-from ecode.remedies import Remedy
 from ecode.semantics.arithmetic import limits, promote, usual
 from ecode.semantics.layout import C_LAYOUT
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import Remedy
+from ecode.support.suggest import did_you_mean
 from ecode.syntax import tree as syntax
 from ecode.syntax.foreign import POWER
 from ecode.syntax_to_typed import lists, operators

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ecode.errors import ParameterError
 from ecode.limits import PARTS_PER_BYTE, Limits
 from ecode.semantics.layout import C_LAYOUT, MEMORY_LAYOUT, in_place
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from ecode.syntax_to_typed.context import Context
 from ecode.types import Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, Type, references
 

@@ -18,9 +18,9 @@ from enum import Enum, auto
 from functools import partial, reduce
 from typing import NamedTuple
 
-from ecode.caching import cached_property
 from ecode.passes.written_fields import field_path
 from ecode.semantics.arithmetic import is_floating, limits
+from ecode.support.caching import cached_property
 from ecode.typed import (
     AddressOf,
     Arithmetic,

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import replace
 
-from ecode.remedies import Remedy
+from ecode.support.remedies import Remedy
 from ecode.types import Field, Notes, Record
 from morph.chains.record_route import ColumnGapError, NamedProgram, RecordRoute
 from morph.comparison.convertible import DECIMAL

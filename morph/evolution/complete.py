@@ -21,7 +21,7 @@ from typing import NamedTuple
 from ecode import EcodeError, Program
 from ecode.limits import Limits
 from ecode.passes.written_fields import written_fields
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from ecode.syntax.lexer import Lexer
 from ecode.types import Record
 from morph.errors import MorphError

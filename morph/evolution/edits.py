@@ -21,7 +21,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, fields
 from typing import TypeAlias
 
-from ecode.escaping import printable
+from ecode.support.escaping import printable
 from ecode.types import Field, Notes, Record, Struct, Type, references
 from morph.errors import check_pairs
 from morph.type_names import name_type

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from ecode.types import FLOAT64, INT64, STRING, Array, Field, Notes, Record, references
 from morph.comparison.convertible import shape
 from morph.errors import MorphError

@@ -17,7 +17,7 @@ import html
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
-from ecode.escaping import printable
+from ecode.support.escaping import printable
 from ecode.types import Record
 from morph.deprecation import warn
 from morph.history import History, sort_by_descent

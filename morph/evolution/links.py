@@ -38,7 +38,7 @@ from hashlib import sha256
 from itertools import combinations, permutations, product
 from typing import NamedTuple
 
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from ecode.types import Basic, Field, Kind, Record, Struct, references
 from morph.analysis.slots import list_fields, list_prefixes
 from morph.comparison.convertible import shape

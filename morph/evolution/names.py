@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Collection
 from functools import lru_cache
 
-from ecode.suggest import misspelled
+from ecode.support.suggest import misspelled
 
 Words = tuple[str, ...]
 

@@ -17,7 +17,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from ecode.types import Record
 from morph.history import History
 from morph.planning.columns import field_to_kind, fold, record_to_folded

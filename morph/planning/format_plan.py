@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from ecode.types import STRING, Basic, Default, Record
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Effect, Effects, Linear, Unwritten, effect_at

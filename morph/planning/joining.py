@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from ecode.types import Record
 from morph.comparison.convertible import shape
 from morph.errors import MorphError

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from ecode.types import Record
 from morph.errors import Problem
 from morph.field_map import fills_by_name

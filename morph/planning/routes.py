@@ -31,7 +31,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from ecode.types import Record
 from morph.effects import Effects, compose_effects, effect_at, programs_to_effects
 from morph.errors import MorphError, Problem

@@ -12,8 +12,8 @@ from dataclasses import replace
 from types import MappingProxyType
 from typing import NamedTuple
 
-from ecode.remedies import Remedies, Remedy
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import Remedies, Remedy
+from ecode.support.suggest import did_you_mean
 from ecode.types import Record
 from morph.errors import Problem
 from morph.explain import FIELDS_SHOWN, describe

@@ -19,8 +19,8 @@ from functools import partial, reduce
 from typing import NamedTuple
 
 from ecode import CompileError, library
-from ecode.remedies import Remedies, Remedy
 from ecode.semantics.arithmetic import Number, is_floating, limits, plain, promote, wrap
+from ecode.support.remedies import Remedies, Remedy
 from ecode.syntax import tree as syntax
 from ecode.syntax.text_to_syntax import text_to_syntax
 from ecode.syntax_to_typed.expressions import literal_to_constant

@@ -16,8 +16,8 @@ from itertools import accumulate, pairwise
 
 from ecode import library
 from ecode.limits import Limits
-from ecode.remedies import recall_hint
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import recall_hint
+from ecode.support.suggest import did_you_mean
 from ecode.syntax.lexer import Lexeme, Lexer, Unreadable
 from ecode.types import Field, Record, Struct, references
 from morph.places import is_identifier, member

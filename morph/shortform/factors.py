@@ -13,7 +13,7 @@ from fractions import Fraction
 from functools import lru_cache
 from typing import NamedTuple
 
-from ecode.suggest import suggest_spelling
+from ecode.support.suggest import suggest_spelling
 from morph.measures import read_kept_measures
 from morph.shortform.expressions import NotExpressibleError
 from morph.spellings import COMMON_NAMES, find_registry, list_readings, unit_to_spelling

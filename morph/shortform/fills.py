@@ -6,8 +6,8 @@ import json
 from collections.abc import Callable, Mapping
 from typing import TypeAlias, TypeVar
 
-from ecode.remedies import NearWord, recall_hint
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import NearWord, recall_hint
+from ecode.support.suggest import did_you_mean
 from ecode.syntax.foreign import explain_foreign
 from ecode.types import Record
 from morph.errors import MorphError

@@ -20,7 +20,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 import ecode
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from ecode.types import CHAR, STRING, Array, Basic, Field, Kind, Record, Struct, references
 from morph.analysis.assignments import program_to_writes
 from morph.analysis.roundings import list_lines

@@ -29,8 +29,8 @@ from itertools import pairwise, takewhile
 
 from ecode import Mode, Program
 from ecode.analysis.slices import written_paths
-from ecode.caching import cached_property
 from ecode.passes.written_fields import field_path
+from ecode.support.caching import cached_property
 from ecode.syntax import tree as syntax
 from ecode.syntax.lexer import Lexeme, Lexer
 from ecode.syntax.text_to_syntax import text_to_syntax

@@ -24,7 +24,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Literal, NamedTuple, TypeAlias
 
-from ecode.escaping import printable
+from ecode.support.escaping import printable
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.base.option_values import parse_option, strictness
 from pbio_spark.base.remedies import spell_hint

@@ -13,9 +13,9 @@ import errno
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple, Self
 
-from ecode.escaping import printable, printable_lines
-from ecode.remedies import recall_hint
-from ecode.tracebacks import CodedError
+from ecode.support.escaping import printable, printable_lines
+from ecode.support.remedies import recall_hint
+from ecode.support.tracebacks import CodedError
 from pbio_spark.base.remedies import spell_hint
 
 CODES: dict[str, str] = {

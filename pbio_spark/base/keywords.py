@@ -11,7 +11,7 @@ from functools import cache, wraps
 from inspect import CO_VARKEYWORDS, unwrap
 from typing import Any, ParamSpec, TypeVar
 
-from ecode.suggest import misspelled, suggest_names
+from ecode.support.suggest import misspelled, suggest_names
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import parse_flag
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 PACKAGES = ("ecode", "morph")
 
 _PROJECT = "pbio-spark"
-_MARK = b"ecode.exports"
+_MARK = b"ecode.support.exports"
 """What the `__init__` of both packages imports. The name is in their bytecode too, which a zip file may hold."""
 
 

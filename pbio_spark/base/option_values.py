@@ -19,10 +19,10 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, Literal, TypeAlias, TypeVar
 
-from ecode.json_text import DuplicateKeyError
-from ecode.remedies import recall_hint
-from ecode.suggest import did_you_mean
-from ecode.text import TextError
+from ecode.support.json_text import DuplicateKeyError
+from ecode.support.remedies import recall_hint
+from ecode.support.suggest import did_you_mean
+from ecode.support.text import TextError
 from pbio_spark.base.errors import PbioError
 
 T = TypeVar("T")

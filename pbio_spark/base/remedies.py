@@ -1,8 +1,9 @@
 """Which entry shows the hints at the moment: Spark, unless a block of `hints_for` names another.
 
-`ecode.remedies` has the hints themselves. If an entry can follow none of a hint's remedies, it says where they work.
+`ecode.support.remedies` has the hints themselves. If an entry can follow none of a hint's remedies, it says where they
+work.
 
->>> from ecode.remedies import Remedy
+>>> from ecode.support.remedies import Remedy
 >>> with hints_for(without_options("formatId", elsewhere="in a batch")):
 ...     spell_hint(Remedy("choose a version with {formatId}"))
 'in a batch, choose a version with formatId'
@@ -15,8 +16,8 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TypeVar
 
-from ecode.remedies import EntryOptions, recall_hint, spell
-from ecode.tracebacks import CodedError
+from ecode.support.remedies import EntryOptions, recall_hint, spell
+from ecode.support.tracebacks import CodedError
 
 R = TypeVar("R")
 

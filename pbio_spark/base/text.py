@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 
-from ecode.escaping import printable as printable
+from ecode.support.escaping import printable as printable
 
 LOGGERS = (
     "pbio_spark",

@@ -47,7 +47,7 @@ Nothing here knows Spark. Other packages use only the names that this module exp
 
 from typing import TYPE_CHECKING
 
-from ecode.exports import lazy_exports
+from ecode.support.exports import lazy_exports
 
 if TYPE_CHECKING:
     from pbio_spark.channels.batcher import Batcher as Batcher

@@ -9,7 +9,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import Generic, TypeVar
 
-from ecode.signals import deferring_signals
+from ecode.support.signals import deferring_signals
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.lifetime import awaited_by_fork, wait_for_future, wait_for_thread
 

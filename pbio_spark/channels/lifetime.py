@@ -22,7 +22,7 @@ from typing import Any, TextIO
 
 # Its hook for forks must be the older one, and so run after that of this module: a commit may need the compiler.
 import ecode.native.guard  # noqa: F401
-from ecode.signals import deferring_signals
+from ecode.support.signals import deferring_signals
 
 log = logging.getLogger("pbio_spark.channels")
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from morph import Rejection
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import hints_for, spell_hint, without_options

@@ -10,7 +10,7 @@ from functools import partial
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack
 
-from ecode.remedies import Remedy, recall_hint
+from ecode.support.remedies import Remedy, recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.base.keywords import check_keywords

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cache, lru_cache
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from morph import Route
 from morph.matcher import Matcher
 from morph.meanings.table import Certainty

@@ -33,7 +33,7 @@ from typing import Annotated
 
 import typer
 
-from ecode.pipe import ends_with_its_reader, is_reader_gone
+from ecode.support.pipe import ends_with_its_reader, is_reader_gone
 from morph import MorphError
 from pbio_spark import __version__
 from pbio_spark.base.errors import PbioError

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from morph import MorphError, Transform
 from morph.compatibility import compatibility
 from morph.evolution.complete import complete_transform

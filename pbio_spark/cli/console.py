@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, TypeAlias, cast, get
 
 import typer
 
-from ecode.escaping import printable_lines as printable_lines
-from ecode.tracebacks import print_frames
+from ecode.support.escaping import printable_lines as printable_lines
+from ecode.support.tracebacks import print_frames
 from pbio_spark.base.errors import PathNotFoundError, PbioError, after_record
 from pbio_spark.base.quantities import parse_duration, parse_size
 from pbio_spark.base.text import printable as printable

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 import typer
 
-from ecode.escaping import valid_text
-from ecode.suggest import did_you_mean
+from ecode.support.escaping import valid_text
+from ecode.support.suggest import did_you_mean
 from ecode.types import Notes, Struct
 from morph.type_names import name_type
 from pbio_spark.base.errors import PbioError

@@ -7,7 +7,7 @@ from typing import Any
 import typer
 from typer.core import TyperCommand
 
-from ecode.remedies import EntryOptions
+from ecode.support.remedies import EntryOptions
 from pbio_spark.base.doubts import STRICT_VARIABLE
 from pbio_spark.base.remedies import hints_for
 

@@ -17,7 +17,7 @@ from typing import Annotated
 
 import typer
 
-from ecode.json_text import parse_json
+from ecode.support.json_text import parse_json
 from ecode.types import Record
 from morph import FFS, Policy, Rejection, Resolution, Resolver, compare, edit_script
 from morph import lineage as graph_to_lineage

@@ -14,7 +14,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from ecode.remedies import Remedies, recall_hint
+from ecode.support.remedies import Remedies, recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
 from pbio_spark.cli.console import progress_bar, report

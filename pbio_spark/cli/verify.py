@@ -8,7 +8,7 @@ from typing import Annotated, BinaryIO, cast
 
 import typer
 
-from ecode.remedies import Remedies, recall_hint
+from ecode.support.remedies import Remedies, recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import Files, each_file, items, name_damage, name_record, printable, report
 from pbio_spark.storage.listing import find_entry

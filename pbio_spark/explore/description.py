@@ -15,8 +15,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from html import escape
 from typing import TYPE_CHECKING, Any, TypeAlias, Unpack
 
-from ecode.caching import cached_property
-from ecode.escaping import valid_text
+from ecode.support.caching import cached_property
+from ecode.support.escaping import valid_text
 from morph.evolution.changes import FieldChange
 from pbio_spark.base.extras import require
 from pbio_spark.base.text import printable, table

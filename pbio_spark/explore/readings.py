@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from ecode.types import Record
 from morph import Problem, Rejection, Resolution, TransformGraph
 from morph.compatibility import Compatibility, compatibilities

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import accumulate
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from ecode.types import Basic, Kind, Ref
 from morph import Lineage, MorphError, Transform
 from morph.evolution.changes import field_changes

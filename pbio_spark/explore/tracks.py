@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ecode.remedies import Remedy
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import Remedy
+from ecode.support.suggest import did_you_mean
 from morph.evolution.changes import OF_MEANING, ChangeKind
 from morph.evolution.lineages import Relative
 from morph.units import Path, record_to_leaves

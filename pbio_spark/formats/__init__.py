@@ -24,7 +24,7 @@ formats_to_graph  formats and their transforms -> the graph that MaxMatch walks
 
 from typing import TYPE_CHECKING
 
-from ecode.exports import lazy_exports
+from ecode.support.exports import lazy_exports
 
 # The child process of `c_parser` needs none of these, and starts faster without them.
 if TYPE_CHECKING:

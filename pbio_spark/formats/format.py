@@ -21,7 +21,7 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Literal, Self, Unpack, cast
 
-from ecode.escaping import printable, valid_text
+from ecode.support.escaping import printable, valid_text
 from ecode.types import Field, Record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_keywords

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Literal
 
-from ecode.suggest import suggest_spelling
+from ecode.support.suggest import suggest_spelling
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import install_hint
 from pbio_spark.formats.c_parser.targets import AVR, XTENSA, describe_target, target_flags

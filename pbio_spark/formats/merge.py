@@ -20,7 +20,7 @@ from functools import reduce
 from itertools import count
 from typing import TypeAlias, TypeVar
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from ecode.types import CHAR, INT64, STRING, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Struct, Type
 from morph.comparison.convertible import DECIMAL, shape
 from morph.twins import without_nulls

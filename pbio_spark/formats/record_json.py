@@ -45,9 +45,9 @@ from dataclasses import replace
 from decimal import Decimal
 from typing import Any, NoReturn
 
-from ecode.json_text import DuplicateKeyError, parse_json
-from ecode.remedies import recall_hint
-from ecode.suggest import did_you_mean
+from ecode.support.json_text import DuplicateKeyError, parse_json
+from ecode.support.remedies import recall_hint
+from ecode.support.suggest import did_you_mean
 from ecode.types import (
     CHAR,
     INT32,

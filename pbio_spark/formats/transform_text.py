@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from pbio_spark.formats.record_json import json_to_record
 
 _KEYS = ("from", "to", "changes", "upgrade", "ecode", "formatName")

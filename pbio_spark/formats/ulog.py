@@ -12,7 +12,7 @@ import struct
 from collections.abc import Mapping
 from functools import cache, lru_cache
 
-from ecode.remedies import Remedy
+from ecode.support.remedies import Remedy
 from ecode.types import CHAR, FLOAT32, FLOAT64, INT8, INT64, UINT8, UINT64, Array, Basic, Kind, Ref
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout

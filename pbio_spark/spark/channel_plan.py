@@ -14,7 +14,7 @@ from itertools import product
 import pyarrow as pa
 from cachetools import LRUCache
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from morph import MorphError
 from pbio_spark.base.doubts import Doubt, HeldDoubt, hold_doubts, report_doubt
 from pbio_spark.base.errors import PbioError

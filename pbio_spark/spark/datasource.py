@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.table import TableSource
 from pbio_spark.tables.options.options import Scope

@@ -2,7 +2,7 @@
 
 Spark turns an error in its Python processes into one string: up to forty lines of traceback, then the message. It omits
 the traceback if the variable `SPARK_HIDE_TRACEBACK` is set. Errors of these packages have a code, a location and a
-hint; the code lines that raised them take one line at the end, as in `ecode.tracebacks`.
+hint; the code lines that raised them take one line at the end, as in `ecode.support.tracebacks`.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 
 from pyspark import TaskContext
 
-from ecode.tracebacks import CodedError, raised_at, wants_all_frames
+from ecode.support.tracebacks import CodedError, raised_at, wants_all_frames
 from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.compat import in_worker
 from pbio_spark.spark.gc_freeze import settle

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from pyspark.sql.datasource import DataSource
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.hadoop import complete
 from pbio_spark.spark.reader import BatchReader

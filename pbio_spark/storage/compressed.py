@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, BinaryIO, cast
 
-from ecode.remedies import Remedies, Remedy
-from ecode.signals import deferring_signals
+from ecode.support.remedies import Remedies, Remedy
+from ecode.support.signals import deferring_signals
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.storage.codecs import (
     CODECS,

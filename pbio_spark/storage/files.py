@@ -10,8 +10,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, BinaryIO, cast
 
-from ecode.remedies import recall_hint
-from ecode.text import TextError, read_text
+from ecode.support.remedies import recall_hint
+from ecode.support.text import TextError, read_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.buckets import bucket_of
 from pbio_spark.storage.compressed import FrameIndex, decompressed

@@ -14,7 +14,7 @@ from contextlib import ExitStack, suppress
 from typing import Any
 from weakref import WeakSet
 
-from ecode.signals import deferring_signals
+from ecode.support.signals import deferring_signals
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.errors import translated
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable
 
-from ecode.remedies import Remedies, recall_hint
+from ecode.support.remedies import Remedies, recall_hint
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.storage.errors import translated
 

@@ -13,7 +13,7 @@ from dataclasses import replace
 from itertools import product
 from typing import NamedTuple, TypeVar
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from ecode.types import NO_NOTES, Record, Struct
 from morph import Transform
 from morph.history import History

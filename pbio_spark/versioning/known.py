@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from ecode.types import Record
 from morph import MorphError, compile_transform
 from morph.effects import Computed, programs_to_effects

@@ -25,7 +25,7 @@ from enum import IntEnum
 from functools import partial
 from typing import NoReturn
 
-from ecode.remedies import Remedies, Remedy, recall_hint
+from ecode.support.remedies import Remedies, Remedy, recall_hint
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.lookup3 import id_length

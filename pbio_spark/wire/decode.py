@@ -10,8 +10,8 @@ from math import prod
 from operator import itemgetter
 from typing import Any, NoReturn, TypeAlias
 
-from ecode.remedies import Remedy
 from ecode.semantics.values import nest
+from ecode.support.remedies import Remedy
 from ecode.types import Array, Basic, Kind, Pointer, Ref, Type
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.formats import Format, check_format

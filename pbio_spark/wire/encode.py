@@ -6,7 +6,7 @@ from datetime import date
 from decimal import Decimal
 from typing import Any, NoReturn
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from ecode.types import Array, Basic, Kind, Pointer, Ref, Type
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.formats import Format, check_format

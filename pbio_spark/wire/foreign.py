@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from ecode.escaping import valid_text
-from ecode.remedies import Remedies
+from ecode.support.escaping import valid_text
+from ecode.support.remedies import Remedies
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.layouts import body_length

@@ -12,8 +12,8 @@ from itertools import pairwise
 from types import TracebackType
 from typing import TYPE_CHECKING, BinaryIO, Self, cast
 
-from ecode.remedies import Remedies, Remedy
-from ecode.signals import deferring_signals
+from ecode.support.remedies import Remedies, Remedy
+from ecode.support.signals import deferring_signals
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.option_values import parse_flag
 from pbio_spark.formats import Format

@@ -78,7 +78,7 @@ def test_text_is_read_or_its_encoding_is_named(tmp_path, pbio, reader, encoding,
     ids=range(7),
 )
 def test_limits(tmp_path, pbio, monkeypatch, text, type_, code):
-    monkeypatch.setattr("ecode.text.LONGEST", 10_000)
+    monkeypatch.setattr("ecode.support.text.LONGEST", 10_000)
     (tmp_path / "a.jsonl").write_text(text)
     ran = pbio("convert", tmp_path / "a.jsonl", "-o", tmp_path / "a.ffs", *(["--type", type_] if type_ else []))
     assert (ran.code, ran.err.partition("]")[0]) == (1, f"[{code}")

@@ -14,7 +14,7 @@ import time
 import pytest
 
 from ecode.native.guard import COMPILER, guarding
-from ecode.signals import deferring_signals
+from ecode.support.signals import deferring_signals
 from tests.interrupts import SIGNAL, each_point, raising_handler
 
 

@@ -13,7 +13,7 @@ import ecode
 import morph
 import pbio_spark as pbio
 from ecode.errors import Category, diagnostic
-from ecode.remedies import EntryOptions, NearWord, Remedies, Remedy, recall_hint, spell
+from ecode.support.remedies import EntryOptions, NearWord, Remedies, Remedy, recall_hint, spell
 from pbio_spark.base.errors import LimitError, PathNotFoundError
 from pbio_spark.base.remedies import hints_for
 from pbio_spark.storage.locations import Location

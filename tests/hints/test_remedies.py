@@ -13,7 +13,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-from ecode.remedies import EntryOptions, Remedy, recall_hint, spell
+from ecode.support.remedies import EntryOptions, Remedy, recall_hint, spell
 from pbio_spark import ChannelSpace, Format, PbioError, evolve, read_arrow
 from pbio_spark.tables.options.options import Options, option_name
 from pbio_spark.wire.container import GO_ON
@@ -80,7 +80,7 @@ def test_each_template_is_a_literal_with_known_options_and_all_its_values():
     named = set()
     for path, node in list_nodes():
         match node:
-            case ast.Call(func=ast.Name("Remedy"), args=[template, *values]) if path != "ecode/remedies.py":
+            case ast.Call(func=ast.Name("Remedy"), args=[template, *values]) if path != "ecode/support/remedies.py":
                 assert isinstance(template, ast.Constant), (path, node.lineno)
                 remedy = Remedy(template.value, *["\0"] * len(values))
                 assert remedy.count("\0") == len(values), (path, node.lineno)

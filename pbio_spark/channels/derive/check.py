@@ -10,7 +10,7 @@ import ecode
 from ecode.errors import Category
 from ecode.limits import Limits
 from ecode.outcome import static_names
-from ecode.remedies import Remedy, recall_hint
+from ecode.support.remedies import Remedy, recall_hint
 from ecode.syntax.lexer import Lexer, Unreadable
 from ecode.types import INT64, Record
 from pbio_spark.base.errors import PbioError

@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from morph.suspects.find import check_text, check_units
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError

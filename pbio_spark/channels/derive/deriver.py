@@ -17,7 +17,7 @@ from cachetools import LRUCache
 import ecode
 from ecode.columns import loop_kernels
 from ecode.native import Kernel, adopt
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.channels.commits.derivation import NO_BLOCK, Derivation

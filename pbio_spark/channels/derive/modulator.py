@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, TypedDict
 
 from ecode.limits import SOURCE_WORK
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_init_keywords
 from pbio_spark.base.option_values import one_of, parse_option

@@ -23,8 +23,8 @@ from typing import Any
 import numpy as np
 
 import ecode
-from ecode.caching import cached_property
-from ecode.remedies import Remedy
+from ecode.support.caching import cached_property
+from ecode.support.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Change, Held
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, block_to_inputs

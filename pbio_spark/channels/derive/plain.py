@@ -10,10 +10,10 @@ import numpy as np
 import pyarrow as pa
 
 import ecode
-from ecode.caching import cached_property
 from ecode.defaults import find_counted_bytes, stored_default
 from ecode.in_a_row import EACH, Inputs
 from ecode.interpreter.convert import NULL
+from ecode.support.caching import cached_property
 from ecode.types import Array, Pointer, Record, Ref, Struct, Type, item_type
 from morph.chains.steps import ChainStep
 from pbio_spark.channels.commits.derivation import block_to_inputs

@@ -12,7 +12,7 @@ from typing import Any, Literal
 
 import pyarrow as pa
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from pbio_spark.channels import times
 from pbio_spark.channels.commits.commit import Held
 from pbio_spark.channels.commits.derivation import Derivation

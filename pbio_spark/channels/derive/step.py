@@ -15,7 +15,7 @@ import numpy as np
 import pyarrow as pa
 
 import ecode
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from ecode.types import Record
 from morph import Rejection
 from pbio_spark.base.errors import PbioError

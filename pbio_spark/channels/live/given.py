@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from morph import Rejection
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.admission import Admission

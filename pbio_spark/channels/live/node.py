@@ -16,7 +16,7 @@ from typing import Protocol, TypeVar
 
 from msgspec import MsgspecError
 
-from ecode.escaping import valid_text
+from ecode.support.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.channels import lifetime

@@ -12,8 +12,8 @@ from itertools import count
 
 import zmq
 
-from ecode.escaping import valid_text
-from ecode.remedies import recall_hint
+from ecode.support.escaping import valid_text
+from ecode.support.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.live.descriptors import MORE_FILES, PER_LINK, count_spare
 from pbio_spark.channels.live.directory import Directory, Entry, Role

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
-from ecode.signals import deferring_signals
-from ecode.suggest import did_you_mean
+from ecode.support.signals import deferring_signals
+from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import FormatId, Keep, Number, Time, bad
 from pbio_spark.channels.commits.commit import (

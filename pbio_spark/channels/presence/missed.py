@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from dataclasses import dataclass
 
-from ecode.remedies import Remedy
+from ecode.support.remedies import Remedy
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 
 LOSS_HINT = Remedy("fail_on_loss=False, in Spark {failOnDataLoss}=false, continues without the unread events")

@@ -20,7 +20,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TypeAlias, TypeVar
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import LONGEST_TURN, Transaction, Turn

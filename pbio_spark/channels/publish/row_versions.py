@@ -19,8 +19,8 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from ecode.caching import cached_property
-from ecode.remedies import Remedies, Remedy, recall_hint
+from ecode.support.caching import cached_property
+from ecode.support.remedies import Remedies, Remedy, recall_hint
 from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
 from pbio_spark.base.doubts import Doubt

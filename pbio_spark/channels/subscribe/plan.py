@@ -10,7 +10,7 @@ from itertools import chain, repeat
 
 import pyarrow as pa
 
-from ecode.escaping import valid_text
+from ecode.support.escaping import valid_text
 from ecode.types import Record
 from morph import Rejection
 from morph.planning.null_room import with_null_decimals

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 
-from ecode.escaping import valid_text
+from ecode.support.escaping import valid_text
 from pbio_spark.channels.log.derived import ACCEPTED
 from pbio_spark.channels.log.state import ChannelInfo, State
 

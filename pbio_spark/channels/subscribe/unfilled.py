@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NoReturn
 
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from ecode.types import Record
 from morph import Rejection
 from pbio_spark.base.doubts import Strict, resolve_strict

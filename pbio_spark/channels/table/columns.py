@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
-from ecode.caching import cached_property
-from ecode.remedies import Remedies, Remedy
+from ecode.support.caching import cached_property
+from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ
 from pbio_spark.base.doubts import Doubt

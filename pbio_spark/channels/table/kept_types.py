@@ -10,7 +10,7 @@ from typing import Annotated, Any, TypeAlias
 import msgspec
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import Units, record_to_leaves
 from pbio_spark.base.checkpoint_hints import OF_ANOTHER_QUERY

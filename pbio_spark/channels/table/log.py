@@ -8,9 +8,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Literal
 
-from ecode.caching import cached_property
-from ecode.remedies import Remedy
-from ecode.suggest import did_you_mean
+from ecode.support.caching import cached_property
+from ecode.support.remedies import Remedy
+from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import (
     ChannelInfo,

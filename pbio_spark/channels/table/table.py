@@ -9,7 +9,7 @@ from functools import partial
 
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import EVENT_TYPE, OF_BATCHES, EventRange, Position, doubt_moved_root

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from os import SEEK_END
 from typing import TYPE_CHECKING, BinaryIO
 
-from ecode.remedies import Remedies, Remedy, recall_hint
+from ecode.support.remedies import Remedies, Remedy, recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import LaterVersionError
 from pbio_spark.channels.commits.checked import COPY, PUT_BACK, VERIFY, bad

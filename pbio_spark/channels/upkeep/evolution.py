@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from functools import cache
 
-from ecode.caching import cached_property
-from ecode.remedies import Remedy
+from ecode.support.caching import cached_property
+from ecode.support.remedies import Remedy
 from morph import PAPER, Policy, Rejection
 from morph.meanings.table import Certainty
 from pbio_spark.base.doubts import Doubt

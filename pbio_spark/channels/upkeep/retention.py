@@ -17,7 +17,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import boolean, parse_option
 from pbio_spark.base.quantities import Duration, span_to_microseconds

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 
 import typer
 
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from pbio_spark.cli.console import assignments, printable, progress_bar, report, table
 
 if TYPE_CHECKING:

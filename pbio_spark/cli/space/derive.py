@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from ecode.json_text import DuplicateKeyError, parse_json
+from ecode.support.json_text import DuplicateKeyError, parse_json
 from pbio_spark.cli.console import (
     TypeText,
     assignments,

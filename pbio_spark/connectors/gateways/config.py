@@ -15,7 +15,7 @@ from typing import Any, TypeVar, get_args, get_type_hints
 
 import msgspec
 
-from ecode.suggest import suggest_names
+from ecode.support.suggest import suggest_names
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.connectors.gateways.access import OPEN, Access
 from pbio_spark.connectors.gateways.evpath.settings import Stone, ThinSettings

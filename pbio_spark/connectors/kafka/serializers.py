@@ -21,8 +21,8 @@ from typing import Any, TypeAlias
 import pyarrow as pa
 from cachetools import FIFOCache
 
-from ecode.caching import cached_property
-from ecode.remedies import recall_hint
+from ecode.support.caching import cached_property
+from ecode.support.remedies import recall_hint
 from ecode.types import Record
 from morph import Rejection
 from morph.units import NO_UNITS

@@ -19,7 +19,7 @@ Other packages use only the names that this module exports, each imported at its
 
 from typing import TYPE_CHECKING
 
-from ecode.exports import lazy_exports
+from ecode.support.exports import lazy_exports
 
 if TYPE_CHECKING:
     from morph.chains.record_route import RecordRoute as RecordRoute

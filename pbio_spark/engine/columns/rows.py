@@ -6,7 +6,7 @@ from collections.abc import Callable
 from itertools import pairwise
 from typing import Any
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from morph.units import Path
 from pbio_spark.base.doubts import Strict
 from pbio_spark.engine.columns.encode.encoder import Encoded

@@ -16,7 +16,7 @@ from typing import Any
 
 import pyarrow as pa
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.predicates import FALSE, Condition, Path, Predicate, rewritten
 from pbio_spark.formats.arrow.type_names import name_column_type

@@ -14,7 +14,7 @@ from functools import cache
 
 from lark import Lark, Token, Transformer, UnexpectedInput, UnexpectedToken, v_args
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from ecode.syntax.tables import make_parser
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.predicates import Condition, Path, Predicate, all_of, any_of, compared, negated

@@ -12,9 +12,9 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
-from ecode.escaping import valid_text
 from ecode.native.table import address_of
-from ecode.remedies import Remedies, Remedy, recall_hint
+from ecode.support.escaping import valid_text
+from ecode.support.remedies import Remedies, Remedy, recall_hint
 from morph import Rejection
 from pbio_spark.base.errors import PbioError, after_record
 from pbio_spark.base.remedies import spell_hint

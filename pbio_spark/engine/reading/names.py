@@ -9,8 +9,8 @@ from functools import lru_cache
 
 import pyarrow as pa
 
-from ecode.escaping import valid_text
-from ecode.remedies import Remedies, Remedy
+from ecode.support.escaping import valid_text
+from ecode.support.remedies import Remedies, Remedy
 from morph.units import Path
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint

@@ -13,7 +13,7 @@ from typing import BinaryIO
 
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.engine.reading.batches import BatchMaker

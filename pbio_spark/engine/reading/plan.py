@@ -11,7 +11,7 @@ import pyarrow as pa
 
 from ecode.native import Kernel
 from ecode.native.lazy import AnyKernel
-from ecode.remedies import Remedy, recall_hint
+from ecode.support.remedies import Remedy, recall_hint
 from morph import Rejection
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError

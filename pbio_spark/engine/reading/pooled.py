@@ -9,8 +9,8 @@ from typing import Any, BinaryIO, NamedTuple
 import numpy as np
 import pyarrow as pa
 
-from ecode.escaping import valid_text
 from ecode.native.table import address_of
+from ecode.support.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.batches import BatchMaker, group_entries
 from pbio_spark.engine.reading.parts import open_chunker

@@ -6,9 +6,9 @@ import json
 from collections.abc import Iterator
 from typing import Any, BinaryIO, NamedTuple
 
-from ecode.json_text import parse_json
-from ecode.remedies import recall_hint
-from ecode.text import TextError, read_lines
+from ecode.support.json_text import parse_json
+from ecode.support.remedies import recall_hint
+from ecode.support.text import TextError, read_lines
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.values.rules import value_to_json
 from pbio_spark.wire.jsonl import without_controls

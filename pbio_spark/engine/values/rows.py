@@ -10,7 +10,7 @@ from typing import Any, TypeAlias
 import numpy as np
 import pyarrow as pa
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from ecode.types import Array, Pointer, Record, Ref, Struct, Type, references
 from pbio_spark.base.errors import PbioError, step_to_text
 from pbio_spark.base.row_errors import at_row

@@ -25,8 +25,8 @@ import msgspec
 import numpy as np
 import pyarrow as pa
 
-from ecode.json_text import parse_json
-from ecode.suggest import did_you_mean
+from ecode.support.json_text import parse_json
+from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError, step_to_text
 from pbio_spark.engine.values.objects import as_mapping, of_ctypes
 from pbio_spark.formats.arrow.value_rules import find_rule, refuse_value

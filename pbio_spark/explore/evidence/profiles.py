@@ -11,7 +11,7 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from ecode.types import Field, Record
 from morph.units import Path, record_to_fields
 

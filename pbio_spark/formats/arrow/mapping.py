@@ -23,7 +23,7 @@ from typing import Any, Final, NoReturn, TypeAlias
 
 import pyarrow as pa
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from ecode.types import (
     CHAR,
     NO_NOTES,

@@ -17,7 +17,7 @@ from typing import Any, Final
 
 import pyarrow as pa
 
-from ecode.escaping import valid_text
+from ecode.support.escaping import valid_text
 from ecode.types import NO_NOTES, Notes, Record
 from morph.units import Path, UnitConflict, Units, same_unit
 from pbio_spark.base.errors import PbioError, path_to_text

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import NamedTuple, TypeAlias
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from ecode.types import Array, Field, Pointer, Record, Ref, Struct, Type, flat, references
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.formats.arrow.schema import check_expansion, shown

@@ -23,7 +23,7 @@ from typing import Final, Literal, TypeAlias
 
 import pyarrow as pa
 
-from ecode.remedies import Remedy
+from ecode.support.remedies import Remedy
 from ecode.types import CHAR, INT32, INT64, STRING, UINT64, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Type
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats.arrow.metadata import notes_to_metadata

@@ -8,7 +8,7 @@ from typing import Any
 
 import pyarrow as pa
 
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.arrow_to_ddl import INTERVALS, SPARK_NAMES
 from pbio_spark.formats.arrow.metadata import NOTE_KEYS, SPARK_KEY

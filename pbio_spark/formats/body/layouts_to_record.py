@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from itertools import islice, pairwise
 from typing import Never
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from ecode.types import Array, Basic, Kind, Pointer, Record, Ref, Struct, Type, references
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.layouts import Layouts

@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable
 from math import prod
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from ecode.types import Array, Basic, Kind, Pointer, Ref, Type
 from pbio_spark.base.errors import LimitError, PbioError
 

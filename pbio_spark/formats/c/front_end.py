@@ -6,7 +6,7 @@ import copy
 import os
 import re
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.formats.c.header import CHeader
 from pbio_spark.formats.c_parser.declarations import CSource, Declarations, Declared

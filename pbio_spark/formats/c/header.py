@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Literal, TypedDict
 
-from ecode.suggest import suggest_names
+from ecode.support.suggest import suggest_names
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.keywords import respell_keywords

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ecode.remedies import Remedy
+from ecode.support.remedies import Remedy
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c.header import CHeader, CStruct

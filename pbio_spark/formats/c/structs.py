@@ -13,9 +13,9 @@ from itertools import pairwise
 from math import prod
 from typing import NoReturn
 
-from ecode.remedies import Remedies, Remedy, recall_hint
 from ecode.semantics.layout import align
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import Remedies, Remedy, recall_hint
+from ecode.support.suggest import did_you_mean
 from ecode.types import CHAR, INT32, Array, Basic, Field, Kind, Notes, Ref, Type
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError

@@ -20,7 +20,7 @@ from typing import Any, TypeAlias
 from clang import cindex
 from clang.cindex import Cursor, Diagnostic, TranslationUnit
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c_parser.declarations import CSource
 from pbio_spark.formats.c_parser.process import beyond_limits

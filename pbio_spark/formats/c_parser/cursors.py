@@ -10,7 +10,7 @@ from typing import Literal
 from clang import cindex
 from clang.cindex import Cursor, TranslationUnit
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c_parser.compiler import (
     RECORDS,

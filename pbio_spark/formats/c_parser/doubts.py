@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 from clang.cindex import Cursor, Diagnostic
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c_parser.compiler import PACKS, RECORDS, Compilation, declarations_in, defined_record, kind_of
 from pbio_spark.formats.c_parser.standard import VENDOR_PACKING

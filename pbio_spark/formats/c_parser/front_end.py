@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
-from ecode.remedies import Remedies, Remedy, recall_hint
+from ecode.support.remedies import Remedies, Remedy, recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c_parser.compiler import OWN_TARGET, Compilation, Setting, system_folders
 from pbio_spark.formats.c_parser.cursors import Structs, struct_names

@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 import pyarrow as pa
 
-from ecode.escaping import valid_text
+from ecode.support.escaping import valid_text
 
 if TYPE_CHECKING:
     from pbio_spark.tables.files.planning import Split

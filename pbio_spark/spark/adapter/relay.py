@@ -19,7 +19,7 @@ import pyarrow as pa
 from pyspark.sql.datasource import DataSource
 from pyspark.sql.types import StructType
 
-from ecode.tracebacks import CodedError
+from ecode.support.tracebacks import CodedError
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.spark.adapter import guards
 from pbio_spark.spark.adapter.errands import ERRANDS, RESULT, run_errand

@@ -14,7 +14,7 @@ from typing import Any
 
 from hdfs_native import FileStatus, WriteOptions
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.download import Download

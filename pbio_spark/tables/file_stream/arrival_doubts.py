@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping, Sequence
 
-from ecode.remedies import Remedy
+from ecode.support.remedies import Remedy
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.tables.file_stream.accepted import report_unless_accepted
 from pbio_spark.tables.file_stream.comparer import Comparer

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance
 from pbio_spark.tables.file_stream.arrival_doubts import report_repeats, report_vanished
 from pbio_spark.tables.file_stream.comparer import Comparer

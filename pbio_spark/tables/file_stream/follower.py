@@ -17,7 +17,7 @@ from typing import Any
 
 from cachetools import FIFOCache
 
-from ecode.remedies import Remedies, Remedy, recall_hint
+from ecode.support.remedies import Remedies, Remedy, recall_hint
 from pbio_spark.base.doubts import resolve_strict
 from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.engine.reading.planner import InputSummary

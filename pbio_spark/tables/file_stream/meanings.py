@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from ecode.types import STRING, Basic, Field, Record, record
 from morph.comparison.convertible import shape
 from morph.planning.columns import fold

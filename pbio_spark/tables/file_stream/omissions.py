@@ -11,7 +11,7 @@ import math
 import time
 from collections.abc import Collection, Sequence
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance

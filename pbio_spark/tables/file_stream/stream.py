@@ -12,9 +12,9 @@ from typing import Any, BinaryIO
 
 import pyarrow as pa
 
-from ecode.caching import cached_property
 from ecode.native.lazy import deferring_for
-from ecode.remedies import Remedy
+from ecode.support.caching import cached_property
+from ecode.support.remedies import Remedy
 from morph.units import Path, same_unit
 from pbio_spark.base.doubts import Doubt, note_doubts, report_doubt
 from pbio_spark.base.errors import PbioError, StillOpenError

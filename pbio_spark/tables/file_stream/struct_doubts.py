@@ -15,7 +15,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.checkpoint_hints import RENEW_TOGETHER
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError

@@ -16,8 +16,8 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Protocol
 
-from ecode.remedies import Remedies, Remedy
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import Remedies, Remedy
+from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.plugins import load_plugin
 from pbio_spark.storage.buckets import bucket_of

@@ -10,7 +10,7 @@ from typing import BinaryIO
 
 import numpy as np
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint

@@ -12,7 +12,7 @@ from typing import BinaryIO, TypeVar
 
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import LimitError, PbioError, StillOpenError
 from pbio_spark.engine.reading.counters import COUNTERS
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import pyarrow as pa
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow

@@ -10,7 +10,7 @@ from enum import StrEnum
 from functools import cache
 from typing import TYPE_CHECKING, Any, Literal
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from ecode.types import Default, Record
 from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError

@@ -21,8 +21,8 @@ from dataclasses import Field, fields, replace
 from datetime import tzinfo
 from typing import Any, TypeVar
 
-from ecode.remedies import Remedies, Remedy
-from ecode.suggest import suggest_names
+from ecode.support.remedies import Remedies, Remedy
+from ecode.support.suggest import suggest_names
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import WRONG, parse_option
 from pbio_spark.base.plugins import load_plugin

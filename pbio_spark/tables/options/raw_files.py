@@ -12,9 +12,9 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
-from ecode.json_text import parse_json
-from ecode.remedies import Remedies, Remedy
-from ecode.suggest import suggest_names
+from ecode.support.json_text import parse_json
+from ecode.support.remedies import Remedies, Remedy
+from ecode.support.suggest import suggest_names
 from morph.suspects.find import check_text
 from morph.transforms import record_to_meaning
 from pbio_spark.base.doubts import Doubt

@@ -16,8 +16,8 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any
 from zoneinfo import ZoneInfo
 
-from ecode.json_text import parse_json
-from ecode.suggest import did_you_mean, suggest_spelling
+from ecode.support.json_text import parse_json
+from ecode.support.suggest import did_you_mean, suggest_spelling
 from ecode.types import Default, Record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import respell_keywords

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 
 import pyarrow as pa
 
-from ecode.escaping import printable
-from ecode.remedies import Remedies, Remedy
-from ecode.suggest import did_you_mean
+from ecode.support.escaping import printable
+from ecode.support.remedies import Remedies, Remedy
+from ecode.support.suggest import did_you_mean
 from ecode.types import Record, Struct
 from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec

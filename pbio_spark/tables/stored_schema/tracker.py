@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from morph.effects import find_exact_source
 from morph.units import Path, Units, record_to_leaves
 from pbio_spark.base.doubts import Doubt, report_doubt

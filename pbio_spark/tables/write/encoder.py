@@ -6,7 +6,7 @@ from copy import copy
 
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import Encoded, RecordBuffer, UnreadableCheck, format_to_encoder
 from pbio_spark.formats.body.opt_info import Nulls

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PathNotFoundError, PbioError, path_to_text
 from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.pushdown.predicates import TRUE, Predicate, required

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from ecode.types import FLOAT64, Field, Notes, Record
 from morph.units import NO_UNITS
 from morph.versions import Version

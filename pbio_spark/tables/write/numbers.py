@@ -10,7 +10,7 @@ from contextlib import suppress
 
 import pyarrow as pa
 
-from ecode.remedies import Remedy
+from ecode.support.remedies import Remedy
 from morph.units import record_to_leaves
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError

@@ -20,8 +20,8 @@ from dataclasses import replace
 
 import pyarrow as pa
 
-from ecode.caching import cached_property
-from ecode.remedies import Remedies, Remedy
+from ecode.support.caching import cached_property
+from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import NO_UNITS
 from morph.versions import Version

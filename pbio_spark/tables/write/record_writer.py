@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Self, TypeAlias, Unpack
 import numpy as np
 import pyarrow as pa
 
-from ecode.signals import deferring_signals
+from ecode.support.signals import deferring_signals
 from morph import units
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError

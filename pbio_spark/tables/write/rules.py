@@ -21,7 +21,7 @@ from dataclasses import replace
 
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from morph import MorphError
 from pbio_spark.base.checkpoint_hints import BEHIND_TABLE, RESTORE_TOGETHER
 from pbio_spark.base.doubts import Doubt, report_doubt

@@ -10,7 +10,7 @@ import pyarrow as pa
 
 from ecode import Program
 from ecode.limits import Limits
-from ecode.remedies import Remedy
+from ecode.support.remedies import Remedy
 from ecode.syntax.lexer import Lexer
 from ecode.types import Field, Record
 from morph import MorphError, compile_transform

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, Units, record_to_leaves, units_differ

@@ -9,8 +9,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from ecode.caching import cached_property
-from ecode.remedies import Remedies, Remedy
+from ecode.support.caching import cached_property
+from ecode.support.remedies import Remedies, Remedy
 from morph.errors import MorphError
 from morph.history import History
 from morph.transforms import Route

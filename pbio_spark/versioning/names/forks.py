@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from morph.history import History
 from morph.versions import Version
 from pbio_spark.base.doubts import Doubt

@@ -8,9 +8,9 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from itertools import combinations
 
-from ecode.escaping import valid_text
-from ecode.remedies import Remedies, Remedy
-from ecode.suggest import did_you_mean
+from ecode.support.escaping import valid_text
+from ecode.support.remedies import Remedies, Remedy
+from ecode.support.suggest import did_you_mean
 from morph import Key
 from morph.history import History
 from morph.planning.binding import Binder

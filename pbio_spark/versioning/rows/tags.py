@@ -20,8 +20,8 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
-from ecode.caching import cached_property
-from ecode.remedies import Remedies, Remedy
+from ecode.support.caching import cached_property
+from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
 from pbio_spark.base.doubts import Doubt

@@ -6,7 +6,7 @@ import bz2
 import struct
 from collections.abc import Callable
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import require
 from pbio_spark.connectors.bp5.data.zfp import zfp

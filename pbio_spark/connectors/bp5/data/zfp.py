@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import require
 from pbio_spark.connectors.bp5.errors import VERIFY, too_large

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.connectors.bp5.errors import VERIFY, bad
 from pbio_spark.connectors.bp5.meta.variables import NUMBERS, STRING, Variable, field_to_variable

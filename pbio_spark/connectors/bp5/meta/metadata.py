@@ -16,7 +16,7 @@ from typing import Any, TypeAlias
 import numpy as np
 import numpy.typing as npt
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.errors import bad
 from pbio_spark.connectors.bp5.folder import Bytes, DatasetFolder

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from ecode.escaping import valid_text
+from ecode.support.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.data.arrays import read_arrays
 from pbio_spark.connectors.bp5.folder import DatasetFolder

@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 import pyarrow as pa
 
-from ecode.escaping import valid_text
-from ecode.remedies import Remedy
+from ecode.support.escaping import valid_text
+from ecode.support.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.meta.index import Step
 from pbio_spark.connectors.bp5.rows.plan import Bp5ReadPlan, DatasetPart

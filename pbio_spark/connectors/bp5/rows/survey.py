@@ -11,8 +11,8 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from ecode.escaping import valid_text
-from ecode.remedies import Remedies, Remedy
+from ecode.support.escaping import valid_text
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.dataset import Dataset
 from pbio_spark.connectors.bp5.errors import bad

@@ -14,8 +14,8 @@ import numpy.typing as npt
 import ecode
 from ecode.analysis.bounds import program_to_bounds
 from ecode.columns import Column
-from ecode.escaping import valid_text
-from ecode.remedies import recall_hint
+from ecode.support.escaping import valid_text
+from ecode.support.remedies import recall_hint
 from ecode.syntax.mentions import fields_named
 from ecode.types import STRING, Basic, Field, Kind, record
 from pbio_spark.base.errors import PbioError

@@ -5,8 +5,8 @@ from __future__ import annotations
 import logging
 from collections.abc import Collection, Iterable, Mapping
 
-from ecode.escaping import valid_text
-from ecode.suggest import did_you_mean, misspelled
+from ecode.support.escaping import valid_text
+from ecode.support.suggest import did_you_mean, misspelled
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.table.options import Bp5Options
 

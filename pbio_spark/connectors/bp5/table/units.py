@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from ecode.escaping import valid_text
+from ecode.support.escaping import valid_text
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.connectors.bp5.dataset import Dataset
 from pbio_spark.connectors.bp5.folder import DatasetFolder

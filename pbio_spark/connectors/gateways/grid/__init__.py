@@ -9,7 +9,7 @@ bindings   channels of a space, for producers and consumers
 
 from typing import TYPE_CHECKING
 
-from ecode.exports import lazy_exports
+from ecode.support.exports import lazy_exports
 
 if TYPE_CHECKING:
     from pbio_spark.connectors.gateways.grid.bindings.directory import GatewayEntry as GatewayEntry

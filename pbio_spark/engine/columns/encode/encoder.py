@@ -13,8 +13,8 @@ import pyarrow as pa
 from ecode.native import Table, compile_kernel
 from ecode.native.lazy import AnyKernel, defer_kernel, run_kernel
 from ecode.native.table import TableEntry
-from ecode.remedies import Remedies, Remedy
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import Remedies, Remedy
+from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.row_errors import at_row
 from pbio_spark.engine.columns.encode.generate import encode_plan_to_text

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ecode.json_text import parse_json
+from ecode.support.json_text import parse_json
 from ecode.types import Default
 
 

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import Remedies, Remedy
+from ecode.support.suggest import did_you_mean
 from ecode.types import CHAR, STRING, Array, Basic, Default, Kind, Notes, Pointer, Ref, Struct, Type
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.encode.null_value import NullValue

@@ -16,8 +16,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from ecode.defaults import Stored, find_counted_bytes, stored_default
-from ecode.remedies import Remedies, Remedy
 from ecode.semantics.arithmetic import plain
+from ecode.support.remedies import Remedies, Remedy
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.typed_to_numba.fitting import fitted
 from ecode.typed_to_numba.numbers import byte_of, constant

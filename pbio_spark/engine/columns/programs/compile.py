@@ -17,7 +17,7 @@ import numpy as np
 import ecode
 from ecode import Mode, Param
 from ecode.columns import BatchProgram
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from ecode.types import Record
 from morph.chains.assembly import assemble_chain
 from morph.chains.narrowing import narrow

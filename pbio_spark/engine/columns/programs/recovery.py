@@ -11,7 +11,7 @@ import logging
 import numpy as np
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.columns.decode.decoded import AnyDecoder, Decoded, Int64s, rows_of

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ecode
 from ecode import TrapKind
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from morph.refusals import NOT_NULLABLE, find_refusal
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format

@@ -18,7 +18,7 @@ from typing import NamedTuple, NoReturn
 
 from ecode.defaults import Stored
 from ecode.errors import TrapKind
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from ecode.typed_to_numba.emitter import Emitter
 from ecode.types import (
     CHAR,

@@ -14,7 +14,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ecode import Mode
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from ecode.types import CHAR, Array, Basic, Field, Kind, Pointer
 from morph.analysis.slots import list_prefixes
 from morph.comparison.convertible import shape

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from ecode.suggest import did_you_mean, misspelled
+from ecode.support.suggest import did_you_mean, misspelled
 from morph import Rejection
 from morph.evolution.entries import parse_rules
 from morph.suspects.find import check_text, check_units

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 import pyarrow as pa
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from morph.evolution.missing_steps import MissingSteps
 from morph.history import History
 from morph.planning.columns import fold

@@ -9,7 +9,7 @@ from contextlib import suppress
 
 import pyarrow as pa
 
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from morph import MorphError, Rejection
 from morph.planning.conflicts import CIRCLE, CircleConflict
 from morph.units import Path

@@ -13,7 +13,7 @@ import json
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 
-from ecode.remedies import Remedy
+from ecode.support.remedies import Remedy
 from morph.errors import MorphError
 from morph.evolution.complete import complete_transform
 from morph.evolution.entries import EntryRule, parse_rules

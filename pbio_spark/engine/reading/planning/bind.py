@@ -9,8 +9,8 @@ from functools import partial
 
 import pyarrow as pa
 
-from ecode.remedies import Remedy
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import Remedy
+from ecode.support.suggest import did_you_mean
 from ecode.types import Record
 from morph import Policy
 from morph.planning.reader import ReaderSpec

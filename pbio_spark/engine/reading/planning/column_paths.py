@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 import pyarrow as pa
 
-from ecode.suggest import did_you_mean, misspelled
+from ecode.support.suggest import did_you_mean, misspelled
 from ecode.types import Record, Struct, references
 from morph.evolution.names import compare_names
 from morph.units import unwrap_items

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 import pyarrow as pa
 
 import ecode
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from morph import Problem, Rejection, Transform
 from morph.effects import Computed
 from pbio_spark.base.errors import PbioError, path_to_text

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 
-from ecode.remedies import Remedies, Remedy, recall_hint
+from ecode.support.remedies import Remedies, Remedy, recall_hint
 from ecode.types import Record
 from morph import MorphError, Rejection
 from morph.evolution.missing_steps import MissingStep, MissingSteps, measure_nearness

@@ -10,7 +10,7 @@ from itertools import starmap
 from typing import NamedTuple
 
 from ecode.errors import EcodeError
-from ecode.remedies import Remedies, Remedy, recall_hint
+from ecode.support.remedies import Remedies, Remedy, recall_hint
 from ecode.types import Record
 from morph import MorphError, Transform, compile_transform
 from morph.evolution.complete import StepWarning, complete_transform

@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import ecode
-from ecode.remedies import Remedy
+from ecode.support.remedies import Remedy
 from morph import MorphError
 from morph.chains.marking import ValueChange
 from morph.chains.probes import ColumnUse, ProbeMark, list_computed, plan_probes

@@ -10,7 +10,7 @@ from functools import partial
 
 import ecode
 from ecode.defaults import shown_default
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from ecode.typed import StringPointer, walk
 from ecode.types import Default, Record
 from morph.in_place import in_place

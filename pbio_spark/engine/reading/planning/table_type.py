@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from ecode.types import Record
 from morph.planning.columns import fold, record_to_folded
 from morph.planning.format_plan import FormatPlan

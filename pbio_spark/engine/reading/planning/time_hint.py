@@ -13,7 +13,7 @@ from dataclasses import replace
 from functools import reduce
 from typing import Any
 
-from ecode.remedies import Remedy
+from ecode.support.remedies import Remedy
 from ecode.types import INT64, Field, Record, Struct
 from morph import MorphError
 from morph.comparison.convertible import shape

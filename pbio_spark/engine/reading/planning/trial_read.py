@@ -15,7 +15,7 @@ from dataclasses import replace
 
 import pyarrow as pa
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from ecode.types import FLOAT32, FLOAT64
 from morph import Rejection
 from morph.comparison.convertible import shape

@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import accumulate
 
-from ecode.escaping import valid_text
-from ecode.remedies import Remedies, Remedy
-from ecode.suggest import did_you_mean
+from ecode.support.escaping import valid_text
+from ecode.support.remedies import Remedies, Remedy
+from ecode.support.suggest import did_you_mean
 from ecode.types import Record
 from morph import Rejection, edit_script
 from morph.evolution.lineages import labels_of

@@ -15,10 +15,10 @@ from typing import BinaryIO
 import numpy as np
 import numpy.typing as npt
 
-from ecode.caching import cached_property
 from ecode.native.lazy import AnyKernel
 from ecode.native.table import address_of
-from ecode.remedies import Remedy
+from ecode.support.caching import cached_property
+from ecode.support.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.sweep import MOST_SWEPT, WINDOW, Sweeper, Swept

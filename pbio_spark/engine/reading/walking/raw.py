@@ -14,10 +14,10 @@ from typing import BinaryIO
 
 import numpy as np
 
-from ecode.caching import cached_property
 from ecode.native import Kernel, Table
 from ecode.native.table import address_of
-from ecode.remedies import Remedies, Remedy, recall_hint
+from ecode.support.caching import cached_property
+from ecode.support.remedies import Remedies, Remedy, recall_hint
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint

@@ -7,7 +7,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 import numpy as np
 
-from ecode.json_text import parse_json
+from ecode.support.json_text import parse_json
 
 NAMED: dict[str, dict[str, Any]] = {
     "ubx": {"algorithm": "fletcher", "width": 16, "modulus": 256, "start": 2},

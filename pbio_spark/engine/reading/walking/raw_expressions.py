@@ -12,8 +12,8 @@ from typing import NoReturn
 
 import ecode
 from ecode.native import compile_kernel, loads
-from ecode.remedies import Remedies, Remedy
 from ecode.semantics.arithmetic import plain
+from ecode.support.remedies import Remedies, Remedy
 from ecode.typed import Compare, Constant, Expression, Not, Parameter, Return, Typed, children, walk
 from ecode.typed_to_numba import Destinations, Keep, typed_to_numba
 from ecode.typed_to_numba.bindings import Reader, Site, WrittenFields

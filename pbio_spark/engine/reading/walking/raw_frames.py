@@ -16,10 +16,10 @@ from typing import BinaryIO
 import numpy as np
 from cachetools import LRUCache, cached
 
-from ecode.caching import cached_property
 from ecode.native import Table
 from ecode.native.table import address_of
-from ecode.remedies import Remedies, Remedy
+from ecode.support.caching import cached_property
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe

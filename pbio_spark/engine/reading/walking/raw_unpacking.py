@@ -9,7 +9,7 @@ import numpy as np
 import numpy.typing as npt
 
 from ecode.native.table import address_of
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.chunks import Chunk
 from pbio_spark.engine.reading.walking.raw_short import Bytes, Int64s, fill_masks, pad_records

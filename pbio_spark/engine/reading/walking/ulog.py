@@ -19,7 +19,7 @@ import numpy as np
 
 from ecode.native import Table
 from ecode.native.table import address_of
-from ecode.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import JUNK, UNASKED, Chunk, read_into

@@ -9,8 +9,8 @@ from typing import Any, TypeAlias
 import numpy as np
 import pyarrow as pa
 
-from ecode.escaping import valid_text
-from ecode.remedies import Remedies, Remedy
+from ecode.support.escaping import valid_text
+from ecode.support.remedies import Remedies, Remedy
 from ecode.types import NO_NOTES, Basic, Field, Kind, record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.meta.metadata import Array

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from ecode.caching import cached_property
+from ecode.support.caching import cached_property
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.data.arrays import EXPANSION, ROOM, Elements, read_arrays
 from pbio_spark.connectors.bp5.data.flat import Flat, flat_array

@@ -9,7 +9,7 @@ from typing import Any, TypeAlias
 
 import numpy as np
 
-from ecode.escaping import valid_text
+from ecode.support.escaping import valid_text
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.dataset import Dataset
 from pbio_spark.connectors.bp5.errors import warn_once

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import cache
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from ecode.types import INT64, STRING, Field, Notes, Record, Struct
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelInfo, ChannelSpace

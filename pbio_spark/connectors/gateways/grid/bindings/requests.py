@@ -9,8 +9,8 @@ from typing import Any, Final
 
 import ecode
 from ecode.limits import Limits
-from ecode.remedies import recall_hint
-from ecode.suggest import did_you_mean
+from ecode.support.remedies import recall_hint
+from ecode.support.suggest import did_you_mean
 from ecode.types import Record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, Position

@@ -10,7 +10,7 @@ from typing import Any
 
 from cachetools import FIFOCache
 
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.gateways.grid.peers.answers import Answers, Role
 from pbio_spark.connectors.gateways.grid.peers.subscriptions import Incoming, Outgoing

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Any, NoReturn
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.gateways.grid.protocol.messages import (
     MESSAGES,

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from ecode.defaults import shown_default
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from ecode.types import Array, Basic, Field, Kind, Pointer, Record, Type
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.gateways.grid.protocol.nodes import is_name

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from datetime import datetime
 from typing import Any, NamedTuple, NoReturn
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.connectors.gateways.grid.protocol.nodes import XmlElement
 from pbio_spark.connectors.gateways.grid.values.plan import (

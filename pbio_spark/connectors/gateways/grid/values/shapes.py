@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from typing import Any
 from xml.parsers.expat import ExpatError, ParserCreate
 
-from ecode.remedies import recall_hint
+from ecode.support.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.gateways.grid.protocol.codec import node_to_message
 from pbio_spark.connectors.gateways.grid.protocol.messages import Event, Message

@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from ecode.suggest import did_you_mean
+from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.connectors.gateways.grid.protocol.nodes import XmlElement, to_text
 from pbio_spark.connectors.gateways.grid.values.plan import (

@@ -8,7 +8,7 @@ from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Final
 
-from ecode.text import TextError
+from ecode.support.text import TextError
 
 DEEPEST: Final = 100
 """The most levels of objects and lists."""
@@ -38,7 +38,7 @@ def parse_json(text: str, *, exact: bool = False) -> Any:
     {'a': [1, 2]}
     >>> parse_json('{"Load": {"x": "int32", "x": "string"}}')
     Traceback (most recent call last):
-    ecode.json_text.DuplicateKeyError: duplicate key 'x' in $.Load
+    ecode.support.json_text.DuplicateKeyError: duplicate key 'x' in $.Load
     """
     text = text.removeprefix("\ufeff")
     try:

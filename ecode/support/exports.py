@@ -27,7 +27,7 @@ def lazy_exports(package: str) -> tuple[list[str], Callable[[str], object], Call
 
     def find(name: str) -> object:
         if name not in homes:
-            from ecode.suggest import no_attribute  # which loads difflib
+            from ecode.support.suggest import no_attribute  # which loads difflib
 
             raise no_attribute(package, name, exported)
         if homes[name] == package:

@@ -6,7 +6,7 @@ import difflib
 import re
 from collections.abc import Iterable, Mapping
 
-from ecode.remedies import NearWord
+from ecode.support.remedies import NearWord
 
 _LISTED, _NEAREST = 8, 4
 """How many names a hint lists in full, and how many it picks from more."""

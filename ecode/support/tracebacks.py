@@ -16,7 +16,7 @@ from numbers import Integral
 from types import FrameType, TracebackType
 from typing import TYPE_CHECKING
 
-from ecode.remedies import store_hint
+from ecode.support.remedies import store_hint
 
 VARIABLE = "PBIO_TRACEBACK"
 

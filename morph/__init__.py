@@ -23,6 +23,7 @@ From the smallest question to the largest:
     refusals       how a generated program ends a record; `places` is the text of its fields
     effects        what transforms do to each field; from `analysis` and `linear`
     shortform      a program from what changes, and its inverse
+    stored_steps   repairs of the programs that formats store
     transforms     E-code between formats, as a graph
     suspects       what probably gives a wrong value in a user's code
     meanings       when two fields mean the same

@@ -207,8 +207,8 @@ def _add_braces(text: str) -> str:
 
 @lru_cache(maxsize=1 << 9)
 def _mend_program(program: ecode.Program, upgrade: Upgrade, *, is_own: bool) -> ecode.Program:
-    from morph.shortform.inner_units import convert_inner_units
-    from morph.shortform.shared_counts import mend_written
+    from morph.stored_steps.inner_units import convert_inner_units
+    from morph.stored_steps.shared_counts import mend_written
 
     given_up = [tuple(name.split(".")) for name, text in upgrade if text is None]
     new, old = parameter_type(program, ecode.Mode.IN), parameter_type(program, ecode.Mode.OUT)
@@ -232,7 +232,7 @@ def _invert(
 ) -> ecode.Program:
     """A stream has a new graph whenever a format appears, and needs the same inverses again."""
     from morph.shortform.inverse import invert_transform
-    from morph.shortform.read_upgrades import mend_upgrade
+    from morph.stored_steps.read_upgrades import mend_upgrade
 
     entries, target = mend_upgrade(written, stored, dict(complete_upgrade(written, upgrade)), target)
     return invert_transform(written, source, target, entries, lacking)
@@ -240,7 +240,7 @@ def _invert(
 
 @lru_cache(maxsize=1 << 9)
 def _list_added(written: ecode.Program, upgrade: Upgrade) -> frozenset[Path]:
-    from morph.shortform.read_upgrades import list_added
+    from morph.stored_steps.read_upgrades import list_added
 
     return frozenset(list_added(written, dict(complete_upgrade(written, upgrade))))
 

@@ -9,12 +9,10 @@ exact          a user's expression -> one that gives the value that was meant
 writer         what fills each field -> E-code
 fills          `changes` and `upgrade` -> what fills each field
 inverse        a transform -> the program towards the newer version
-shared_counts  mends the programs that resize an array and never fill it
+unfilled_arrays  the arrays that a program resizes and never fills
 recovery       a stored program -> the expression of each field
 recovered_fills  a stored program -> what fills each field
-inner_units    mends the programs that ignore the unit of a map or a list of lists
 scales         whether an expression has the scale of its field
 upgrades       the inverses that are stored with a transform
 storage_changes  the fields that a copy gives back, although their step is none
-read_upgrades  the inverses that readers add or correct
 """

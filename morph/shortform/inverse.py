@@ -47,7 +47,7 @@ from morph.shortform.expressions import Mention, parse_formula, path_to_text, st
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.numbers import count_decimals
-from morph.shortform.shared_counts import list_unfilled
+from morph.shortform.unfilled_arrays import list_unfilled
 from morph.shortform.writer import NO_SOURCE, STEP_LIMITS, ElementList, Fill, ProgramDraft, Take, fill_to_mentions
 from morph.twins import to_nullable_twin
 from morph.units import Path, field_at, same_unit, units_differ, with_inner_units

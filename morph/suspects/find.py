@@ -25,9 +25,9 @@ from morph.refusals import OVERFLOW, TRAP
 from morph.shortform.exact import TermReader
 from morph.shortform.expressions import NotExpressibleError, split_list, text_to_path
 from morph.shortform.fills import Changes, parse_fills
-from morph.shortform.inner_units import convert_inner_units, find_unconverted
 from morph.shortform.inverse import draft_upgrade, find_field
 from morph.shortform.writer import NO_SOURCE
+from morph.stored_steps.inner_units import convert_inner_units, find_unconverted
 from morph.suspects.copies import find_number_copies, has_coded_fields
 from morph.suspects.quantities import find_mismatch
 from morph.suspects.unit_flow import UnitFlow, Value, field_to_quantity, node_to_place

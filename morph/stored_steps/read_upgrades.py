@@ -38,12 +38,12 @@ from morph.shortform.exact import make_exact
 from morph.shortform.expressions import NotExpressibleError, path_to_text
 from morph.shortform.factors import SAME, Scale
 from morph.shortform.fills import Changes
-from morph.shortform.inner_units import list_inner_changes
 from morph.shortform.inverse import find_field, find_takes, invert_effects
 from morph.shortform.numbers import count_decimals, notes_to_scale, scale_number
 from morph.shortform.recovered_fills import find_converted
 from morph.shortform.storage_changes import count_readers, holds_all, list_storage_changes
 from morph.shortform.upgrades import invert_line, is_exact_copy
+from morph.stored_steps.inner_units import list_inner_changes
 from morph.twins import with_null_values
 from morph.units import Path, record_to_leaves, with_inner_units
 

@@ -17,42 +17,21 @@ An old array that the newer version lacks keeps its zeros.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Sequence
 
 from ecode import Mode, Program
-from ecode.passes.fold_constants import fold_constants
-from ecode.passes.written_fields import field_path
-from ecode.typed import Assign, CompoundAssign, Constant, walk
 from ecode.types import Record, Struct
 from morph.analysis.assignments import Write, program_to_writes
 from morph.analysis.slots import declare_empty
 from morph.effects import parameter_type
 from morph.linear import is_exact
 from morph.shortform.recovery import ends_in_block
+from morph.shortform.unfilled_arrays import list_unfilled
 from morph.shortform.writer import NO_SOURCE, ProgramDraft, Take
-from morph.units import Path, field_at, overlaps, record_to_fields
+from morph.units import Path, field_at
 
 _BLOCK = "\n    {"
 """How a user's program begins behind the statements that `evolve` generates for `changes`."""
-
-
-def list_unfilled(program: Program) -> list[Path]:
-    """List the visible arrays that a program gives a length and no elements. Raises MORPH_TOO_COMPLEX."""
-    target = parameter_type(program, Mode.OUT)
-    if not any(struct.controls for struct in target.structs):
-        return []
-    writes = program_to_writes(program.checked)
-    filled = {write.path for write in writes if not write.is_resize and write.null_with is None and not write.marks}
-    visible = (path for path in dict.fromkeys(_list_resized(program)) if path in record_to_fields(target))
-    return [path for path in visible if not overlaps(path, filled)]
-
-
-def _list_resized(program: Program) -> Iterator[Path]:
-    """A count of zero makes an empty array on purpose, which lacks no element."""
-    for node in walk(fold_constants(program.checked).body):
-        if isinstance(node, Assign | CompoundAssign) and node.resizes:
-            is_zero = isinstance(node.value, Constant) and node.value.value == 0
-            yield from () if is_zero else ((*field_path(node.place)[:-1], name) for name in node.resizes)
 
 
 def mend_written(program: Program, given_up: Collection[Path]) -> str:

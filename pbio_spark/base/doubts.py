@@ -1,10 +1,11 @@
 """A doubt is a place where the product cannot tell what the values of a column mean, or whether it may leave records
 out. `report_doubt` reports each one.
 
-By default a doubt is one warning for each query. `strict=all` makes every doubt an error. `strict=true` makes errors
-only of those that release 1.4.0 knew, so that a later release stops no job that ran before.
+By default a doubt is one warning for each query. `strict=all` makes it an error, unless its kind never is one.
+`strict=true` makes errors only of the kinds that `doubt_kinds` marks so, a set to which no later release adds.
 
->>> doubt = Doubt("PBIO_AMBIGUOUS_VERSION", "'load' fits two meanings", "give writeFormat=node@1", "load")
+>>> kind = DoubtKind.ROWS_FIT_TWO_VERSIONS
+>>> doubt = Doubt(kind, "'load' fits two meanings", "give writeFormat=node@1", "load")
 >>> try:
 ...     report_doubt(doubt, strict="all")
 ... except PbioError as error:
@@ -25,6 +26,7 @@ from dataclasses import dataclass
 from typing import Literal, NamedTuple, TypeAlias
 
 from ecode.support.escaping import printable
+from pbio_spark.base.doubt_kinds import DoubtKind, ErrorFrom
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.base.option_values import parse_option, strictness
 from pbio_spark.base.remedies import spell_hint
@@ -40,29 +42,51 @@ _noted: ContextVar[set[tuple[Doubt, str | None]] | None] = ContextVar("noted", d
 _held: ContextVar[list[HeldDoubt] | None] = ContextVar("held", default=None)
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, eq=False)
 class Doubt:
-    """
+    """One case of a kind of doubt, in the words that a user gets.
+
+    Two doubts are equal if a user could not tell them apart, even if their kinds differ. So a query warns only once.
+
     Attributes:
-        code: one of `errors.CODES`.
+        kind: its row in the table of doubts, which has the code and the levels.
         reason: a sentence that names the column and the versions.
         hint: what settles the doubt, spelled so that a user can copy it.
         column: the path of the column, with dots; empty if the doubt concerns all columns.
         versions: those that the column may mean, each as `name@N`.
-        error_from: the lowest level of `strict` at which it is an error. It is `true` only if release 1.4.0 raised it
-            for the same call, and `never` if the values are certain and only a habit is risky.
         outcome: a sentence on what happens all the same. Only the warning has it.
-        level: that of the log's record.
     """
 
-    code: str
+    kind: DoubtKind
     reason: str
     hint: str
     column: str = ""
     versions: tuple[str, ...] = ()
-    error_from: Literal["true", "all", "never"] = "all"
     outcome: str = ""
-    level: int = logging.WARNING
+
+    def __eq__(self, other: object) -> bool:
+        return self._facts() == other._facts() if isinstance(other, Doubt) else NotImplemented
+
+    def __hash__(self) -> int:
+        return hash(self._facts())
+
+    def _facts(self) -> tuple[object, ...]:
+        return self.code, self.error_from, self.level, self.reason, self.hint, self.column, self.versions, self.outcome
+
+    @property
+    def code(self) -> str:
+        """The code of the warning and of the error."""
+        return self.kind.value.code
+
+    @property
+    def error_from(self) -> ErrorFrom:
+        """The lowest level of `strict` at which the doubt is an error."""
+        return self.kind.value.error_from
+
+    @property
+    def level(self) -> int:
+        """The level of the log's record."""
+        return self.kind.value.level
 
     def is_error(self, strict: Strict | None) -> bool:
         """Whether the doubt stops a job that has this value for `strict`."""

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.channels.versions import ChannelVersions, load_versions
 from pbio_spark.formats import Format
@@ -44,7 +45,7 @@ def doubt_moved_root(name: str, lineage: tuple[str, ...], store: FormatStore) ->
         return None
     reason = f"{name} counts from a version before the channel's first, which the space calls {known.label(root)}"
     hint = suggest_ids(root.id.hex(), known.history)
-    return Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(name,))
+    return Doubt(DoubtKind.ROOT_BEFORE_CHANNEL, reason, hint, versions=(name,))
 
 
 def doubt_evolution(before: ChannelVersions, after: ChannelVersions, store: FormatStore) -> Doubt | None:

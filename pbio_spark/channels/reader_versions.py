@@ -35,6 +35,7 @@ from typing import TYPE_CHECKING
 
 from morph.meanings.table import Certainty
 from morph.versions import record_to_shape
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.derive.check import check_derivation
@@ -147,9 +148,7 @@ def find_modulator_input(
         (name,) = name_versions(seen, space.formats, seen.format)
         reason = f"the modulator sees {name} of {seen.name!r}, and the type of its handler has other units or meanings"
         hint = f"give the handler the type {seen.format!r}, or select the events with filter= in place of a modulator"
-        report_doubt(
-            Doubt("PBIO_TWO_MEANINGS", reason, hint, versions=(name,), error_from="true"), space.strict, log=log
-        )
+        report_doubt(Doubt(DoubtKind.MODULATOR_SEES_OTHER_TYPE, reason, hint, versions=(name,)), space.strict, log=log)
     return seen
 
 
@@ -225,7 +224,7 @@ def warn_if_unnamed(
             )
             if code is None:
                 hint += "; or give the handler its type"
-            doubt = Doubt("PBIO_TWO_MEANINGS", reason, hint, fields[0], versions, outcome=f"It gets {now}")
+            doubt = Doubt(DoubtKind.UNNAMED_SUBSCRIPTION, reason, hint, fields[0], versions, outcome=f"It gets {now}")
             report_doubt(doubt, channel.space.strict, log=log)
             return
 
@@ -244,10 +243,9 @@ def warn_if_superseded(channel: Channel, seen: ChannelInfo, handlers: Handlers |
         )
         hint = f"to keep {before}, give the handler its type, or subscribe on {spell_handle(seen, named)}"
         is_established = bool(find_redefined(seen, named, store, Certainty.ESTABLISHED))
+        kind = DoubtKind.HANDLE_SUPERSEDED if is_established else DoubtKind.SUSPECTED_HANDLE_SUPERSEDED
         report_doubt(
-            Doubt(
-                "PBIO_VERSION_MOVED", reason, hint, fields[0], versions, error_from="true" if is_established else "all"
-            ),
+            Doubt(kind, reason, hint, fields[0], versions),
             channel.space.strict,
             log=log,
         )
@@ -281,10 +279,9 @@ def warn_if_moved(channel: Channel, seen: ChannelInfo, handlers: Handlers | None
             f"or on {spell_handle(own, own.format)} for {now}"
         )
         is_established = bool(lost or find_redefined(own, stored.format, space.formats, Certainty.ESTABLISHED))
+        kind = DoubtKind.SUBSCRIBER_MOVED if is_established else DoubtKind.SUSPECTED_SUBSCRIBER_MOVED
         report_doubt(
-            Doubt(
-                "PBIO_VERSION_MOVED", reason, hint, fields[0], versions, error_from="true" if is_established else "all"
-            ),
+            Doubt(kind, reason, hint, fields[0], versions),
             space.strict,
             log=log,
         )
@@ -314,9 +311,12 @@ def doubt_plain_type(info: ChannelInfo, type_: AnyType, store: FormatStore) -> D
                 f"{later}, or from {spell_handle(info, first)} for {earlier}"
             )
             is_established = certainty is Certainty.ESTABLISHED
-            return Doubt(
-                "PBIO_VERSION_MOVED", reason, hint, fields[0], versions, error_from="true" if is_established else "all"
+            kind = (
+                DoubtKind.PLAIN_TYPE_FITS_TWO_VERSIONS
+                if is_established
+                else DoubtKind.SUSPECTED_PLAIN_TYPE_FITS_TWO_VERSIONS
             )
+            return Doubt(kind, reason, hint, fields[0], versions)
     return None
 
 

@@ -36,6 +36,7 @@ from morph.spellings import PREFIXED_TEMPERATURE
 from morph.suspects.find import check_places, check_step
 from morph.units import Path
 from morph.versions import IMPLIED, record_to_shape
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_keywords
@@ -135,9 +136,7 @@ def evolve(
 
 
 def _report_scale(path: Path, doubt: ScaleDoubt, *, strict: Strict | None) -> None:
-    report_doubt(
-        Doubt("PBIO_DOUBTFUL_SCALE", doubt.reason, doubt.hint, ".".join(path), error_from="true"), strict, log=log
-    )
+    report_doubt(Doubt(DoubtKind.DOUBTFUL_SCALE, doubt.reason, doubt.hint, ".".join(path)), strict, log=log)
 
 
 def with_implied_step(bare: Format, old: Format) -> Format:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 
 if TYPE_CHECKING:
@@ -13,10 +14,10 @@ if TYPE_CHECKING:
 
 def suspects_to_doubts(suspects: Iterable[Suspect], context: str = "") -> list[Doubt]:
     """`context` goes before each reason."""
-    return [Doubt(_choose_code(suspect), context + suspect.reason, suspect.hint) for suspect in suspects]
+    return [Doubt(_choose_kind(suspect), context + suspect.reason, suspect.hint) for suspect in suspects]
 
 
-def _choose_code(suspect: Suspect) -> str:
+def _choose_kind(suspect: Suspect) -> DoubtKind:
     if suspect.is_about_scales:
-        return "PBIO_DOUBTFUL_SCALE"
-    return "PBIO_UNIT_CONFLICT" if suspect.is_about_units else "PBIO_DOUBTFUL_CODE"
+        return DoubtKind.SUSPECT_SCALE
+    return DoubtKind.SUSPECT_UNIT if suspect.is_about_units else DoubtKind.SUSPECT_CODE

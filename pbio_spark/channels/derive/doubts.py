@@ -14,6 +14,7 @@ from dataclasses import replace
 
 from morph.meanings.table import Certainty
 from morph.units import Path, record_to_leaves
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.log.state import ChannelInfo
@@ -54,20 +55,18 @@ def doubt_new_code(
         f"derive a channel under a new name, from a handle that names the version: {spell_handle(seen, used)} for "
         f"{before}, or {spell_handle(seen, seen.format)} for {now}"
     )
-    return Doubt(
-        "PBIO_TWO_MEANINGS",
-        reason,
-        hint,
-        fields[0],
-        versions,
-        error_from="true" if reads_redefined(seen, used, code, store) else "all",
+    kind = (
+        DoubtKind.NEW_CODE_SEES_OTHER_MEANING
+        if reads_redefined(seen, used, code, store)
+        else DoubtKind.SUSPECTED_NEW_CODE_SEES_OTHER_MEANING
     )
+    return Doubt(kind, reason, hint, fields[0], versions)
 
 
 def doubt_old_handle(name: str, seen: ChannelInfo, held: str, code: Derivation, store: FormatStore) -> Doubt | None:
     """New code sees a later version than that of its handle, as after its own program has evolved the channel."""
     doubt = doubt_new_code(name, seen, held, code, store)
-    return None if doubt is None else replace(doubt, error_from="all")
+    return None if doubt is None else replace(doubt, kind=DoubtKind.CODE_OF_OLD_HANDLE)
 
 
 def doubt_kept_code(name: str, seen: ChannelInfo, named: str, code: Derivation, store: FormatStore) -> Doubt | None:
@@ -80,14 +79,12 @@ def doubt_kept_code(name: str, seen: ChannelInfo, named: str, code: Derivation, 
         f"this program's {own}"
     )
     hint = f"if the code is meant for {own}, give it a new name; else use {spell_handle(seen, seen.format)}"
-    return Doubt(
-        "PBIO_TWO_MEANINGS",
-        reason,
-        hint,
-        fields[0],
-        versions,
-        error_from="true" if reads_redefined(seen, named, code, store) else "all",
+    kind = (
+        DoubtKind.KEPT_CODE_SEES_OTHER_MEANING
+        if reads_redefined(seen, named, code, store)
+        else DoubtKind.SUSPECTED_KEPT_CODE_SEES_OTHER_MEANING
     )
+    return Doubt(kind, reason, hint, fields[0], versions)
 
 
 def doubt_state(
@@ -115,14 +112,8 @@ def doubt_state(
         f"and reads other meanings in {now}"
     )
     hint = "declare other state, which starts anew, or derive a channel under a new name"
-    return Doubt(
-        "PBIO_STALE_STATE",
-        reason,
-        hint,
-        fields[0],
-        versions,
-        error_from="true" if list_stale(Certainty.ESTABLISHED) else "all",
-    )
+    kind = DoubtKind.STALE_STATE if list_stale(Certainty.ESTABLISHED) else DoubtKind.SUSPECTED_STALE_STATE
+    return Doubt(kind, reason, hint, fields[0], versions)
 
 
 def reads_redefined(seen: ChannelInfo, other: str, code: Derivation, store: FormatStore) -> bool:

@@ -6,6 +6,7 @@ import logging
 from dataclasses import dataclass
 
 from ecode.support.remedies import Remedy
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 
 LOSS_HINT = Remedy("fail_on_loss=False, in Spark {failOnDataLoss}=false, continues without the unread events")
@@ -29,7 +30,7 @@ class LossPolicy:
             warns: False if another warning tells of them.
         """
         if self.fail_on_loss:
-            doubt = Doubt("PBIO_EVENTS_GONE", reason, LOSS_HINT)
+            doubt = Doubt(DoubtKind.EVENTS_MISSED, reason, LOSS_HINT)
             report_doubt(doubt, self.strict, reported=None if warns else {doubt}, log=log)
         elif warns:
             log.warning("%s", reason, extra={"code": "PBIO_EVENTS_GONE"})

@@ -19,6 +19,7 @@ from morph.explain import FIELDS_SHOWN
 from morph.meanings.table import Certainty
 from morph.type_names import name_type
 from morph.units import field_at
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.datafiles.prepared import Prepared
@@ -106,7 +107,9 @@ class Admission:
     def _report(self, misfit: PbioError | None, channel: str) -> None:
         if misfit is not None and self._strict != "silent":
             hint = "correct the value; or evolve the channel to a type that holds it"
-            doubt = misfit_to_doubt(misfit, misfit.code, "an event does not fit the channel's type", hint)
+            doubt = misfit_to_doubt(
+                misfit, DoubtKind.EVENT_BEYOND_TYPE, "an event does not fit the channel's type", hint
+            )
             report_doubt(doubt, self._strict, place=f"channel {channel}", reported=self._reported)
 
     def admit_evolved(self, events: Iterable[Prepared], channels: Mapping[int, ChannelInfo]) -> None:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 
 from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import bad
@@ -106,9 +107,8 @@ def next_transaction(
             f"{numbered(lost, 'event')}, since its number is below the last one, {last}"
         )
         hint = "publish it with a higher number, or under another application's name"
-        report_doubt(
-            Doubt("PBIO_OTHER_BATCH", reason, hint, error_from="all" if fail_on_loss else "never"), strict, log=log
-        )
+        kind = DoubtKind.BATCH_DROPPED if fail_on_loss else DoubtKind.BATCH_DROPPED_TOLERATED
+        report_doubt(Doubt(kind, reason, hint), strict, log=log)
     is_known = not is_gapless if published is None else published.contents in (None, contents)
     if not is_known and published is not None and data is not None:
         is_known = published.contents == draft.recount(history.all_groups(data))

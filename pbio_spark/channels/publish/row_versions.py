@@ -23,6 +23,7 @@ from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy, recall_hint
 from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.row_errors import at_row
@@ -238,7 +239,9 @@ class RowVersions:
             error = self._refuse(ambiguity)
             column = ".".join(ambiguity.paths[0])
             outcome = f"They are stored as {self._versions.label(versions[0])}"
-            doubt = Doubt("PBIO_AMBIGUOUS_VERSION", error.reason, recall_hint(error) or "", column, outcome=outcome)
+            doubt = Doubt(
+                DoubtKind.EVENTS_MAY_FIT_TWO_VERSIONS, error.reason, recall_hint(error) or "", column, outcome=outcome
+            )
             self._report(doubt, self._channel)
 
     def _decide(self, versions: Sequence[Format], paths: Collection[Path]) -> Format:

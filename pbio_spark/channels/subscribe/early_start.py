@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from typing import Literal
 
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.channels.derive.modulator import Modulator
 from pbio_spark.channels.log.files import Folder
@@ -47,7 +48,7 @@ def check_start(
     else:
         remedy = "read without the modulator, select them with filter=, and do the rest of its work after reading"
     hint = f"to get them, {remedy}; or start from 'latest' to skip them"
-    doubt = Doubt("PBIO_EVENTS_GONE", reason, hint)
+    doubt = Doubt(DoubtKind.START_BEFORE_MODULATOR, reason, hint)
     if doubt.is_error(strict):
         subscribers.forget(folder, derived.id, subscriber)
         release(history, folder, derived.id)

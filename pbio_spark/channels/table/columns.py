@@ -17,6 +17,7 @@ from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.channels import ChannelInfo, channel_format, describe_event
@@ -147,7 +148,7 @@ class ChannelColumns:
                     labels[1],
                     conflict.channel_type.id.hex(),
                 )
-                return Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels)
+                return Doubt(DoubtKind.CHANNELS_DIFFER, reason, hint, column, labels)
         return None
 
     def _refuse_code(self, path: Path, version: Format) -> PbioError:

@@ -14,6 +14,7 @@ from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import Units, record_to_leaves
 from pbio_spark.base.checkpoint_hints import OF_ANOTHER_QUERY
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import CHANNEL_OFFSET, reading_offset
@@ -152,7 +153,8 @@ def find_outdated_tag(kept: Format, inferred: Format, catalogue: Catalogue) -> D
     known = link_aliases(catalogue.with_stored())
     changes = StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), known)
     for change in sorted(changes, key=lambda change: not change.is_established):
-        return change.doubt_tag("PBIO_TAG_CONFLICT", Remedy("give {readerFormat}={}", KnownVersions(known).name(kept)))
+        kind = DoubtKind.OUTDATED_CHANNEL_TAG if change.is_established else DoubtKind.SUSPECTED_OUTDATED_CHANNEL_TAG
+        return change.doubt_tag(kind, Remedy("give {readerFormat}={}", KnownVersions(known).name(kept)))
     return None
 
 

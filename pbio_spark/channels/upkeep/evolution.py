@@ -14,6 +14,7 @@ from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedy
 from morph import PAPER, Policy, Rejection
 from morph.meanings.table import Certainty
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import Keep
@@ -160,7 +161,7 @@ class Evolution:
             if not _list_refuted(versions, new).issuperset(lost):
                 raise self._refusal(reason, hint)
             outcome = "Subscribers of the new version get null there"
-            self._report(Doubt("PBIO_CANNOT_EVOLVE", reason, hint, outcome=outcome), self._info.name)
+            self._report(Doubt(DoubtKind.STEP_WITHOUT_INVERSE, reason, hint, outcome=outcome), self._info.name)
 
     def _check_derivations(self, info: ChannelInfo, state: State, versions: ChannelVersions) -> None:
         """Code goes on seeing the version that it was written for; the new events must fill what it reads."""
@@ -220,7 +221,9 @@ class Evolution:
                 raise self._unserved(piece, error) from error
             if misfit is not None and doubt is None:
                 hint = "keep the field's type; or give an `upgrade` that replaces such values; or let the events expire"
-                doubt = misfit_to_doubt(misfit, "PBIO_CANNOT_EVOLVE", "a kept event does not fit the new type", hint)
+                doubt = misfit_to_doubt(
+                    misfit, DoubtKind.KEPT_EVENT_BEYOND_TYPE, "a kept event does not fit the new type", hint
+                )
         self._report(doubt, self._info.name)
 
     def _unserved(self, piece: EventRange, error: PbioError) -> PbioError:

@@ -20,6 +20,7 @@ from morph.effects import Copy, Unwritten
 from morph.planning.columns import fold
 from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.units import Path, path_to_column, record_to_leaves, units_differ
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.changed_values import with_item_probes
@@ -29,8 +30,6 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns import Item
     from pbio_spark.engine.reading.plan import ReadPlan
     from pbio_spark.engine.reading.request import Selection
-
-_CODE = "PBIO_VALUE_BEYOND_TYPE"
 
 
 class CheckedColumn(NamedTuple):
@@ -185,7 +184,7 @@ def _check_values(plan: ReadPlan, column: CheckedColumn, values: Iterable[Any], 
     doubt = _find_doubt(column, values)
     if doubt is None or plan.strict == "silent":
         return
-    has_warned = any((known.code, known.column) == (_CODE, doubt.column) for known in tuple(plan.reported))
+    has_warned = any((known.code, known.column) == (doubt.code, doubt.column) for known in tuple(plan.reported))
     if not has_warned or doubt.is_error(plan.strict):
         report_doubt(doubt, plan.strict, place=place, reported=plan.reported)
 
@@ -196,11 +195,11 @@ def _find_doubt(column: CheckedColumn, values: Iterable[Any]) -> Doubt | None:
         if value in column.dropped_names:
             reason = f"the column {name!r} has the value {value!r}, which the reader's enumeration lacks"
             hint = "read the records as their sender's version; or give the step an `upgrade` that replaces this name"
-            return Doubt(_CODE, reason, hint, name)
+            return Doubt(DoubtKind.NAME_UNKNOWN_TO_READER, reason, hint, name)
         if column.bits and value is not None and not 0 <= value < 1 << column.bits:
             reason = (
                 f"the column {name!r} has the value {value}, which does not fit the reader's type, uint{column.bits}"
             )
             hint = "read the records as their sender's version, or as a type in which this field is wider or signed"
-            return Doubt(_CODE, reason, hint, name)
+            return Doubt(DoubtKind.VALUE_BEYOND_UNSIGNED, reason, hint, name)
     return None

@@ -7,13 +7,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from ecode.support.remedies import Remedy
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.c.header import CHeader, CStruct
 from pbio_spark.formats.c.structs import header_to_struct
 from pbio_spark.formats.c_parser.targets import linux_flags
-
-_CODE = "PBIO_AMBIGUOUS_MACHINE"
 
 
 def find_char_doubts(struct: CStruct, expressions: str) -> Iterator[Doubt]:
@@ -31,7 +30,7 @@ def find_char_doubts(struct: CStruct, expressions: str) -> Iterator[Doubt]:
             "name the machine that wrote the records, as in {machine}=x86-64, {machine}=aarch64 or {machine}=native"
         )
         is_in_expression = re.search(rf"\b{re.escape(path)}\b", expressions)
-        yield Doubt(_CODE, reason, hint, "" if is_in_expression else path, error_from="true")
+        yield Doubt(DoubtKind.PLAIN_CHAR, reason, hint, "" if is_in_expression else path)
 
 
 def find_system_doubts(struct: CStruct, header: CHeader) -> Iterator[Doubt]:
@@ -49,8 +48,7 @@ def find_system_doubts(struct: CStruct, header: CHeader) -> Iterator[Doubt]:
         processor = header.machine.flags[0].removeprefix("--target=")
         reason = f"{struct.name} is read as without an operating system, and has another layout on Linux"
         yield Doubt(
-            _CODE,
+            DoubtKind.UNNAMED_SYSTEM,
             reason,
             Remedy("give {machine}={}-linux-gnu or {machine}={}-none-elf", processor, processor),
-            error_from="true",
         )

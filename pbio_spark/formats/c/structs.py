@@ -17,6 +17,7 @@ from ecode.semantics.layout import align
 from ecode.support.remedies import Remedies, Remedy, recall_hint
 from ecode.support.suggest import did_you_mean
 from ecode.types import CHAR, INT32, Array, Basic, Field, Kind, Notes, Ref, Type
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.opt_info import notes_to_opt_info
@@ -80,7 +81,11 @@ def header_to_struct(header: CHeader, name: str | None = None, *, has_all_notes:
     size = declared.size if top.unpacking is None else top.unpacking.size
     struct = CStruct(form, size, top.unpacking, frozenset(walk.chosen), tuple(walk.paths), own, top.flexible)
     warning = chosen.warning
-    doubts = () if warning is None else (Doubt(warning.code, warning.reason, recall_hint(warning) or ""),)
+    doubts = (
+        ()
+        if warning is None
+        else (Doubt(DoubtKind.COMMENT_SWALLOWS_MEMBER, warning.reason, recall_hint(warning) or ""),)
+    )
     struct = replace(struct, plain_chars=tuple(walk.plain_chars), doubts=doubts, spelling=chosen.spelling)
     return _with_count(struct, declared, header)
 
@@ -98,7 +103,7 @@ def _with_count(struct: CStruct, declared: CRecord, header: CHeader) -> CStruct:
             "names no integer member"
         )
         hint = "name the member that holds the number of elements, or remove counted_by"
-        return replace(struct, doubts=(*struct.doubts, Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint)))
+        return replace(struct, doubts=(*struct.doubts, Doubt(DoubtKind.COUNTED_BY_NO_INTEGER, reason, hint)))
     bits = BitField(count.bit, count.width or 8 * count.type.size, 0, 8, kind is Kind.INTEGER)
     order = count.order if count.order and not count.width else header.machine.byte_order
     return replace(struct, flexible=replace(struct.flexible, counted_by=ElementCount(array.counted_by, bits, order)))

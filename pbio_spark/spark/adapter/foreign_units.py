@@ -8,6 +8,7 @@ from typing import Any
 from pyspark.sql.datasource import CaseInsensitiveDict
 
 from morph.units import units_differ
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.tables.options.options import Scope
 from pbio_spark.tables.options.parse import parse_options
@@ -38,5 +39,5 @@ def check_units(question: Mapping[str, Any]) -> None:
         reason = f"values in {column['unit']} go into the column {field!r}, which the table has in {column['stated']}"
         of_read = {"strict": column["strict"]} if column["strict"] else {}
         strict = parse_options(CaseInsensitiveDict(question["options"] | of_read), Scope.READ).strict
-        doubt = Doubt("PBIO_UNIT_CONFLICT", reason, hint, field)
+        doubt = Doubt(DoubtKind.OTHER_UNIT_IN_TABLE, reason, hint, field)
         report_doubt(doubt, strict, place=name or path, reported=reported)

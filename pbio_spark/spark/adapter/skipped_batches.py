@@ -18,6 +18,7 @@ from typing import Any
 from pyspark.sql.datasource import CaseInsensitiveDict
 
 from pbio_spark.base.checkpoint_hints import BEHIND_TABLE
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt, resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.datasource import PbioDataSource
@@ -59,4 +60,4 @@ def _report(path: str, planned: int, written: int, strict: Strict | None) -> Non
     checkpoint = "is new" if planned < 0 else f"ends at batch {planned}"
     reason = f"the table has batches up to {written}, but the checkpoint {checkpoint}"
     outcome = f"The sink drops the rows of every batch up to {written}"
-    report_doubt(Doubt("PBIO_OTHER_BATCH", reason, BEHIND_TABLE, outcome=outcome), strict, place=path)
+    report_doubt(Doubt(DoubtKind.CHECKPOINT_BEHIND_TABLE, reason, BEHIND_TABLE, outcome=outcome), strict, place=path)

@@ -6,6 +6,7 @@ import logging
 from collections.abc import Mapping, Sequence
 
 from ecode.support.remedies import Remedy
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.tables.file_stream.accepted import report_unless_accepted
 from pbio_spark.tables.file_stream.comparer import Comparer
@@ -33,7 +34,7 @@ def report_repeats(repeating: Mapping[str, Kin], options: Options) -> None:
         by_hint.setdefault(_choose_hint(kin), []).append(path)
     for hint, (path, *others) in by_hint.items():
         more = f". The like holds for {name_some(others)}" if others else ""
-        doubt = Doubt("PBIO_READ_AGAIN", _describe(repeating[path]) + more, hint, outcome="Such records come twice")
+        doubt = Doubt(DoubtKind.READ_AGAIN, _describe(repeating[path]) + more, hint, outcome="Such records come twice")
         report_unless_accepted(doubt, "repeats", _IF_MEANT, options, path)
 
 
@@ -76,7 +77,7 @@ def report_vanished(
         "the file was removed or replaced while the stream was waiting for its rest, so any new records that were "
         f"held back are lost{more}"
     )
-    _report_lost(Doubt("PBIO_ROWS_GONE", reason, hint), paths[0], options)
+    _report_lost(Doubt(DoubtKind.ROWS_GONE, reason, hint), paths[0], options)
 
 
 def report_planned(end: Progress, batch: Sequence[FileProgress], options: Options) -> None:
@@ -85,7 +86,7 @@ def report_planned(end: Progress, batch: Sequence[FileProgress], options: Option
     if paths := [file.path for file in batch if file.key in keys]:
         reason = f"a batch that an earlier run has planned would deliver records again, from {name_some(paths)}"
         hint = Remedy("remove such files, and give {ignoreMissingFiles}=true for one run")
-        report_unless_accepted(Doubt("PBIO_READ_AGAIN", reason, hint), "repeats", _IF_MEANT, options, paths[0])
+        report_unless_accepted(Doubt(DoubtKind.READ_AGAIN, reason, hint), "repeats", _IF_MEANT, options, paths[0])
     report_vanished(end.lost, options, "have it sent again whole, and then accept this doubt for one run")
 
 
@@ -94,7 +95,7 @@ def report_overwritten(stat: FileStat, file: FileProgress, comparer: Comparer, o
     whole = comparer.walk_whole(stat)
     if whole is not None and has_beginning(whole, ReadFile(file, Original.VANISHED), comparer):
         reason = f"the file has only {whole.to.ordinal} of the {file.to.ordinal} records that a planned batch ends with"
-        _report_lost(Doubt("PBIO_ROWS_GONE", reason, _SEND_WHOLE), stat.path, options)
+        _report_lost(Doubt(DoubtKind.ROWS_GONE, reason, _SEND_WHOLE), stat.path, options)
     log.warning("%s was overwritten before it had been read; reading it as it is now", file.path)
 
 

@@ -14,6 +14,7 @@ from ecode.types import STRING, Basic, Field, Record, record
 from morph.comparison.convertible import shape
 from morph.planning.columns import fold
 from morph.units import Path, path_to_column, record_to_leaves
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
@@ -102,4 +103,5 @@ def find_wrong_tags(schema: pa.Schema, progress: Progress, known: Sequence[Forma
         hint = Remedies(
             Remedy("give {readerFormat}={}", change.old.id.hex()), Remedy("use {pbio.schemaLocation}"), by=", or "
         )
-        yield change.doubt_tag("PBIO_MEANING_CHANGED", hint)
+        kind = DoubtKind.OUTDATED_FILE_TAG if change.is_established else DoubtKind.SUSPECTED_OUTDATED_FILE_TAG
+        yield change.doubt_tag(kind, hint)

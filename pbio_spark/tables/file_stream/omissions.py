@@ -12,6 +12,7 @@ import time
 from collections.abc import Collection, Sequence
 
 from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance
@@ -76,7 +77,7 @@ class Omissions:
         new = [stat for stat in late if stat.key not in named]
         reason = f"files older than maxFileAge are left out: {name_some([stat.path for stat in new or late])}"
         if is_default:
-            doubt = Doubt("PBIO_LEFT_OUT", reason, _LATE_HINT)
+            doubt = Doubt(DoubtKind.LATE_FILE, reason, _LATE_HINT)
             report_doubt(doubt, self._options.strict, reported=None if new else {doubt})
         elif new:
             log.warning("%s. Raise it to read them", reason, extra={"code": "PBIO_LEFT_OUT"})
@@ -96,7 +97,7 @@ class Omissions:
         else:
             return
         reason = f"the file has {damage}, and all that follows them is left out"
-        self._rests[stat.stamp] = Doubt("PBIO_BAD_ITEM", reason, DAMAGE_HINT), 0.0
+        self._rests[stat.stamp] = Doubt(DoubtKind.DAMAGED_REST, reason, DAMAGE_HINT), 0.0
 
     def report_rests(self, stats: Collection[FileStat]) -> None:
         """Report what has been noted of the existing files, and forget the others."""

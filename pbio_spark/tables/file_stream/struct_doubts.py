@@ -17,6 +17,7 @@ from contextlib import suppress
 
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.checkpoint_hints import RENEW_TOGETHER
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.raw import SIZE_HINT, RawLayout
@@ -70,7 +71,7 @@ class StructDoubts:
                 f"if that struct was wrong, so are its rows: {RENEW_TOGETHER}",
                 by="; or, ",
             )
-            doubt = Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint)
+            doubt = Doubt(DoubtKind.STRUCT_RESIZED, reason, hint)
             self._report(
                 doubt, "lengths", "to keep them and go on with the new size", paths[0], subject=f"{size} {now}"
             )
@@ -84,7 +85,7 @@ class StructDoubts:
             self._check_zeros(stat, step)
             is_torn = step.record_size and (stat.file.size - step.to.offset) % step.record_size and _is_finished(stat)
             if step.is_text and (is_torn or (stat.file.size >= MIN_TEXT and not all(map(_has_only_bytes, step.used)))):
-                doubt = Doubt("PBIO_DOUBTFUL_LAYOUT", "the file is text, such as an error page", _LEAVE_OUT)
+                doubt = Doubt(DoubtKind.LOG_IS_TEXT, "the file is text, such as an error page", _LEAVE_OUT)
                 self._report(doubt, "lengths", "if it holds records all the same", stat.path)
             elif is_torn:
                 torn[step.used].append(stat)
@@ -121,10 +122,12 @@ class StructDoubts:
                 "if the log was truncated under its writer, as by copytruncate, rotate it by renaming",
                 by="; or, ",
             )
-            self._report(Doubt("PBIO_BAD_ITEM", reason, hint), "zeros", "if the zeros are records", stat.path)
+            self._report(Doubt(DoubtKind.RUN_OF_ZEROS, reason, hint), "zeros", "if the zeros are records", stat.path)
         if step.may_end_torn:
             reason = f"the record before offset {step.to.offset} ends in zeros that go on, so it may be half written"
-            self._report(Doubt("PBIO_TRUNCATED", reason, _FLUSH), "zeros", "if the record is whole", stat.path)
+            self._report(
+                Doubt(DoubtKind.HALF_WRITTEN_RECORD, reason, _FLUSH), "zeros", "if the record is whole", stat.path
+            )
 
     def _check_lengths(self, logs: Sequence[FileStat], stats: Sequence[FileStat]) -> None:
         """Check finished logs of one struct that end inside a record."""
@@ -137,7 +140,7 @@ class StructDoubts:
         size = new[paths[0]].size
         reason = f"records have {size} bytes, but these finished logs fit records of {other}: {name_some(paths)}"
         hint = Remedies(_OWN_STRUCT, SIZE_HINT, by="; or ")
-        doubt = Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint)
+        doubt = Doubt(DoubtKind.LOGS_FIT_OTHER_SIZE, reason, hint)
         self._report(doubt, "lengths", "if the logs are only torn", paths[0], subject=f"{size} {other}")
 
     def _measure_witnesses(

@@ -18,6 +18,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 
 from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.raw import APPENDED_HINT, SHORT_HINT, LengthCheck
@@ -95,7 +96,7 @@ def _find_doubt(check: LengthCheck, files: dict[int, str]) -> tuple[Doubt, str] 
             hint = Remedies(SHORT_HINT, _OWN_STRUCTS, by="; or ")
             if lies_across:
                 hint = Remedies(f"check the type of {check.last_member}, which may be too wide", hint, by="; or, ")
-            return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint), files[length]
+            return Doubt(DoubtKind.STRUCT_ENDS_IN_TRAILER, reason, hint), files[length]
     filled = [length for length in lengths[:-1] if {length, length - check.trailer} & {check.size, check.members_end}]
     if not filled:
         return None
@@ -103,4 +104,6 @@ def _find_doubt(check: LengthCheck, files: dict[int, str]) -> tuple[Doubt, str] 
         f"{check.name} exactly fills records of {filled[0]} bytes, but others have {lengths[-1]}: they may be of "
         "another version, whose members lie elsewhere"
     )
-    return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, Remedies(APPENDED_HINT, _OWN_STRUCTS, by="; or ")), files[lengths[-1]]
+    return Doubt(DoubtKind.LONGER_RECORDS, reason, Remedies(APPENDED_HINT, _OWN_STRUCTS, by="; or ")), files[
+        lengths[-1]
+    ]

@@ -17,6 +17,7 @@ import pyarrow as pa
 from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import record_to_leaves
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats import Format
@@ -126,12 +127,10 @@ def find_unknown_origin(tags: ColumnTags, form: Format, target: WriteTarget) -> 
                     Remedy("if that is {}, confirm it once with {writeFormat}={}", versions[1], confirmed),
                 )
                 is_established = certainty is Certainty.ESTABLISHED
-                return Doubt(
-                    "PBIO_AMBIGUOUS_VERSION",
-                    reason,
-                    hint,
-                    column,
-                    versions,
-                    error_from="true" if is_established else "all",
+                kind = (
+                    DoubtKind.STORED_ROWS_OF_UNKNOWN_VERSION
+                    if is_established
+                    else DoubtKind.SUSPECTED_STORED_ROWS_OF_UNKNOWN_VERSION
                 )
+                return Doubt(kind, reason, hint, column, versions)
     return None

@@ -12,6 +12,7 @@ from morph.planning.columns import field_to_kind
 from morph.planning.reader import ReaderSpec
 from morph.units import Path, record_to_fields, record_to_leaves
 from morph.versions import Version
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
@@ -29,9 +30,7 @@ from pbio_spark.versioning.rows.evidence import read_as
 _READ_AS_ONE = Remedy("read the rows, or create the table, as one version, such as with {readerFormat}=latest")
 
 
-def ambiguity_to_doubt(
-    ambiguity: Ambiguity | None, columns: Candidates, code: str = "PBIO_AMBIGUOUS_VERSION"
-) -> Doubt | None:
+def ambiguity_to_doubt(ambiguity: Ambiguity | None, columns: Candidates, *, is_about_tag: bool = False) -> Doubt | None:
     if ambiguity is None:
         return None
     column, formats = ".".join(ambiguity.paths[0]), (ambiguity.first, ambiguity.second)
@@ -41,14 +40,13 @@ def ambiguity_to_doubt(
         "wrong one"
     )
     remedies = Remedies(*(suggest_version(columns.known.locate(form), columns) for form in formats), by=" or ")
-    return Doubt(
-        code,
-        reason,
-        Remedy("say which the rows have, with {}", remedies),
-        column,
-        (first, second),
-        error_from="true" if ambiguity.is_established else "all",
-    )
+    if is_about_tag:
+        kind = DoubtKind.TAG_CONFLICT if ambiguity.is_established else DoubtKind.SUSPECTED_TAG_CONFLICT
+    else:
+        kind = (
+            DoubtKind.ROWS_FIT_TWO_VERSIONS if ambiguity.is_established else DoubtKind.SUSPECTED_ROWS_FIT_TWO_VERSIONS
+        )
+    return Doubt(kind, reason, Remedy("say which the rows have, with {}", remedies), column, (first, second))
 
 
 def suggest_version(version: Version, columns: Candidates) -> str:
@@ -85,7 +83,7 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> D
         )
         if target.mode not in (WriteMode.APPEND, WriteMode.REPLACE_SOME):
             reason += ", which it takes if files of that version come again"
-            return Doubt("PBIO_TAG_CONFLICT", reason, _READ_AS_ONE, ".".join(path), error_from="true")
+            return Doubt(DoubtKind.MIXED_TAGS, reason, _READ_AS_ONE, ".".join(path))
         raise PbioError("PBIO_CANNOT_MERGE", reason, format=form.name, field=f"$.{'.'.join(path)}", hint=_READ_AS_ONE)
     unstated = [path for path, field in fields.items() if path[:1] not in columns.tags and not field.notes.units]
     if path := find_changed(
@@ -99,7 +97,7 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> D
             Remedy("if its values come from such a read, {}", _READ_AS_ONE),
             Remedy("otherwise confirm the version with {}", remedy),
         )
-        return Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, column, (label,), error_from="true")
+        return Doubt(DoubtKind.READ_BACK_DIFFERS, reason, hint, column, (label,))
     return None
 
 
@@ -203,12 +201,11 @@ def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> Doubt 
                     "type cannot hold a value"
                 )
                 return Doubt(
-                    "PBIO_HISTORY_CHANGED",
+                    DoubtKind.FLOATS_FOR_INTEGERS,
                     reason,
                     Remedy("to cast it, give {writeFormat}={}", label),
                     column,
                     (label,),
-                    error_from="true",
                 )
     if own.base is not None or own in after.history.linked or not is_new:
         return None
@@ -225,7 +222,7 @@ def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> Doubt 
             if len({tagged.stem for tagged in columns.tagged_versions.values()}) > 1:
                 remedy = Remedy("read them as one version, with {readerFormat}={}, and {}", label, remedy)
             hint = Remedy("to link them, {}", remedy)
-            return Doubt("PBIO_HISTORY_LOST", reason, hint, versions=(label,), error_from="true")
+            return Doubt(DoubtKind.STRAY_TYPE, reason, hint, versions=(label,))
     return None
 
 
@@ -246,7 +243,7 @@ def find_lost_end(form: Format, target: WriteTarget) -> Doubt | None:
                     f"readerFormat={word} no longer resolves, since nothing orders the type of these rows and {label}"
                 )
                 hint = _suggest_continuing(end, form, target)
-                return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,), error_from="true")
+                return Doubt(DoubtKind.END_LOST, reason, hint, versions=(label,))
     return None
 
 

@@ -21,6 +21,7 @@ from ecode.support.remedies import Remedies, Remedy
 from ecode.types import FLOAT64, Field, Notes, Record
 from morph.units import NO_UNITS
 from morph.versions import Version
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats.arrow.tags import are_fixed, find_read_units, had_steps, list_tags, need_history
 from pbio_spark.formats.arrow.written import columns_to_record
@@ -53,13 +54,7 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
         if lost:
             label = history.label(version.stem)
             reason = f"the rows are written without {' and '.join(lost)} of {label}"
-            return Doubt(
-                "PBIO_HISTORY_LOST",
-                reason,
-                _suggest_keeping(columns, version, target),
-                versions=(label,),
-                error_from="true",
-            )
+            return Doubt(DoubtKind.HISTORY_LOST, reason, _suggest_keeping(columns, version, target), versions=(label,))
     if had_steps(columns.schema) and not columns.tags and needs_history:
         reason = "the rows are written without the history that they were read with, which their columns do not hold"
         hint = Remedies(
@@ -69,7 +64,7 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
             ),
             by="; or, ",
         )
-        return Doubt("PBIO_HISTORY_LOST", reason, hint, error_from="true")
+        return Doubt(DoubtKind.HISTORY_LOST, reason, hint)
     return None
 
 
@@ -105,7 +100,7 @@ def find_lost_unit(schema: pa.Schema, stored: Record, target: WriteTarget) -> Do
                 "give the column another name",
                 by="; or ",
             )
-            return Doubt("PBIO_HISTORY_LOST", reason, hint, column)
+            return Doubt(DoubtKind.COMPUTED_WITHOUT_UNIT, reason, hint, column)
     return None
 
 

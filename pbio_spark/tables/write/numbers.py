@@ -12,6 +12,7 @@ import pyarrow as pa
 
 from ecode.support.remedies import Remedy
 from morph.units import record_to_leaves
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
@@ -81,7 +82,7 @@ def doubt_latest(parent: Format, columns: pa.Schema) -> Doubt | None:
     hint = Remedy(
         'in the option {transforms}, let "to" be the type or the ID of the version that the job was written for'
     )
-    return Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, column, (label,))
+    return Doubt(DoubtKind.STEP_TO_LATEST, reason, hint, column, (label,))
 
 
 def _list_lasting(options: Options, target: WriteTarget) -> list[Format]:
@@ -109,5 +110,5 @@ def _doubt_added_columns(placement: Placement, format_: Format, target: WriteTar
             hint = Remedy(
                 "write them to a folder and under a name of their own, such as {formatName}={}_table", format_.name
             )
-            return Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label,))
+            return Doubt(DoubtKind.TABLE_TAKES_SENDERS_NUMBER, reason, hint, versions=(label,))
     return None

@@ -25,6 +25,7 @@ from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import NO_UNITS
 from morph.versions import Version
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.formats import Format
@@ -289,7 +290,7 @@ class _Write:
         conflict = None if version is None else columns.find_tag_conflict(version)
         if version is None or conflict is None or columns.known.locate(conflict.first) in held:
             return None
-        return replace(columns.place_as(version), doubt=ambiguity_to_doubt(conflict, columns, "PBIO_TAG_CONFLICT"))
+        return replace(columns.place_as(version), doubt=ambiguity_to_doubt(conflict, columns, is_about_tag=True))
 
     def _find_given_name(self) -> str | None:
         """Rows keep the name of their version where the target or the options know it."""
@@ -331,14 +332,11 @@ class _Write:
         remedy = _suggest_step(placement.name, self._target)
         if keeps_history:
             reason = f"the rows bring their history, with which {change}"
-            return placement, Doubt(
-                "PBIO_HISTORY_CHANGED", reason, Remedy("if that is wrong, {}", remedy), error_from="true"
-            )
+            return placement, Doubt(DoubtKind.HISTORY_DISTURBS_TARGET, reason, Remedy("if that is wrong, {}", remedy))
         return None, Doubt(
-            "PBIO_HISTORY_CHANGED",
+            DoubtKind.HISTORY_DISTURBS_TARGET,
             f"the rows are written without their history, with which {change}",
             remedy,
-            error_from="true",
         )
 
     def _follows_tags(self, columns: Candidates, version: Version, held: set[Version]) -> bool:

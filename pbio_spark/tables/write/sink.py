@@ -25,6 +25,7 @@ import msgspec
 from ecode.support.remedies import Remedies, Remedy
 from morph import MorphError
 from pbio_spark.base.checkpoint_hints import BEHIND_TABLE, RESTORE_TOGETHER
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import RECEIPT
@@ -218,7 +219,7 @@ def _refuse_other_batch(
             Remedy("give {failOnDataLoss}=false to go on without the new rows"),
             by="; or ",
         )
-        doubt = Doubt("PBIO_OTHER_BATCH", reason, hint, outcome="The sink is taking the batch as written")
+        doubt = Doubt(DoubtKind.BATCH_HAS_GROWN, reason, hint, outcome="The sink is taking the batch as written")
         report_doubt(doubt, options.strict, place=path, log=log)
         return
     if last == number or not options.fail_on_data_loss:

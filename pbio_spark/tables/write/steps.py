@@ -22,6 +22,7 @@ from morph.shortform.writer import ProgramDraft
 from morph.twins import count_nullable
 from morph.units import NO_UNITS, Path, record_to_fields, units_match
 from morph.versions import Version
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
@@ -123,7 +124,7 @@ def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: 
     )
     return replace(
         take(parent, None),
-        doubt=Doubt("PBIO_AMBIGUOUS_VERSION", reason, hint, versions=(earlier, label), error_from="true"),
+        doubt=Doubt(DoubtKind.STEP_APPLIED_TWICE, reason, hint, versions=(earlier, label)),
     )
 
 

@@ -18,6 +18,7 @@ from morph.meanings.table import Certainty
 from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, Units, record_to_leaves, units_differ
 from pbio_spark.base.checkpoint_hints import RENEW_TOGETHER
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.versioning.known import KnownVersions
@@ -32,14 +33,14 @@ class Redefinition(NamedTuple):
     labels: tuple[str, str]
     is_established: bool
 
-    def doubt_tag(self, code: str, hint: str) -> Doubt:
+    def doubt_tag(self, kind: DoubtKind, hint: str) -> Doubt:
         """Spark infers columns without the checkpoint, so their tags may name `new` while the rows keep `old`."""
         column = ".".join(self.path)
         reason = (
             f"the column {column!r} keeps the meaning of {self.labels[0]} in this stream, but its metadata names "
             f"another version, {self.labels[1]}, which a write may believe"
         )
-        return Doubt(code, reason, hint, column, self.labels, error_from="true" if self.is_established else "all")
+        return Doubt(kind, reason, hint, column, self.labels)
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,9 +123,8 @@ def find_changes(
             Remedies(f"to change it, {RENEW_TOGETHER}", Remedy("run one batch with {strict}=false"), by="; or "),
         )
         is_established = path in converted or redefined[path].is_established
-        yield Doubt(
-            "PBIO_MEANING_CHANGED", reason, hint, column, labels, error_from="true" if is_established else "all"
-        )
+        kind = DoubtKind.MEANING_CHANGED if is_established else DoubtKind.SUSPECTED_MEANING_CHANGED
+        yield Doubt(kind, reason, hint, column, labels)
 
 
 def with_parents(columns: Iterable[Path]) -> set[Path]:

@@ -27,6 +27,7 @@ from morph.evolution.suggest import SuggestedEntry, entries_to_hint, suggest_ent
 from morph.history import History
 from morph.transforms import Key
 from morph.units import Path, record_to_fields, record_to_leaves
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats.transform_text import TransformText
 
@@ -76,7 +77,7 @@ class SplitFinder:
         )
         entries = [self._suggest(split.step), *self._suggest_ties(split.step)]
         hint = entries_to_hint(entries, "link them", has_entries=bool(self.texts))
-        return Doubt("PBIO_SPLIT_COLUMN", reason, hint, ".".join(split.lost[0]), outcome=outcome)
+        return Doubt(DoubtKind.SPLIT_COLUMN, reason, hint, ".".join(split.lost[0]), outcome=outcome)
 
     def _is_lost(self, column: Path, step: MissingStep, key: Key) -> bool:
         """Whether it is for want of this step that a format leaves a column null."""

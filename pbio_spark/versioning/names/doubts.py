@@ -16,6 +16,7 @@ from morph.history import History
 from morph.transforms import Route
 from morph.units import record_to_leaves
 from morph.versions import Version
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
@@ -102,11 +103,11 @@ def check_number(
     doubts = [doubt for doubt in find_name_doubts(name, catalogue, read, files, channel) if doubt.is_error("all")]
     if history.version_of(found.id.hex()).stem is not history.version_of(chosen.id.hex()).stem:
         reason = f"{name} means another type here than in a read, which gets {found.id.hex()}"
-        doubts.append(Doubt("PBIO_UNSTABLE_NUMBER", reason, "", versions=(name,)))
+        doubts.append(Doubt(DoubtKind.NUMBER_OUTSIDE_READ, reason, "", versions=(name,)))
     if not doubts:
         return None
     hint = suggest_ids(chosen.id.hex(), history)
-    return replace(doubts[0], hint=hint, error_from="all")
+    return replace(doubts[0], kind=DoubtKind.NUMBER_OUTSIDE_READ, hint=hint)
 
 
 def _as_read(catalogue: Catalogue, channel: Format | None) -> Catalogue:
@@ -139,15 +140,12 @@ def _doubt_implied(name: str, key: str, catalogue: Catalogue) -> list[Doubt]:
     earlier = min(adopted[0].keys, key=implied.__contains__)
     reason = f"{name} counts only declared steps, and has had another meaning before the channel evolved"
     hint = Remedy("to keep that, give {readerFormat}={}; for the later one, give {readerFormat}={}", earlier, key)
-    return [
-        Doubt(
-            "PBIO_UNSTABLE_NUMBER",
-            reason,
-            hint,
-            versions=(name,),
-            error_from="true" if _is_established(history, route) else "all",
-        )
-    ]
+    kind = (
+        DoubtKind.NUMBER_SKIPS_IMPLIED_STEP
+        if _is_established(history, route)
+        else DoubtKind.SUSPECTED_NUMBER_SKIPS_IMPLIED_STEP
+    )
+    return [Doubt(kind, reason, hint, versions=(name,))]
 
 
 def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, files: FileHistories) -> list[Doubt]:
@@ -174,11 +172,7 @@ def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, file
                     ),
                     by="; or, ",
                 )
-                return [
-                    Doubt(
-                        "PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label, history.label(start)), error_from="true"
-                    )
-                ]
+                return [Doubt(DoubtKind.CUT_HISTORY, reason, hint, versions=(label, history.label(start)))]
     return []
 
 
@@ -215,9 +209,10 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
         "for the rows as they were written, give {readerFormat}={}; for {}, give {readerFormat}={}", own, labels[1], key
     )
     is_established = not has_same_names or _is_established(history, route)
-    return [
-        Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels, error_from="true" if is_established else "all")
-    ]
+    kind = (
+        DoubtKind.FIRST_VERSION_WITHOUT_RECORDS if is_established else DoubtKind.SUSPECTED_FIRST_VERSION_WITHOUT_RECORDS
+    )
+    return [Doubt(kind, reason, hint, versions=labels)]
 
 
 def _is_established(history: History, route: Route) -> bool:

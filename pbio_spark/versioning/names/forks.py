@@ -20,6 +20,7 @@ from collections.abc import Iterable
 from ecode.support.remedies import Remedies, Remedy
 from morph.history import History
 from morph.versions import Version
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
@@ -56,7 +57,7 @@ def _doubt_predecessor(before: History, after: History) -> Doubt | None:
             hint = Remedies(
                 f"convert the older records in their read, and write them as the ID {version.key}", _ACCEPT, by="; or, "
             )
-            return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,))
+            return Doubt(DoubtKind.NEW_PREDECESSOR, reason, hint, versions=(label,))
     return None
 
 
@@ -68,7 +69,7 @@ def _doubt_successor(before: History, after: History) -> Doubt | None:
             label = before.label(version)
             reason = f"the new version is a second successor of {parent}, so {label} can mean two types"
             hint = Remedies("evolve it from the latest version; or give its records another name", _ACCEPT, by="; or, ")
-            return Doubt("PBIO_HISTORY_CHANGED", reason, hint, versions=(label,))
+            return Doubt(DoubtKind.SECOND_SUCCESSOR, reason, hint, versions=(label,))
     return None
 
 

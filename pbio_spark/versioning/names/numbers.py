@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import logging
 import re
 from collections.abc import Collection, Mapping, Sequence
 from itertools import combinations
@@ -18,6 +17,7 @@ from morph.planning.reader import ReaderSpec
 from morph.twins import count_nullable
 from morph.units import NO_UNITS
 from morph.versions import Version
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import FIELD_NOTES
@@ -134,11 +134,11 @@ def find_numbered(label: str, history: History, formats: Collection[Format] = ()
         reason = f"for these files, releases up to 1.1.0 meant by {label} the version that is now {earlier}"
         hint = f"to read as they did, name the ID {before}; to mean today's {label}, name the ID {key}"
         labels = label, earlier
-        return key, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels, error_from="never", level=logging.INFO)
+        return key, Doubt(DoubtKind.RENUMBERED_SINCE_1_1, reason, hint, versions=labels)
     if unfixed := before or (version and version.key):
         reason = f"no history fixes the number of {label}, so other files may change what it means"
         hint = suggest_ids(unfixed, history)
-        return unfixed, Doubt("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label,), error_from="true")
+        return unfixed, Doubt(DoubtKind.UNFIXED_NUMBER, reason, hint, versions=(label,))
     reason = f"no file and no store describes a format {label!r}"
     raise PbioError("PBIO_UNKNOWN_FORMAT", reason, hint=_suggest_name(label, labelled))
 

@@ -24,6 +24,7 @@ from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import Trust, find_trust, has_own_name, list_carried, list_tags
@@ -34,11 +35,10 @@ from pbio_spark.versioning.rows.evidence import RowEvidence
 from pbio_spark.versioning.schema_names import are_one_name
 
 LOST_CORRECTION = Doubt(
-    "PBIO_TWO_PROGRAMS",
+    DoubtKind.CORRECTION_LOST,
     "the rows were read with the option transforms, but their history has the stored programs, by which readers of the "
     "target would convert them",
     Remedy("make the version again with evolve and the right changes, and give the result as {writeFormat} or format="),
-    error_from="true",
 )
 
 
@@ -81,14 +81,8 @@ class TagConflict(NamedTuple):
 
     def to_doubt(self, hint: str) -> Doubt:
         is_established = self.change is Certainty.ESTABLISHED
-        return Doubt(
-            "PBIO_TAG_CONFLICT",
-            self.reason,
-            hint,
-            self.column,
-            (self.read_as, self.stored_as),
-            error_from="true" if is_established else "all",
-        )
+        kind = DoubtKind.TAG_CONFLICT if is_established else DoubtKind.SUSPECTED_TAG_CONFLICT
+        return Doubt(kind, self.reason, hint, self.column, (self.read_as, self.stored_as))
 
     def doubt_conversion(self, if_untouched: str, target_option: str) -> Doubt:
         """The doubt about converting the column by its tag, although the job may have converted it already.
@@ -107,7 +101,7 @@ class TagConflict(NamedTuple):
             ),
             by="; or, ",
         )
-        return replace(self.to_doubt(hint), error_from="all", outcome="Its values are converted")
+        return replace(self.to_doubt(hint), kind=DoubtKind.CONVERTED_BY_TAG, outcome="Its values are converted")
 
 
 class ColumnTags:

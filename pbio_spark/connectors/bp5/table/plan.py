@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.dataset import Dataset
@@ -287,7 +288,7 @@ def _with_elements(wanted: Bp5ReadPlan, scan: DatasetScan, asked: Sequence[str],
 def _report_unnamed(paths: Sequence[str], options: Bp5Options) -> None:
     others = f" (nor do those of {len(paths) - 1} more)" if len(paths) > 1 else ""
     doubt = Doubt(
-        "PBIO_UNFILLED",
+        DoubtKind.UNNAMED_COLUMNS,
         f"the attributes {options.column_attributes!r} of this run do not name its columns{others}",
         "read such runs by themselves, and name their columns with the option columns",
         outcome="The names of the first run that has some are used",

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from ecode.support.escaping import valid_text
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.connectors.bp5.dataset import Dataset
 from pbio_spark.connectors.bp5.folder import DatasetFolder
@@ -68,7 +69,7 @@ class SeenUnits:
                     reason = f"the unit of {name!r} differs: {attribute} is {units}"
                     hint = f"{remedy}read the runs of each unit by themselves"
                     outcome = "The column mixes these units"
-                    doubt = Doubt("PBIO_TWO_MEANINGS", reason, hint, name, outcome=outcome)
+                    doubt = Doubt(DoubtKind.MIXED_UNITS, reason, hint, name, outcome=outcome)
                     report_doubt(doubt, None, reported=self._reported)
                     break
 

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 import numpy as np
 import pyarrow as pa
 
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.engine.columns.encode.plan import CheckedParts, EncodePlan, offset_size
 from pbio_spark.engine.values.leaves import list_leaves
@@ -70,7 +71,7 @@ def _find_doubt(node: Mapped, values: pa.Array) -> Doubt | None:
         reason = f"the column {name!r} has text that is not UTF-8"
         hint = "give UTF-8; or make the field binary"
     outcome = "It is stored, and is a bad record for readers of this type"
-    return Doubt("PBIO_BAD_VALUE", reason, hint, name, outcome=outcome)
+    return Doubt(DoubtKind.UNREADABLE_VALUE, reason, hint, name, outcome=outcome)
 
 
 def _is_utf8(values: pa.Array) -> bool:

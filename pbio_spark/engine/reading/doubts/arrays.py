@@ -23,13 +23,13 @@ from morph.errors import MorphError
 from morph.transforms import WAYPOINT, Route, TransformGraph, list_hops
 from morph.twins import has_null_elements
 from morph.units import Path, field_at, record_to_fields
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.entries import route_to_changes
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.doubts.steps import as_written, spell_entry
 from pbio_spark.engine.reading.names import is_mentioned
 
-_CODE = "PBIO_RESIZED_ARRAY"
 _MOST_LISTED = 32
 """How many elements a hint spells out."""
 
@@ -133,7 +133,7 @@ def _to_doubt(query: ReadQuery, column: str, resize: _Resize) -> Doubt:
             f"read it as {labels[0]}",
             by="; or ",
         )
-        return Doubt(_CODE, reason, hint, column, labels)
+        return Doubt(DoubtKind.ARRAY_CUT, reason, hint, column, labels)
     if query.plan.wording.has_options:
         remedy: str = Remedy("give {transforms}={}", _spell_fill(query, resize, None))
     else:
@@ -144,7 +144,7 @@ def _to_doubt(query: ReadQuery, column: str, resize: _Resize) -> Doubt:
             '{}; or, to keep its elements and mark the others, write "{}" in place of that null', hint, elements
         )
     hint = Remedies(hint, "give the longer array nullable elements, as in '(*int16)[3]'", by="; or ")
-    return Doubt(_CODE, reason, hint, column, labels)
+    return Doubt(DoubtKind.ARRAY_PADDED, reason, hint, column, labels)
 
 
 def _spell_elements(query: ReadQuery, resize: _Resize) -> str:

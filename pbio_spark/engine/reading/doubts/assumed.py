@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 
@@ -32,4 +33,4 @@ def find_assumed(query: ReadQuery) -> Iterator[Doubt]:
                 hint += (
                     "; a reader can do that with an entry of transforms that has `from`, `to`, `changes` and `upgrade`"
                 )
-            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels)
+            yield Doubt(DoubtKind.ASSUMED_INVERSE, reason, hint, column, labels)

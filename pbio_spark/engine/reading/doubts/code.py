@@ -9,6 +9,7 @@ from morph import Rejection
 from morph.evolution.entries import parse_rules
 from morph.suspects.find import check_text, check_units
 from morph.units import record_to_fields
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.formats import Format
@@ -61,7 +62,7 @@ def find_idle_entries(plan: ReadPlan, formats: Sequence[Format], catalogue: Cata
                 f"the entry of transforms for {entry.format_name!r} is not used, and nothing links the layouts of "
                 f"{name!r}, so these are null in some rows: {', '.join(differing[:_FIELDS_SHOWN])}"
             )
-            yield Doubt("PBIO_UNUSED_TRANSFORM", reason, _suggest(entry, layouts, differing), error_from="never")
+            yield Doubt(DoubtKind.IDLE_ENTRY, reason, _suggest(entry, layouts, differing))
 
 
 def _is_meant_for(entry: TransformText, name: str, known: Collection[str], differing: Collection[str]) -> bool:

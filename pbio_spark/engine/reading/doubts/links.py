@@ -16,6 +16,7 @@ from morph.planning.flaws import FlawedStepError
 from morph.planning.routes import ComposedRoute, RouteFinder
 from morph.transforms import Route, Transform, is_in_link
 from morph.units import Path, record_to_leaves
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.doubts.steps import find_reached
@@ -48,7 +49,7 @@ def _find_skipped(query: ReadQuery, taken: ComposedRoute, other: Route, columns:
                 f"{query.label(step.source)} to {query.label(step.target)}, which changes the meaning of {column!r}"
             )
             hint = f"add an entry between {labels[0]} and its neighbour, with the ID {source} as its `from` or `to`"
-            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels)
+            yield Doubt(DoubtKind.ENTRY_SKIPS_STEP, reason, hint, column, labels)
 
 
 def _find_reused(query: ReadQuery, step: Transform, columns: Sequence[Path]) -> str | None:

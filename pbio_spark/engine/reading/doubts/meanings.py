@@ -24,6 +24,7 @@ from morph.meanings.table import Certainty, Equivalence
 from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ, units_match
 from morph.versions import Version
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.doubts.query import ReadQuery
@@ -187,12 +188,5 @@ def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path], earlier: 
     if units_differ(unit, later_unit) and query.plan.wording.is_projection and not query.request.reader.types:
         hint = Remedies(hint, f"put {json.dumps({'units': unit})} in the column's metadata", by="; or ")
     outcome = f"It is read as {query.label(change.bound.key)}"
-    return Doubt(
-        "PBIO_TWO_MEANINGS",
-        reason,
-        hint,
-        column,
-        labels,
-        error_from="true" if change.is_established else "all",
-        outcome=outcome,
-    )
+    kind = DoubtKind.UNNAMED_MEANING if change.is_established else DoubtKind.SUSPECTED_UNNAMED_MEANING
+    return Doubt(kind, reason, hint, column, labels, outcome=outcome)

@@ -13,6 +13,7 @@ from ecode.support.remedies import Remedies, Remedy
 from morph import MorphError, Rejection
 from morph.planning.conflicts import CIRCLE, CircleConflict
 from morph.units import Path
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.engine.reading.doubts.arrays import find_array_doubts
 from pbio_spark.engine.reading.doubts.assumed import find_assumed
@@ -118,23 +119,18 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
             if query.plan.wording.has_options:
                 with suppress(MorphError):  # The types are too complex for an entry.
                     hint = suggest_for_conflict(key, conflict, query.missing_steps, query.label)
-            yield Doubt(
-                "PBIO_TWO_MEANINGS",
-                reason,
-                hint,
-                ".".join(column),
-                labels,
-                error_from="true" if is_established else "all",
+            kind = (
+                DoubtKind.FORMAT_FITS_TWO_VERSIONS if is_established else DoubtKind.SUSPECTED_FORMAT_FITS_TWO_VERSIONS
             )
+            yield Doubt(kind, reason, hint, ".".join(column), labels)
         history = query.planner.history
         is_established = any(isinstance(problem, CircleConflict) for problem in problems)
         if is_established or any(map(history.meanings.find_changes, history.find_circles(key))):
             label = query.label(key)
             reason = f"{label}: {CIRCLE} (MORPH_TRANSFORMS_DISAGREE)"
             hint = "evolve each format from the one before it, not from a bare type"
-            yield Doubt(
-                "PBIO_TWO_MEANINGS", reason, hint, versions=(label,), error_from="true" if is_established else "all"
-            )
+            kind = DoubtKind.CIRCULAR_HISTORY if is_established else DoubtKind.SUSPECTED_CIRCULAR_HISTORY
+            yield Doubt(kind, reason, hint, versions=(label,))
         for problem in problems:
             if problem.code == "MORPH_MISSING_BODY" and len(query.needed):
                 reason = f"no file describes the older format {problem.at}, so fields match by name ({problem.code})"
@@ -144,7 +140,7 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
                     if has_options
                     else "put it into the format store"
                 )
-                yield Doubt("PBIO_TWO_MEANINGS", reason, hint, error_from="true")
+                yield Doubt(DoubtKind.MISSING_ANCESTOR, reason, hint)
 
 
 def _find_implied_units(
@@ -165,4 +161,5 @@ def _find_implied_units(
                 by=", or ",
             )
             is_kept = plan.wording.is_stream  # a checkpoint keeps the unit
-            yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, error_from="never" if is_kept else "true")
+            kind = DoubtKind.IMPLIED_UNIT_IN_STREAM if is_kept else DoubtKind.IMPLIED_UNIT
+            yield Doubt(kind, reason, hint, column)

@@ -20,6 +20,7 @@ from morph.evolution.entries import EntryRule, parse_rules
 from morph.planning.conflicts import find_differences
 from morph.transforms import Key, Route, Transform, TransformGraph, find_priors
 from morph.units import Path, overlaps, record_to_fields
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.entries import UNKNOWN, route_to_changes
 from pbio_spark.engine.reading.doubts.query import ReadQuery
@@ -78,7 +79,7 @@ def _find_two_programs(
                 second.source,
                 _spell_step(query, second),
             )
-            yield Doubt("PBIO_TWO_PROGRAMS", reason, hint, column, labels, error_from="true")
+            yield Doubt(DoubtKind.TWO_PROGRAMS, reason, hint, column, labels)
 
 
 def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry: TransformText) -> Iterator[Doubt]:
@@ -104,7 +105,7 @@ def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry:
         )
         program = {"changes": changes, "upgrade": upgrade} if upgrade else {"changes": changes}
         hint = Remedy("an entry with `from` and `to` wins: give {transforms}={}", spell_entry(query, steps, program))
-        yield Doubt("PBIO_UNUSED_TRANSFORM", reason, hint, column, labels, error_from="true")
+        yield Doubt(DoubtKind.STORED_STEP_WINS, reason, hint, column, labels)
 
 
 def _find_span(graph: TransformGraph, route: Route, rule: EntryRule) -> tuple[int, int] | None:

@@ -15,6 +15,7 @@ from morph.history import History
 from morph.planning.reader import Pin
 from morph.transforms import Key
 from morph.units import Path, field_at, record_to_leaves, units_differ
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.planning.entry_hints import find_exact, with_entries
@@ -41,7 +42,7 @@ def find_unlinked_columns(query: ReadQuery) -> Iterator[Doubt]:
                     f"pass by name, although the field has different meanings in {' and '.join(labels)}"
                 )
                 hint = with_entries("link the versions", steps, history, {}, has_entries=bool(query.request.transforms))
-                yield Doubt("PBIO_TWO_MEANINGS", reason, hint, column, labels)
+                yield Doubt(DoubtKind.UNLINKED_MEANING, reason, hint, column, labels)
                 break
 
 

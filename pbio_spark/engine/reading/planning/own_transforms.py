@@ -19,6 +19,7 @@ from morph.shortform.expressions import text_to_path
 from morph.suspects.find import Suspect, check_step
 from morph.transforms import ComposedTransform, record_to_meaning
 from morph.units import Path, field_at
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import ReadRequest, StepDoubt
@@ -99,13 +100,12 @@ def _warn_of_unlinked(
             if history.version_of(form.id.hex()) not in family:
                 column, label = ".".join(path), history.labels[form.id.hex()]
                 catalogue.warnings[f"unlinked {new.name}"] = Doubt(
-                    "PBIO_TWO_MEANINGS",
+                    DoubtKind.TYPE_WITHOUT_ENTRY,
                     f"the option transforms changes the meaning of {column!r}, but has no entry for {label}, whose "
                     "meaning is guessed from its fields",
                     f"add one that has the ID {form.id.hex()} as its `from` or `to`",
                     column,
                     (label,),
-                    error_from="true",
                 )
 
 
@@ -189,9 +189,7 @@ def _finding_to_doubt(step: Transform, finding: StepWarning | Suspect) -> StepDo
     place = "in the option transforms, "
     if isinstance(finding, Suspect):
         return StepDoubt(step, finding.concern, *suspects_to_doubts([finding], place))
-    return StepDoubt(
-        step, finding.concern, Doubt("PBIO_DOUBTFUL_SCALE", place + finding.reason, finding.hint, error_from="true")
-    )
+    return StepDoubt(step, finding.concern, Doubt(DoubtKind.DOUBTFUL_SCALE, place + finding.reason, finding.hint))
 
 
 @lru_cache(maxsize=1 << 11)

@@ -14,6 +14,7 @@ from morph.chains.probes import ColumnUse, ProbeMark, list_computed, plan_probes
 from morph.planning.columns import fold
 from morph.planning.format_plan import FormatPlan
 from morph.units import Path, overlaps, path_to_column
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.pushdown.pruning import leaves
@@ -25,7 +26,6 @@ from pbio_spark.formats import Format
 if TYPE_CHECKING:
     from pbio_spark.engine.columns import Probe
 
-_BEYOND_TYPE = "PBIO_VALUE_BEYOND_TYPE"
 _READ_AS_SENT = "read the records as their sender's version"
 
 
@@ -43,7 +43,7 @@ def compile_probes(plan: ReadPlan, format_: Format, route: RecordRoute) -> tuple
             probes.append(compile_probe(format_, planned.steps, doubts, is_tested=planned.is_tested))
     except (MorphError, ecode.NotCompilable):
         reason = f"the steps of {format_.name} ({format_.id.hex()}) may change values, and are too large to check"
-        doubt = Doubt(_BEYOND_TYPE, reason, f"{_READ_AS_SENT}, or select fewer columns", error_from="never")
+        doubt = Doubt(DoubtKind.STEPS_TOO_LARGE_TO_CHECK, reason, f"{_READ_AS_SENT}, or select fewer columns")
         report_doubt(doubt, strict=False, reported=plan.reported)
     return tuple(probes)
 
@@ -87,23 +87,25 @@ def _mark_to_doubt(mark: ProbeMark, sources: FormatPlan) -> Doubt:
         case ValueChange.WRAPPED:
             reason = f"{step} changes the column {column!r}: it assigns {site.target} a value beyond that range"
             hint = f"{_READ_AS_SENT}; or let the program limit the value, or cast it to that type if it may wrap"
-            return Doubt(_BEYOND_TYPE, reason, hint, column)
+            return Doubt(DoubtKind.VALUE_WRAPPED, reason, hint, column)
         case ValueChange.RENUMBERED:
             assert site.copy is not None
-            code = "PBIO_DOUBTFUL_CODE" if site.copy.numbers else "PBIO_DOUBTFUL_SCALE"
+            kind = DoubtKind.ENUMERATION_RENUMBERED if site.copy.numbers else DoubtKind.NUMBER_RESCALED
             written = site.copy.reverse() if mark.is_derived else site.copy
             hint = f"{_READ_AS_SENT}; or correct the step, also by an entry with `from` and `to`: {written.hint}"
-            return Doubt(code, f"{step} changes the column {column!r}: {site.copy.reason}", hint, column)
+            return Doubt(kind, f"{step} changes the column {column!r}: {site.copy.reason}", hint, column)
         case ValueChange.NAME_TO_DEFAULT:
             reason = f"the column {column!r} has the default of the reader's class for a name that the class lacks"
             hint = "add the sender's names to the class; or give the type as JSON, in which a `default` orders this"
-            return Doubt(_BEYOND_TYPE, reason, hint, column)
+            return Doubt(DoubtKind.NAME_TO_DEFAULT, reason, hint, column)
         case ValueChange.LARGE_TO_DEFAULT:
             hint = Remedy("read the older version; or order that default with the option {defaults}")
-            return Doubt(_BEYOND_TYPE, f"{too_large}, and gives the default in its place", hint, column)
+            return Doubt(
+                DoubtKind.LARGE_FLOAT_TO_DEFAULT, f"{too_large}, and gives the default in its place", hint, column
+            )
         case ValueChange.LARGE_TO_NULL:
             hint = "read the older version to see those floats"
-            return Doubt(_BEYOND_TYPE, f"{too_large}, and gives null in its place", hint, column, error_from="never")
+            return Doubt(DoubtKind.FLOAT_TO_NULL, f"{too_large}, and gives null in its place", hint, column)
         case ValueChange.NAN_TO_NULL:
             reason = f"{step} meets NaN, and gives the decimal {column!r} null in its place"
-            return Doubt(_BEYOND_TYPE, reason, "read the older version to see those floats", column, error_from="never")
+            return Doubt(DoubtKind.FLOAT_TO_NULL, reason, "read the older version to see those floats", column)

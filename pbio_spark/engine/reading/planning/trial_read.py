@@ -23,6 +23,7 @@ from morph.effects import Copy, Effect, Linear
 from morph.linear import may_overflow_float32
 from morph.planning.format_plan import FormatPlan
 from morph.units import Path, path_to_column, record_to_leaves
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, hold_doubts, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.pruning import Pushdown, leaves, pruned
@@ -100,11 +101,11 @@ class TrialRead:
         return prune_plan(self.plan, Pushdown(pruned(schema, others)), 0)
 
 
-def misfit_to_doubt(misfit: PbioError, code: str, reason: str, hint: str) -> Doubt:
+def misfit_to_doubt(misfit: PbioError, kind: DoubtKind, reason: str, hint: str) -> Doubt:
     """The doubt names the field but not the value, so that it is reported once."""
     column = (misfit.field or "").removeprefix("$.").replace("[]", "")
     cause = f"the field {column!r} cannot hold its value" if column else misfit.reason
-    return Doubt(code, f"{reason}: {cause}", hint, column)
+    return Doubt(kind, f"{reason}: {cause}", hint, column)
 
 
 def _may_overflow(effect: Effect) -> bool:

@@ -21,6 +21,7 @@ from morph import Rejection, edit_script
 from morph.evolution.lineages import labels_of
 from morph.evolution.renames import suspected_renames
 from morph.transforms import ComposedTransform, record_to_meaning
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
@@ -260,7 +261,7 @@ class Unfilled:
         elif not is_in_map:
             raise PbioError("PBIO_UNFILLED", reason, field=f"$.{path}" if path else None, hint=remedies)
         elif self.request.strict != "silent":
-            doubt = Doubt("PBIO_UNFILLED", reason, remedies, path)
+            doubt = Doubt(DoubtKind.UNFILLED_IN_MAP, reason, remedies, path)
             report_doubt(doubt, self.request.strict, reported=self.reported)
 
     def _warn(self, key: str, message: str) -> None:

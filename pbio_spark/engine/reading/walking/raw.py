@@ -18,6 +18,7 @@ from ecode.native import Kernel, Table
 from ecode.native.table import address_of
 from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy, recall_hint
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
@@ -284,7 +285,7 @@ class RawLayout:
             self._suggest_count(source),
             by="; or, ",
         )
-        return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, hint)
+        return Doubt(DoubtKind.LARGER_STRUCT_FILLS_FILE, reason, hint)
 
     def doubt_count(self, source: BinaryIO, end: int | None = None) -> Doubt | None:
         """Records may follow those that the header counts, as when a logger has crashed before it updated the count.
@@ -301,7 +302,7 @@ class RawLayout:
         if rest <= _MAX_END_MARK and re.fullmatch(rb"[ -~\s]+", Window(source).read(end, rest)):
             return None
         reason = f"the file's header counts {self.records} records, and the {rest} bytes after them may hold more"
-        return Doubt("PBIO_DOUBTFUL_LAYOUT", reason, self._suggest_count(source))
+        return Doubt(DoubtKind.BYTES_AFTER_COUNT, reason, self._suggest_count(source))
 
     def _is_end_certain(self, source: BinaryIO, end: int) -> bool:
         """Whether the user vouches for the count, or only zeros or erased flash follow the counted records."""

@@ -20,6 +20,7 @@ from ecode.native import Table
 from ecode.native.table import address_of
 from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
@@ -84,7 +85,7 @@ class FrameChunker:
         self.source, self._name, self.layout, self._limits = source, name, layout, limits
 
     def _warn(self, doubt: Doubt) -> None:
-        report_doubt(replace(doubt, error_from="never"), strict=False, place=self._name)
+        report_doubt(replace(doubt, kind=DoubtKind.COVERED_RECORDS_TOLERATED), strict=False, place=self._name)
 
     @cached_property
     def file_layout(self) -> RawLayout:
@@ -199,7 +200,7 @@ def _doubt_carrier(offset: int) -> Doubt:
         Remedy("give {mode=DROPMALFORMED} to go on without the covered records"),
         by="; or ",
     )
-    return Doubt("PBIO_BAD_ITEM", reason, hint)
+    return Doubt(DoubtKind.COVERED_RECORDS, reason, hint)
 
 
 _zero_sizes: LRUCache[Framing | None, int] = LRUCache(256)

@@ -1,0 +1,825 @@
+"""The table of doubts: every kind of doubt, with its code and the level of `strict` from which it is an error.
+
+A kind is one situation that a user can recognise. The call that finds it chooses the kind, and adds the words that name
+the column and the versions. The manual's list of doubts is generated from the sentences here.
+
+>>> row = DoubtKind.PLAIN_CHAR.value
+>>> row.code, row.error_from, row.remedy
+('PBIO_AMBIGUOUS_MACHINE', 'true', 'Give `machine`.')
+
+`strict=true` refuses exactly the kinds that have "true". That set is closed, so that an upgrade stops no job that ran
+before: a new kind gets "all", or "never" if the values are certain and only a habit is risky.
+"""
+
+from __future__ import annotations
+
+import logging
+from enum import Enum, unique
+from typing import Any, Literal, NamedTuple, TypeAlias
+
+ErrorFrom: TypeAlias = Literal["true", "all", "never"]
+
+
+class DoubtSubject(Enum):
+    """The groups of the table, each with its heading in the manual."""
+
+    READING = "Reading versions"
+    NUMBERS = "Names and numbers"
+    WRITING = "Writing"
+    STEPS = "Steps and code"
+    VALUES = "Values"
+    STREAMS = "Restarts and sinks of streams"
+    ARRIVALS = "Files that arrive in a stream"
+    C_LOGS = "C headers and logs"
+    CHANNELS = "Channels"
+    BP5 = "BP5"
+
+
+class DoubtRow(NamedTuple):
+    """What the table says of one kind.
+
+    Attributes:
+        code: one of `errors.CODES`.
+        error_from: the lowest level of `strict` at which the doubt is an error.
+        situation: tells a user when the doubt arises.
+        remedy: tells a user what settles it.
+        level: the level of the log's record.
+        is_suspected: True if the row repeats another, for a change of meaning that is not established.
+    """
+
+    subject: DoubtSubject
+    code: str
+    error_from: ErrorFrom
+    situation: str
+    remedy: str
+    level: int = logging.WARNING
+    is_suspected: bool = False
+
+
+def _suspected(established: DoubtRow) -> DoubtRow:
+    """Return the row for the same situation where the change of meaning is only suspected: `strict=true` allows it."""
+    return established._replace(error_from="all", is_suspected=True)
+
+
+@unique
+class DoubtKind(Enum):
+    """The kinds of doubts. Their names are not public: users know a doubt by its code."""
+
+    def __reduce_ex__(self, protocol: object) -> tuple[Any, ...]:
+        """Pickle the name alone, so that the sentences do not travel with each task."""
+        return getattr, (DoubtKind, self.name)
+
+    # Reading versions
+    UNNAMED_MEANING = DoubtRow(
+        DoubtSubject.READING,
+        "PBIO_TWO_MEANINGS",
+        "true",
+        "A column has had two meanings, and is read as `latest`, without `readerFormat`, or as a type that states no "
+        "unit and fits both.",
+        "Name the version by a number, an ID or `oldest`, or state the unit. A stream's checkpoint and "
+        "`pbio.schemaLocation` also settle it.",
+    )
+    SUSPECTED_UNNAMED_MEANING = _suspected(UNNAMED_MEANING)
+    FORMAT_FITS_TWO_VERSIONS = DoubtRow(
+        DoubtSubject.READING,
+        "PBIO_TWO_MEANINGS",
+        "true",
+        "A format without history fits two versions in which a column has different meanings.",
+        "Give the entry of `transforms` in the hint, or let the sender make its type with `evolve`.",
+    )
+    SUSPECTED_FORMAT_FITS_TWO_VERSIONS = _suspected(FORMAT_FITS_TWO_VERSIONS)
+    CIRCULAR_HISTORY = DoubtRow(
+        DoubtSubject.READING,
+        "PBIO_TWO_MEANINGS",
+        "true",
+        "The steps of a history lead in a circle, so the order of its versions is unknown.",
+        "Evolve each format from the one before it.",
+    )
+    SUSPECTED_CIRCULAR_HISTORY = _suspected(CIRCULAR_HISTORY)
+    MISSING_ANCESTOR = DoubtRow(
+        DoubtSubject.READING,
+        "PBIO_TWO_MEANINGS",
+        "true",
+        "No file describes an older format that a step names, so fields match by name.",
+        "Give a file or a `formatStore` that has the format.",
+    )
+    IMPLIED_UNIT = DoubtRow(
+        DoubtSubject.READING,
+        "PBIO_TWO_MEANINGS",
+        "true",
+        "A batch read converts a column to a unit that the given schema does not state.",
+        "State the unit in the column's metadata, or give `readerFormat`.",
+    )
+    IMPLIED_UNIT_IN_STREAM = DoubtRow(
+        DoubtSubject.READING,
+        "PBIO_TWO_MEANINGS",
+        "never",
+        "A stream converts a column to a unit that the given schema does not state. Its checkpoint keeps that unit.",
+        "State the unit in the column's metadata, or give `readerFormat`.",
+    )
+    UNLINKED_MEANING = DoubtRow(
+        DoubtSubject.READING,
+        "PBIO_TWO_MEANINGS",
+        "all",
+        "No step leads from a format to the version of a column, so a field whose meaning has changed is copied by "
+        "name.",
+        "Link the versions with the entries of `transforms` in the hint.",
+    )
+    ASSUMED_INVERSE = DoubtRow(
+        DoubtSubject.READING,
+        "PBIO_TWO_MEANINGS",
+        "all",
+        "An old field fills a newer column, although the steps between them have no inverse and may not keep every "
+        "value.",
+        "Give those steps an `upgrade`.",
+    )
+    SPLIT_COLUMN = DoubtRow(
+        DoubtSubject.READING,
+        "PBIO_SPLIT_COLUMN",
+        "all",
+        "Records leave a column null and bring another field, and no step explains that.",
+        "Give one of the entries of `transforms` in the hint.",
+    )
+    UNFILLED_IN_MAP = DoubtRow(
+        DoubtSubject.READING,
+        "PBIO_UNFILLED",
+        "all",
+        "No record fills a field inside a map, where any other unfilled column would fail the read.",
+        "Correct the name, or give `onUnfilled=warn` or `ignore`.",
+    )
+
+    # Names and numbers
+    UNFIXED_NUMBER = DoubtRow(
+        DoubtSubject.NUMBERS,
+        "PBIO_UNSTABLE_NUMBER",
+        "true",
+        "A read names a number that no history fixes, so other files may change what it means.",
+        "Name the type or its ID.",
+    )
+    CUT_HISTORY = DoubtRow(
+        DoubtSubject.NUMBERS,
+        "PBIO_UNSTABLE_NUMBER",
+        "true",
+        "A read names a number or `oldest`, and some files lack the start of the history, so it shifts when the "
+        "others expire.",
+        "Name the ID, or give a `formatStore` that has the whole history.",
+    )
+    FIRST_VERSION_WITHOUT_RECORDS = DoubtRow(
+        DoubtSubject.NUMBERS,
+        "PBIO_UNSTABLE_NUMBER",
+        "true",
+        "`record@1` or `oldest` has no records, and other names or meanings than the stored rows. The folder may be a "
+        "copy that brought its history, or have lost its first files.",
+        "Name an ID, or the copy's own number.",
+    )
+    SUSPECTED_FIRST_VERSION_WITHOUT_RECORDS = _suspected(FIRST_VERSION_WITHOUT_RECORDS)
+    NUMBER_SKIPS_IMPLIED_STEP = DoubtRow(
+        DoubtSubject.NUMBERS,
+        "PBIO_UNSTABLE_NUMBER",
+        "true",
+        "A number had another meaning before its channel evolved without a declared step.",
+        "Name the ID.",
+    )
+    SUSPECTED_NUMBER_SKIPS_IMPLIED_STEP = _suspected(NUMBER_SKIPS_IMPLIED_STEP)
+    NUMBER_OUTSIDE_READ = DoubtRow(
+        DoubtSubject.NUMBERS,
+        "PBIO_UNSTABLE_NUMBER",
+        "all",
+        "A write, a handler, a handle or a Kafka serializer names a number that a read would doubt, or would take for "
+        "another type.",
+        "Name the type or its ID.",
+    )
+    ROOT_BEFORE_CHANNEL = DoubtRow(
+        DoubtSubject.NUMBERS,
+        "PBIO_UNSTABLE_NUMBER",
+        "all",
+        "A number counts from a version that the space has put before the channel's first.",
+        "Name the type or its ID.",
+    )
+    STEP_TO_LATEST = DoubtRow(
+        DoubtSubject.NUMBERS,
+        "PBIO_UNSTABLE_NUMBER",
+        "all",
+        "A written step leads to `latest`, which gives a column a unit or a changed meaning that the rows do not "
+        "state.",
+        "Name the type or its ID in `to`.",
+    )
+    TABLE_TAKES_SENDERS_NUMBER = DoubtRow(
+        DoubtSubject.NUMBERS,
+        "PBIO_UNSTABLE_NUMBER",
+        "all",
+        "A written step only adds columns, under its parent's name, in a folder without the parent's records.",
+        "Give the rows a `formatName` of their own.",
+    )
+    RENUMBERED_SINCE_1_1 = DoubtRow(
+        DoubtSubject.NUMBERS,
+        "PBIO_UNSTABLE_NUMBER",
+        "never",
+        "Releases up to 1.1.0 meant another version of these files by the number.",
+        "Name the ID.",
+        level=logging.INFO,
+    )
+
+    # Writing
+    ROWS_FIT_TWO_VERSIONS = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_AMBIGUOUS_VERSION",
+        "true",
+        "Written rows fit two versions in which a column has different meanings.",
+        "Say which they have, with `writeFormat` or `transforms`.",
+    )
+    SUSPECTED_ROWS_FIT_TWO_VERSIONS = _suspected(ROWS_FIT_TWO_VERSIONS)
+    STORED_ROWS_OF_UNKNOWN_VERSION = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_AMBIGUOUS_VERSION",
+        "true",
+        "A column has had two meanings, and the rows in the target do not say which they have.",
+        "Read as the version that they have, or confirm the new one once with `writeFormat`.",
+    )
+    SUSPECTED_STORED_ROWS_OF_UNKNOWN_VERSION = _suspected(STORED_ROWS_OF_UNKNOWN_VERSION)
+    READ_BACK_DIFFERS = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_AMBIGUOUS_VERSION",
+        "true",
+        "A column without a tag or a unit is written in another meaning than a read without `readerFormat` gives it.",
+        "Read with `readerFormat`, or confirm the version with `writeFormat`.",
+    )
+    STEP_APPLIED_TWICE = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_AMBIGUOUS_VERSION",
+        "true",
+        "The changes of a written step have already led to its parent, and would apply once more.",
+        "Name the version in `to`.",
+    )
+    TAG_CONFLICT = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_TAG_CONFLICT",
+        "true",
+        "A column's tag names a version in which it has another meaning than in the version that is written.",
+        "Give the same version as `readerFormat` and `writeFormat`.",
+    )
+    SUSPECTED_TAG_CONFLICT = _suspected(TAG_CONFLICT)
+    MIXED_TAGS = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_TAG_CONFLICT",
+        "true",
+        "Columns were read as several versions, and together make a version in which one has another meaning.",
+        "Read them as one version, with `readerFormat`.",
+    )
+    CONVERTED_BY_TAG = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_TAG_CONFLICT",
+        "all",
+        "Only its tag converts a column, which the job may have converted already.",
+        "Follow the remedy in the hint that fits the rows.",
+    )
+    HISTORY_LOST = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_HISTORY_LOST",
+        "true",
+        "Rows are written without a history or a unit that they had, or that the rows had which they replace.",
+        "Give `writeFormat` or `transforms`.",
+    )
+    STRAY_TYPE = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_HISTORY_LOST",
+        "true",
+        "Written rows resemble a version in the target, but become an unlinked type.",
+        "Link them with `writeFormat` or `transforms`.",
+    )
+    COMPUTED_WITHOUT_UNIT = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_HISTORY_LOST",
+        "all",
+        "A column was read with a unit, and is computed anew and written without one.",
+        "State the unit in `writeFormat`, or rename the column.",
+    )
+    HISTORY_DISTURBS_TARGET = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_HISTORY_CHANGED",
+        "true",
+        "The history of written rows would change what stored rows or a number mean in the target.",
+        "Give `writeFormat` or `transforms`.",
+    )
+    FLOATS_FOR_INTEGERS = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_HISTORY_CHANGED",
+        "true",
+        "A written column has floats where the stored rows have integers.",
+        "Cast it by giving the stored version as `writeFormat`.",
+    )
+    END_LOST = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_HISTORY_CHANGED",
+        "true",
+        "After a write, `latest` or `oldest` would no longer resolve in the target.",
+        "Link the rows with `writeFormat` or `transforms`.",
+    )
+    NEW_PREDECESSOR = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_HISTORY_CHANGED",
+        "all",
+        "A write or an evolution puts a version before a known one, whose number then moves.",
+        "Convert the older records in their read, or give `strict=false` for that one call.",
+    )
+    SECOND_SUCCESSOR = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_HISTORY_CHANGED",
+        "all",
+        "A write or an evolution gives a version a second successor of the same name.",
+        "Evolve from the latest version, or give `strict=false` for that one call.",
+    )
+    CORRECTION_LOST = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_TWO_PROGRAMS",
+        "true",
+        "Rows were read with an entry that replaces a stored program, and would bring that program to another target.",
+        "Give the corrected result of `evolve` as `writeFormat`.",
+    )
+    OTHER_UNIT_IN_TABLE = DoubtRow(
+        DoubtSubject.WRITING,
+        "PBIO_UNIT_CONFLICT",
+        "all",
+        "A field goes into a Delta or Iceberg column of another unit.",
+        "Read all sources with the same `readerFormat`, or with the table's schema.",
+    )
+
+    # Steps and code
+    TWO_PROGRAMS = DoubtRow(
+        DoubtSubject.STEPS,
+        "PBIO_TWO_PROGRAMS",
+        "true",
+        "Two stored programs for one step give a column different values.",
+        "Choose one, by an entry with `from` and `to`.",
+    )
+    STORED_STEP_WINS = DoubtRow(
+        DoubtSubject.STEPS,
+        "PBIO_UNUSED_TRANSFORM",
+        "true",
+        "An entry of `transforms` is not used, since a stored step fills its column.",
+        "Give the entry `from` and `to`.",
+    )
+    IDLE_ENTRY = DoubtRow(
+        DoubtSubject.STEPS,
+        "PBIO_UNUSED_TRANSFORM",
+        "never",
+        "An entry with `formatName` is not used, and the layouts that it seems meant for stay unlinked.",
+        "Correct the entry as the hint says.",
+    )
+    TYPE_WITHOUT_ENTRY = DoubtRow(
+        DoubtSubject.STEPS,
+        "PBIO_TWO_MEANINGS",
+        "true",
+        "`transforms` changes the meaning of a field, and has no entry for another type with that field.",
+        "Add an entry with that type as `from` or `to`.",
+    )
+    ENTRY_SKIPS_STEP = DoubtRow(
+        DoubtSubject.STEPS,
+        "PBIO_TWO_MEANINGS",
+        "all",
+        "An entry without `from` and `to` copies a column past a step that changes its meaning.",
+        "Give the entry `from` and `to`.",
+    )
+    DOUBTFUL_SCALE = DoubtRow(
+        DoubtSubject.STEPS,
+        "PBIO_DOUBTFUL_SCALE",
+        "true",
+        "An expression of a step mixes scales, has a constant beside a decimal or a time, or may cut off a fraction.",
+        "Make the correction in the hint, or write a cast.",
+    )
+    SUSPECT_SCALE = DoubtRow(
+        DoubtSubject.STEPS,
+        "PBIO_DOUBTFUL_SCALE",
+        "all",
+        "Code uses the stored number of a decimal or a time as if it had another scale.",
+        "Make the correction in the hint, or write a cast.",
+    )
+    SUSPECT_UNIT = DoubtRow(
+        DoubtSubject.STEPS,
+        "PBIO_UNIT_CONFLICT",
+        "all",
+        "An expression or a program gives a field a value in another unit than it states.",
+        "Write the conversion in the hint, or add `+ 0`.",
+    )
+    SUSPECT_CODE = DoubtRow(
+        DoubtSubject.STEPS,
+        "PBIO_DOUBTFUL_CODE",
+        "all",
+        "Code is valid but probably means something else than intended, such as `10 < x < 20`.",
+        "Use the spelling in the hint.",
+    )
+
+    # Values
+    ARRAY_CUT = DoubtRow(
+        DoubtSubject.VALUES,
+        "PBIO_RESIZED_ARRAY",
+        "all",
+        "A step cuts an array, and no entry names it.",
+        "Order the cut with the entry in the hint, or read the older version.",
+    )
+    ARRAY_PADDED = DoubtRow(
+        DoubtSubject.VALUES,
+        "PBIO_RESIZED_ARRAY",
+        "all",
+        "A step pads an array with zeros.",
+        "Give the entry in the hint, or make the elements nullable.",
+    )
+    VALUE_WRAPPED = DoubtRow(
+        DoubtSubject.VALUES,
+        "PBIO_VALUE_BEYOND_TYPE",
+        "all",
+        "A step assigns a field a value beyond its range.",
+        "Read the sender's version, or let the program limit or cast the value.",
+    )
+    ENUMERATION_RENUMBERED = DoubtRow(
+        DoubtSubject.VALUES,
+        "PBIO_DOUBTFUL_CODE",
+        "all",
+        "A step copies the number of an enumeration into one that gives it another name.",
+        "Read the sender's version, or correct the step.",
+    )
+    NUMBER_RESCALED = DoubtRow(
+        DoubtSubject.VALUES,
+        "PBIO_DOUBTFUL_SCALE",
+        "all",
+        "A step copies the stored number of a decimal or a time into a field of another scale.",
+        "Read the sender's version, or correct the step.",
+    )
+    NAME_TO_DEFAULT = DoubtRow(
+        DoubtSubject.VALUES,
+        "PBIO_VALUE_BEYOND_TYPE",
+        "all",
+        "The reader's class lacks a name of an enumeration, and its default takes the place.",
+        "Add the name to the class, or give the type as JSON with a `default`.",
+    )
+    NAME_UNKNOWN_TO_READER = DoubtRow(
+        DoubtSubject.VALUES,
+        "PBIO_VALUE_BEYOND_TYPE",
+        "all",
+        "A column has a name that the reader's enumeration lacks.",
+        "Read the sender's version, or give the step an `upgrade` that replaces the name.",
+    )
+    VALUE_BEYOND_UNSIGNED = DoubtRow(
+        DoubtSubject.VALUES,
+        "PBIO_VALUE_BEYOND_TYPE",
+        "all",
+        "A value does not fit the reader's unsigned type.",
+        "Read the sender's version, or a type in which the field is wider or signed.",
+    )
+    LARGE_FLOAT_TO_DEFAULT = DoubtRow(
+        DoubtSubject.VALUES,
+        "PBIO_VALUE_BEYOND_TYPE",
+        "all",
+        "A float is too large for a decimal, which gets its default.",
+        "Read the older version, or order that default with `defaults`.",
+    )
+    FLOAT_TO_NULL = DoubtRow(
+        DoubtSubject.VALUES,
+        "PBIO_VALUE_BEYOND_TYPE",
+        "never",
+        "A float is NaN or too large for a decimal, which gets null.",
+        "Read the older version to see those floats.",
+    )
+    STEPS_TOO_LARGE_TO_CHECK = DoubtRow(
+        DoubtSubject.VALUES,
+        "PBIO_VALUE_BEYOND_TYPE",
+        "never",
+        "Steps may change values, and are too large to check.",
+        "Read the sender's version, or select fewer columns.",
+    )
+    UNREADABLE_VALUE = DoubtRow(
+        DoubtSubject.VALUES,
+        "PBIO_BAD_VALUE",
+        "all",
+        "A table is written with a number that its enumeration does not name, or with text that is not UTF-8.",
+        "Correct the value, add the name, or make the field binary.",
+    )
+
+    # Restarts and sinks of streams
+    MEANING_CHANGED = DoubtRow(
+        DoubtSubject.STREAMS,
+        "PBIO_MEANING_CHANGED",
+        "true",
+        "A restart gives a stream's column another unit or meaning.",
+        "Give the earlier `readerFormat`, or use `pbio.schemaLocation`.",
+    )
+    SUSPECTED_MEANING_CHANGED = _suspected(MEANING_CHANGED)
+    OUTDATED_FILE_TAG = DoubtRow(
+        DoubtSubject.STREAMS,
+        "PBIO_MEANING_CHANGED",
+        "true",
+        "A stream of files keeps the meaning of a column, but its tag names a version with another.",
+        "Give `readerFormat`, or use `pbio.schemaLocation`.",
+    )
+    SUSPECTED_OUTDATED_FILE_TAG = _suspected(OUTDATED_FILE_TAG)
+    OUTDATED_CHANNEL_TAG = DoubtRow(
+        DoubtSubject.STREAMS,
+        "PBIO_TAG_CONFLICT",
+        "true",
+        "A stream of a channel keeps the meaning of a column, but its tag names a version with another.",
+        "Give `readerFormat`.",
+    )
+    SUSPECTED_OUTDATED_CHANNEL_TAG = _suspected(OUTDATED_CHANNEL_TAG)
+    CHECKPOINT_BEHIND_TABLE = DoubtRow(
+        DoubtSubject.STREAMS,
+        "PBIO_OTHER_BATCH",
+        "all",
+        "A sink's table has later batches than the checkpoint, so the sink drops rows.",
+        "Restore or renew the checkpoint and the table together.",
+    )
+    BATCH_HAS_GROWN = DoubtRow(
+        DoubtSubject.STREAMS,
+        "PBIO_OTHER_BATCH",
+        "all",
+        "A repeated batch has more rows than when the sink wrote it.",
+        "Run it with the query that wrote it, or give `failOnDataLoss=false`.",
+    )
+
+    # Files that arrive in a stream
+    READ_AGAIN = DoubtRow(
+        DoubtSubject.ARRIVALS,
+        "PBIO_READ_AGAIN",
+        "all",
+        "A batch would deliver records that the stream has delivered before.",
+        "Follow the hint, or give `acceptDoubts=repeats`.",
+    )
+    ROWS_GONE = DoubtRow(
+        DoubtSubject.ARRIVALS,
+        "PBIO_ROWS_GONE",
+        "all",
+        "A file was removed or replaced before the stream had read its held-back or planned records.",
+        "Put the file back, or have it sent again whole.",
+    )
+    LATE_FILE = DoubtRow(
+        DoubtSubject.ARRIVALS,
+        "PBIO_LEFT_OUT",
+        "all",
+        "A file is left out, since it is older than the default of `maxFileAge`.",
+        "Give `maxFileAge`.",
+    )
+    DAMAGED_REST = DoubtRow(
+        DoubtSubject.ARRIVALS,
+        "PBIO_BAD_ITEM",
+        "all",
+        "A file has a hole or corrupt bytes, and all that follows is left out.",
+        "Have the file sent again to the same path.",
+    )
+    STRUCT_RESIZED = DoubtRow(
+        DoubtSubject.ARRIVALS,
+        "PBIO_DOUBTFUL_LAYOUT",
+        "all",
+        "A struct has another size than when its files were read.",
+        "Keep the earlier struct for these files, or renew the checkpoint and the table.",
+    )
+    LOGS_FIT_OTHER_SIZE = DoubtRow(
+        DoubtSubject.ARRIVALS,
+        "PBIO_DOUBTFUL_LAYOUT",
+        "all",
+        "Finished logs end inside a record, and fit records of another size.",
+        "Give these logs their own struct, or correct the header.",
+    )
+    LOG_IS_TEXT = DoubtRow(
+        DoubtSubject.ARRIVALS,
+        "PBIO_DOUBTFUL_LAYOUT",
+        "all",
+        "A log is text, such as an error page.",
+        "Leave the file out.",
+    )
+    RUN_OF_ZEROS = DoubtRow(
+        DoubtSubject.ARRIVALS,
+        "PBIO_BAD_ITEM",
+        "all",
+        "A log has a long run of records of only zeros.",
+        "Give a `cSync` that zeros fail, have the file sent again, or give `acceptDoubts=zeros`.",
+    )
+    HALF_WRITTEN_RECORD = DoubtRow(
+        DoubtSubject.ARRIVALS,
+        "PBIO_TRUNCATED",
+        "all",
+        "A record ends in zeros that go on, so it may be half written.",
+        "Let the logger write whole records, or give `acceptDoubts=zeros`.",
+    )
+
+    # C headers and logs
+    PLAIN_CHAR = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_AMBIGUOUS_MACHINE",
+        "true",
+        "A struct has a number of type `char`, and is read without `machine`.",
+        "Give `machine`.",
+    )
+    UNNAMED_SYSTEM = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_AMBIGUOUS_MACHINE",
+        "true",
+        "`machine` names only a processor, and the struct has another layout on Linux.",
+        "Name the system too, as in `riscv64-linux-gnu`.",
+    )
+    COMMENT_SWALLOWS_MEMBER = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_DOUBTFUL_LAYOUT",
+        "all",
+        "A comment ends in a backslash, and so swallows a line that changes the struct.",
+        "Correct the header.",
+    )
+    COUNTED_BY_NO_INTEGER = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_DOUBTFUL_LAYOUT",
+        "all",
+        "`counted_by` names no integer member, so its array takes the rest of the record.",
+        "Name the member with the count, or remove `counted_by`.",
+    )
+    LARGER_STRUCT_FILLS_FILE = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_DOUBTFUL_LAYOUT",
+        "all",
+        "The records that `recordCount` counts would fill the file if the struct were larger.",
+        "Check the machine and the packing, add the missing members, or correct `recordCount`.",
+    )
+    BYTES_AFTER_COUNT = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_DOUBTFUL_LAYOUT",
+        "all",
+        "The bytes after the records that a file's header counts may hold more records.",
+        "Give the `recordCount` in the hint.",
+    )
+    STRUCT_ENDS_IN_TRAILER = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_DOUBTFUL_LAYOUT",
+        "all",
+        "A struct ends inside the checksum or trailer of its records.",
+        "Correct the last member, or give the shorter records their own struct.",
+    )
+    LONGER_RECORDS = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_DOUBTFUL_LAYOUT",
+        "all",
+        "A struct exactly fills some records, and others are longer, so they may be of another version.",
+        "Give each length its own struct, or say that members were only appended.",
+    )
+    COVERED_RECORDS = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_BAD_ITEM",
+        "all",
+        "The length of a record covers valid records, so it may be corrupt.",
+        "Give `cChecksum`, or `mode=DROPMALFORMED`.",
+    )
+    COVERED_RECORDS_TOLERATED = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_BAD_ITEM",
+        "never",
+        "The length of a record covers valid records, in a read that may skip corrupt ones.",
+        "Give `cChecksum`.",
+    )
+
+    # Channels
+    CHANNELS_DIFFER = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_TWO_MEANINGS",
+        "all",
+        "Several channels are read together, and their types differ in the meaning of a column.",
+        "Give `readerFormat`.",
+    )
+    UNNAMED_SUBSCRIPTION = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_TWO_MEANINGS",
+        "all",
+        "A subscription names no version, and a field had another meaning before the channel evolved.",
+        "Subscribe on a handle that names the version, or give the handler its type.",
+    )
+    MODULATOR_SEES_OTHER_TYPE = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_TWO_MEANINGS",
+        "true",
+        "A modulator sees a version with other units or meanings than the type of its handler.",
+        "Give the handler that version, or use `filter` in place of the modulator.",
+    )
+    NEW_CODE_SEES_OTHER_MEANING = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_TWO_MEANINGS",
+        "true",
+        "New code of a derived channel reads a field whose meaning differs in the version that it, or the code before "
+        "it, has used.",
+        "Derive under a new name, from a handle that names the version.",
+    )
+    SUSPECTED_NEW_CODE_SEES_OTHER_MEANING = _suspected(NEW_CODE_SEES_OTHER_MEANING)
+    CODE_OF_OLD_HANDLE = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_TWO_MEANINGS",
+        "all",
+        "New code sees a later version than that of its handle, and a field has another meaning there.",
+        "Derive under a new name, from a handle that names the version.",
+    )
+    KEPT_CODE_SEES_OTHER_MEANING = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_TWO_MEANINGS",
+        "true",
+        "Code at the sources keeps its version, and reads a field that has another meaning in this program's.",
+        "Give the code a new name, or use a handle of the kept version.",
+    )
+    SUSPECTED_KEPT_CODE_SEES_OTHER_MEANING = _suspected(KEPT_CODE_SEES_OTHER_MEANING)
+    STALE_STATE = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_STALE_STATE",
+        "true",
+        "Replaced code keeps its state, which comes from a field whose meaning has changed.",
+        "Declare other state, or derive under a new name.",
+    )
+    SUSPECTED_STALE_STATE = _suspected(STALE_STATE)
+    HANDLE_SUPERSEDED = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_VERSION_MOVED",
+        "true",
+        "A subscription gets other meanings than its handle names, as after another program's evolution.",
+        "Give the handler its type, or subscribe on a handle that names the version.",
+    )
+    SUSPECTED_HANDLE_SUPERSEDED = _suspected(HANDLE_SUPERSEDED)
+    SUBSCRIBER_MOVED = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_VERSION_MOVED",
+        "true",
+        "The handle from `evolve_channel` moves a named subscriber to other names or meanings.",
+        "Give the handler its type, or subscribe on a handle that names the version.",
+    )
+    SUSPECTED_SUBSCRIBER_MOVED = _suspected(SUBSCRIBER_MOVED)
+    PLAIN_TYPE_FITS_TWO_VERSIONS = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_VERSION_MOVED",
+        "true",
+        "`evolve_channel` is given a type without history that fits two meanings.",
+        "Leave the type out, and take the handle from `create_channel` with the version.",
+    )
+    SUSPECTED_PLAIN_TYPE_FITS_TWO_VERSIONS = _suspected(PLAIN_TYPE_FITS_TWO_VERSIONS)
+    EVENTS_MAY_FIT_TWO_VERSIONS = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_AMBIGUOUS_VERSION",
+        "all",
+        "Published rows fit two versions, between which a change of meaning is suspected.",
+        "Name the version of the rows.",
+    )
+    EVENT_BEYOND_TYPE = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_VALUE_BEYOND_TYPE",
+        "all",
+        "A published event has a value that the channel's type cannot hold.",
+        "Correct the value, or evolve the channel to a type that holds it.",
+    )
+    KEPT_EVENT_BEYOND_TYPE = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_CANNOT_EVOLVE",
+        "all",
+        "A channel evolves to a type that cannot hold a value of a kept event.",
+        "Keep the field's type, give an `upgrade` that replaces such values, or let the events expire.",
+    )
+    STEP_WITHOUT_INVERSE = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_CANNOT_EVOLVE",
+        "all",
+        "A channel with events evolves by a step that only resembles a copy or a conversion. Subscribers of the new "
+        "version get null for old events.",
+        "Give the step an `upgrade`.",
+    )
+    EVENTS_MISSED = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_EVENTS_GONE",
+        "all",
+        "A reader that fails on data loss misses events that a derived channel did not get.",
+        "Accept the loss with `failOnDataLoss=false`.",
+    )
+    START_BEFORE_MODULATOR = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_EVENTS_GONE",
+        "all",
+        "A new subscriber with a modulator starts at stored events, for which the modulator has not run.",
+        "Use `filter` in place of the modulator, or start from `latest`.",
+    )
+    BATCH_DROPPED = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_OTHER_BATCH",
+        "all",
+        "A batch that was never published is dropped, since its number is below the last one.",
+        "Publish it with a higher number, or under another application's name.",
+    )
+    BATCH_DROPPED_TOLERATED = DoubtRow(
+        DoubtSubject.CHANNELS,
+        "PBIO_OTHER_BATCH",
+        "never",
+        "A batch that was never published is dropped for its low number, and the job accepts the loss of data.",
+        "Publish it with a higher number, or under another application's name.",
+    )
+
+    # BP5
+    UNNAMED_COLUMNS = DoubtRow(
+        DoubtSubject.BP5,
+        "PBIO_UNFILLED",
+        "all",
+        "The attributes of a run do not name its columns, so it gets those of another run.",
+        "Read such runs by themselves, with the option `columns`.",
+    )
+    MIXED_UNITS = DoubtRow(
+        DoubtSubject.BP5,
+        "PBIO_TWO_MEANINGS",
+        "all",
+        "A variable has different units in different runs or steps.",
+        "Give `applyUnitSI=true`, or read the runs of each unit by themselves.",
+    )

@@ -238,7 +238,7 @@ print(*sys.modules)
 """
     loaded = subprocess.check_output([sys.executable, "-c", job], cwd=tmp_path, text=True).split()
     parts = {module.split(".")[1] for module in loaded if module.startswith("pbio_spark.")}
-    assert parts == {"base", "storage", "formats", "wire", "engine", "tables"}
+    assert parts == {"base", "storage", "formats", "wire", "versioning", "engine", "tables"}
     assert {"lark", "ecode.typed_to_numba", "fsspec", "networkx"}.isdisjoint(loaded)
 
 

@@ -15,9 +15,8 @@
     derive     one channel's events -> another's, where events are published
     datafiles  batches of encoded events, their files, and the footers of these
     presence   the current subscribers
-    numbers    the doubts about a number such as `trip@2`
     rejections the error for events that reach no wanted type
-    versions   the types that a channel has had, as one history
+    versions   questions about a channel's versions, by what its log says
     types      the type of a channel, and its format
     log        commits in order, and the state that they add up to
     times      times in the log, and as users have them
@@ -74,8 +73,6 @@ if TYPE_CHECKING:
     from pbio_spark.channels.log.files import Folder as Folder
     from pbio_spark.channels.log.state import ChannelInfo as ChannelInfo
     from pbio_spark.channels.log.state import State as State
-    from pbio_spark.channels.numbers import doubt_moved_root as doubt_moved_root
-    from pbio_spark.channels.numbers import doubt_number as doubt_number
     from pbio_spark.channels.position import Position as Position
     from pbio_spark.channels.presence.expiry import expired as expired
     from pbio_spark.channels.presence.health import list_health as list_health
@@ -120,13 +117,15 @@ if TYPE_CHECKING:
     from pbio_spark.channels.subscribe.subscription import Subscription as Subscription
     from pbio_spark.channels.table.log import choose_channels as choose_channels
     from pbio_spark.channels.times import to_datetime as to_datetime
-    from pbio_spark.channels.types import WHOLE as WHOLE
     from pbio_spark.channels.types import channel_format as channel_format
-    from pbio_spark.channels.types import stored_format as stored_format
     from pbio_spark.channels.upkeep.check import leftovers as leftovers
     from pbio_spark.channels.upkeep.check import problems as problems
     from pbio_spark.channels.versions import describe_event as describe_event
     from pbio_spark.channels.versions import find_labelled as find_labelled
     from pbio_spark.channels.versions import find_redefined as find_redefined
+    from pbio_spark.versioning.lineage import WHOLE as WHOLE
+    from pbio_spark.versioning.lineage import stored_format as stored_format
+    from pbio_spark.versioning.names.spaces import doubt_moved_root as doubt_moved_root
+    from pbio_spark.versioning.names.spaces import doubt_number as doubt_number
 else:
     __all__, __getattr__, __dir__ = lazy_exports(__name__)

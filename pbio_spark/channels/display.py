@@ -13,12 +13,12 @@ from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.health import list_health
-from pbio_spark.channels.types import stored_format
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import formats_to_graph
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.type_names import TypeNames
 from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.lineage import stored_format
 
 _ROWS, _VERSIONS = 60, 8
 """The most rows of a table, and how many of a channel's newest versions are shown."""
@@ -27,7 +27,7 @@ _ROWS, _VERSIONS = 60, 8
 def show_channel(info: ChannelInfo, folder: Folder, history: CommitHistory, store: FormatStore) -> str:
     """The fields of each version of its type, its changes, and its named subscribers."""
     versions = [stored_format(key, store) for key in info.types[-_VERSIONS:]]
-    known, types = KnownVersions(store), [_spell_fields(version) for version in versions]
+    known, types = KnownVersions.in_store(store), [_spell_fields(version) for version in versions]
     paths = dict.fromkeys(path for own in reversed(types) for path in own)
     fields = [[".".join(path), *(own.get(path, "") for own in types)] for path in paths]
     headers = [known.title(version) + " (current)" * (version is versions[-1]) for version in versions]
@@ -46,7 +46,7 @@ def show_channel(info: ChannelInfo, folder: Folder, history: CommitHistory, stor
 
 def show_space(channels: Sequence[ChannelInfo], folder: Folder, store: FormatStore) -> str:
     """A row for each channel that is not one subscriber's own."""
-    known, names = KnownVersions(store), {info.id: info.name for info in channels}
+    known, names = KnownVersions.in_store(store), {info.id: info.name for info in channels}
     parents = {info.id: info.derivation.parent for info in channels if info.derivation}
     hidden = {info.id for info in channels if info.is_temporary}
     readers: dict[int, dict[str, None]] = {}

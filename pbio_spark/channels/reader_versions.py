@@ -48,8 +48,8 @@ from pbio_spark.channels.presence.retired import reinstate
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.subscribe.consumer import Handlers
 from pbio_spark.channels.subscribe.options import check_handlers
-from pbio_spark.channels.types import AnyType, channel_format, event_format, stored_format
-from pbio_spark.channels.versions import as_read, find_redefined, find_version, needs_step
+from pbio_spark.channels.types import AnyType, channel_format, event_format
+from pbio_spark.channels.versions import as_read, find_redefined, find_version
 from pbio_spark.engine.reading.names import is_mentioned
 from pbio_spark.engine.reading.planning.reader_programs import check_filter
 from pbio_spark.formats import Format
@@ -57,7 +57,8 @@ from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.catalogue import resolve_label
+from pbio_spark.versioning.lineage import needs_step, stored_format
+from pbio_spark.versioning.names.lookup import resolve_label
 
 if TYPE_CHECKING:
     from pbio_spark.channels.channel import Channel

@@ -38,7 +38,6 @@ from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.root import look, make_root, no_space_to_error, read_id
 from pbio_spark.channels.log.state import ChannelInfo, State
 from pbio_spark.channels.named import AnyChannel
-from pbio_spark.channels.numbers import doubt_number
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.publish.delivery import SYNC_TIMEOUT, seconds_to_wait, wait_for_subscribers
@@ -58,8 +57,9 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.storage.settings import with_storage_options
-from pbio_spark.versioning.catalogue import resolve_label
 from pbio_spark.versioning.names.forks import doubt_new_format
+from pbio_spark.versioning.names.lookup import resolve_label
+from pbio_spark.versioning.names.spaces import doubt_number
 
 if TYPE_CHECKING:  # ZeroMQ is imported with the first live channel
     from pbio_spark.channels.live.recording import Recording

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Any, Protocol, TypeAlias, cast
 
 from ecode.types import Field, Record
-from morph import Policy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.formats import Format
@@ -16,6 +15,7 @@ from pbio_spark.formats.body.opt_info import Nulls, nulls_in
 from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.lineage import stored_format
 from pbio_spark.versioning.schema_names import EVENT_NAME, are_of_one_schema, name_as_channel
 
 
@@ -29,27 +29,10 @@ class SparkSchema(Protocol):
 AnyType: TypeAlias = "RecordType | SparkSchema"
 """What the type of events may be given as. In a space, a string may also be `name@version` or a format ID."""
 
-WHOLE = Policy(mismatch_threshold=0.0, same_name=False, unwritten_is_missing=False)
-"""What a channel requires of an event: all fields of its type, directly or by the transforms of the event's format.
-A transform may leave a field null, which is how a sender gives up a field."""
-
 
 def channel_format(info: ChannelInfo, formats: FormatStore) -> Format:
     """The format that describes a channel's type. Raises PBIO_UNKNOWN_FORMAT."""
     return stored_format(info.format, formats)
-
-
-def stored_format(format_id: str, formats: FormatStore) -> Format:
-    """The format of an ID. Raises PBIO_UNKNOWN_FORMAT."""
-    found = formats.get(bytes.fromhex(format_id))
-    if found is None:
-        raise PbioError(
-            "PBIO_UNKNOWN_FORMAT",
-            "the space has lost the body of this format",
-            format=format_id,
-            hint="restore it from a copy",
-        )
-    return found
 
 
 def event_format(type_: AnyType, nulls: Nulls = "mask") -> Format:

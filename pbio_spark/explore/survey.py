@@ -46,6 +46,7 @@ from pbio_spark.formats.merge import nulls_to_pointers
 from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.type_names import TypeNames
 from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.names.lookup import find_alike
 
 MOST_COMPARED = 100
 """Of more versions of one record type, only so many of the newest are compared all with all."""
@@ -145,9 +146,8 @@ class FormatSurvey:
         formats = self.formats_of(version)
         namesakes = Catalogue(form for form in self.inventory.formats.values() if form.name == version.name)
         with suppress(PbioError):
-            if {
-                *namesakes.find_alike(text := record_to_json(nulls_to_pointers(self.graph.known(version.key))), ())
-            } <= {*formats}:
+            text = record_to_json(nulls_to_pointers(self.graph.known(version.key)))
+            if {*find_alike(text, namesakes)} <= {*formats}:
                 return json.loads(text)
         return version.key
 

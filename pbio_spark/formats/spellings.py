@@ -34,7 +34,7 @@ RecordType: TypeAlias = "Format | Record | pa.Schema | Mapping[str, Any] | str |
 DEFAULT_NAME = "record"
 
 ANY_NAME = "?"
-"""Ends the name of a reader's type that also fits records of another name; see `Catalogue.find_types`."""
+"""Ends the name of a reader's type that also fits records of another name; see `settle_name`."""
 
 OF_CLASS = 2 * ANY_NAME
 """Ends it instead if the type `has_class_defaults`, which its JSON would otherwise not show."""
@@ -117,7 +117,7 @@ def with_reader_defaults(record: Record, type_: object) -> Record:
 def with_schema_nulls(record: Record, type_: object) -> Record:
     """Add to the reader type of a schema the nulls that the schema allows inside lists and maps.
 
-    Nearly all schemas allow them, so they say nothing of the version. `Catalogue.find_types` takes them out again.
+    Nearly all schemas allow them, so they say nothing of the version. `settle_name` takes them out again.
 
     >>> import pyarrow as pa
     >>> schema = pa.schema({"v": pa.list_(pa.int32())})

@@ -45,7 +45,7 @@ from pbio_spark.tables.options.options import Options, machine_of, nulls_of, opt
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.write.numbers import doubt_latest
 from pbio_spark.tables.write.steps import find_parent
-from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.lookup import find_format
 from pbio_spark.versioning.names.numbers import LATEST
 
 log = logging.getLogger("pbio_spark.channels")
@@ -188,8 +188,8 @@ class ChannelPlanner:
 
         def find(text: TransformText) -> Format:
             if not own or any(text.target in (form.name, form.id.hex()) for form in own):
-                return options_to_catalogue(options, own or store).find(text.target, own)
-            known = KnownVersions(options_to_catalogue(options, store).with_stored())
+                return find_format(text.target, options_to_catalogue(options, own or store), own)
+            known = options_to_catalogue(options, store).all_versions()
             return find_parent(text, columns_to_record(fields, own[0].name), known, own, options.strict)
 
         return tuple((find(text), text) for text in options.transforms)

@@ -19,11 +19,11 @@ from pbio_spark.channels.datafiles.prepared import Prepared, channels_of
 from pbio_spark.channels.layout import new_data_path
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.state import State
-from pbio_spark.channels.types import stored_format
 from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import Chunker
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.lineage import stored_format
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.writer import format_to_item
 

@@ -32,11 +32,11 @@ from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
 from pbio_spark.channels.presence.watch import watch, watch_parent
-from pbio_spark.channels.types import channel_format, stored_format
-from pbio_spark.channels.versions import load_versions, needs_step
+from pbio_spark.channels.types import channel_format
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.suspects import suspects_to_doubts
+from pbio_spark.versioning.lineage import load_versions, needs_step, stored_format
 
 _LONGEST_PARENT = 150
 

@@ -8,7 +8,6 @@ from functools import lru_cache
 
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.derive.step import Stage
-from pbio_spark.channels.versions import load_versions
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
@@ -16,6 +15,7 @@ from pbio_spark.engine.reading.request import ErrorPolicy, ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.lineage import load_versions
 
 LOST = "lost"
 """The status by which a live source tells of such events."""

@@ -23,8 +23,6 @@ from pbio_spark.channels.commits.derivation import ParameterBlock, block_to_reco
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.derive.plain import PlainProgram
 from pbio_spark.channels.rejections import reject_events
-from pbio_spark.channels.types import WHOLE
-from pbio_spark.channels.versions import load_versions
 from pbio_spark.engine.columns import (
     BLANK,
     AnyConverter,
@@ -51,6 +49,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.lineage import WHOLE, load_versions
 from pbio_spark.wire import ITEM_HEAD
 
 PARAMETERS_TYPE, STATE_TYPE = "parameter_block", "state_block"

@@ -26,8 +26,7 @@ from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.grouping import column_of
 from pbio_spark.channels.rejections import reject_events
-from pbio_spark.channels.types import WHOLE, channel_format
-from pbio_spark.channels.versions import ChannelVersions, load_versions
+from pbio_spark.channels.types import channel_format
 from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
@@ -40,6 +39,7 @@ from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions
 from pbio_spark.versioning.rows.choice import Ambiguity
 from pbio_spark.versioning.schema_names import find_alias
 

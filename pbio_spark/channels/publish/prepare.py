@@ -20,14 +20,13 @@ from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.prepared import Prepared, by_channel, split
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.named import AnyChannel
-from pbio_spark.channels.numbers import doubt_number
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.grouping import Find, column_of, group, in_runs, named_channels, names_of, one_group
 from pbio_spark.channels.publish.row_versions import HandleVersion, RowVersions
 from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
 from pbio_spark.channels.publish.tagged import TagVerdict, doubt_conversion, heed_tags, judge_named, list_missing
-from pbio_spark.channels.types import channel_format, stored_format
-from pbio_spark.channels.versions import ChannelVersions, find_labelled, load_versions
+from pbio_spark.channels.types import channel_format
+from pbio_spark.channels.versions import find_labelled
 from pbio_spark.engine.columns import (
     Encoders,
     NullValue,
@@ -50,8 +49,11 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.versioning.inheritance import inherit_steps
 from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.lineage import ChannelVersions, load_versions, stored_format
 from pbio_spark.versioning.names.forks import doubt_new_format
+from pbio_spark.versioning.names.spaces import doubt_number
 from pbio_spark.versioning.rows.copied_types import keep_copied_types
 
 log = logging.getLogger("pbio_spark.channels")
@@ -353,7 +355,7 @@ class Preparer:
             return version
         # Readers know the type of an adopted version. They find any other only by a step that leads to it.
         if is_adopted and record_to_shape(form.record) == record_to_shape(version.record):
-            return KnownVersions([version]).inherit(form, version)
+            return inherit_steps(form, version, KnownVersions.of_format(version))
         missing = list_missing(version, fields)
         try:
             return evolve(version, form, changes=dict.fromkeys(missing)) if missing else _extend(version, form)
@@ -367,7 +369,8 @@ class Preparer:
         if form != version and len(info.lineage) > 1 and not self._transforms:
             with suppress(PbioError, MorphError):  # admission says what the columns lack
                 if record_to_shape(form.record) == record_to_shape(version.record):
-                    return KnownVersions([with_history(version, self._formats.get)]).inherit(form, version)
+                    known = KnownVersions.of_format(with_history(version, self._formats.get))
+                    return inherit_steps(form, version, known)
                 return _extend(version, form)
         return form
 

@@ -18,7 +18,6 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.contents import Contents, contents_of
 from pbio_spark.channels.commits.groups import Groups
 from pbio_spark.channels.datafiles.prepared import Prepared
-from pbio_spark.channels.types import stored_format
 from pbio_spark.engine.columns import Encoded, format_to_encoder
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart
@@ -27,6 +26,7 @@ from pbio_spark.engine.reading.request import ReadRequest, Selection
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.lineage import stored_format
 from pbio_spark.wire import ITEM_HEAD
 
 

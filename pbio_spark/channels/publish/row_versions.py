@@ -29,7 +29,6 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.base.row_errors import at_row
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.admission import ambiguity_to_error
-from pbio_spark.channels.versions import ChannelVersions
 from pbio_spark.engine.columns import Encoded, RowWriter
 from pbio_spark.engine.values.objects import as_mapping, of_ctypes
 from pbio_spark.engine.values.units import class_to_units
@@ -38,6 +37,7 @@ from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import Trust, find_common_tag, find_trust, without_plain_tags
 from pbio_spark.formats.arrow.written import columns_to_record
+from pbio_spark.versioning.lineage import ChannelVersions
 from pbio_spark.versioning.rows.choice import (
     Ambiguity,
     Preferred,

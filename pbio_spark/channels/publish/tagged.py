@@ -19,11 +19,10 @@ from ecode.support.remedies import Remedy
 from morph.meanings.table import Certainty
 from morph.units import record_to_leaves
 from pbio_spark.base.doubts import Doubt
-from pbio_spark.channels.versions import ChannelVersions
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import Trust, were_corrected
-from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.lineage import ChannelVersions
 from pbio_spark.versioning.rows.tags import LOST_CORRECTION, NAME_ONE_VERSION, ColumnTags, TagConflict
 
 
@@ -94,7 +93,7 @@ def _find_source(tags: ColumnTags, columns: pa.Schema, chosen: Format, versions:
     source = tags.known.with_stored_ancestors(tags.version)
     if list_missing(source, columns) and list_missing(chosen, columns):
         return None
-    known = _as_readers_know(source, versions)
+    known = versions.as_readers_know(source)
     if known.locate(chosen) not in known.history.find_family([known.locate(source)]):
         return None
     leaves = record_to_leaves(source.record)
@@ -104,11 +103,7 @@ def _find_source(tags: ColumnTags, columns: pa.Schema, chosen: Format, versions:
 
 def _is_converted(source: Format, chosen: Format, conflict: TagConflict, versions: ChannelVersions) -> bool:
     """Whether readers see the change of meaning too. They lack the implied steps of another channel."""
-    return bool(_as_readers_know(source, versions).list_redefined(source, chosen, [conflict.path]))
-
-
-def _as_readers_know(form: Format, versions: ChannelVersions) -> KnownVersions:
-    return KnownVersions((*versions.describe([form], has_steps=True), form))
+    return bool(versions.as_readers_know(source).list_redefined(source, chosen, [conflict.path]))
 
 
 def _suggest(tags: ColumnTags, conflict: TagConflict, chosen: Format, versions: ChannelVersions) -> str:

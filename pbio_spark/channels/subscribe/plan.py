@@ -20,8 +20,8 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.rejections import reject_events
 from pbio_spark.channels.subscribe.options import SubscriptionOptions
 from pbio_spark.channels.subscribe.unfilled import refuse_unfilled
-from pbio_spark.channels.types import AnyType, channel_format, event_format, stored_format
-from pbio_spark.channels.versions import describe_event, load_versions
+from pbio_spark.channels.types import AnyType, channel_format, event_format
+from pbio_spark.channels.versions import describe_event
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.planning.reader_programs import check_filter
@@ -31,7 +31,10 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.spellings import has_class_defaults, with_reader_defaults
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.catalogue import Catalogue, ReaderType, resolve_label
+from pbio_spark.versioning.catalogue import Catalogue, append_histories
+from pbio_spark.versioning.lineage import load_versions, stored_format
+from pbio_spark.versioning.names.lookup import resolve_label
+from pbio_spark.versioning.names.reader_types import ReaderType
 
 log = logging.getLogger("pbio_spark.channels")
 
@@ -176,7 +179,7 @@ class SubscriberPlanner:
 
     def _new_planner(self, record: Record, wanted: Record | ReaderType | None) -> ReadPlanner:
         """The planner for events as one of the subscriber's types, or, for the rest, as their own."""
-        known = (*load_versions(self.channel.lineage, self._formats).formats, *Catalogue(self._own_formats).formats)
+        known = (*load_versions(self.channel.lineage, self._formats).formats, *append_histories(self._own_formats))
         record = with_null_decimals(record, [form.record for form in known])
         columns = record_to_arrow(record).append(PLACE if self.channel.is_live else PLACES)
         request = ReadRequest(Selection(columns, metadata_column=PLACE.name), errors=ErrorPolicy(self._options.mode))

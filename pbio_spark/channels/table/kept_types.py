@@ -150,7 +150,7 @@ def find_outdated_tag(kept: Format, inferred: Format, catalogue: Catalogue) -> D
     """The doubt about columns that were inferred from a version with another meaning than the stream keeps."""
     if inferred == kept:
         return None
-    known = link_aliases(catalogue.with_stored())
+    known = link_aliases(catalogue.list_all())
     changes = StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), known)
     for change in sorted(changes, key=lambda change: not change.is_established):
         kind = DoubtKind.OUTDATED_CHANNEL_TAG if change.is_established else DoubtKind.SUSPECTED_OUTDATED_CHANNEL_TAG
@@ -174,7 +174,7 @@ def find_restart_doubts(
 
     old, new = read(before), read(after)
     if old != new:
-        formats = link_aliases(Catalogue(known, log.space.formats).with_stored())
+        formats = link_aliases(Catalogue(known, log.space.formats).list_all())
         yield from find_changes(old, new, leaves(columns), formats)
 
 

@@ -23,7 +23,6 @@ from pbio_spark.channels.derive.check import check_derivation
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, State
-from pbio_spark.channels.numbers import doubt_evolution
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.publish.admission import plan_as, some
 from pbio_spark.channels.rejections import reject_events
@@ -31,9 +30,9 @@ from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.follower import LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import EventRange, FileRange
-from pbio_spark.channels.types import WHOLE, AnyType, channel_format, stored_format, successor_format
+from pbio_spark.channels.types import AnyType, channel_format, successor_format
 from pbio_spark.channels.upkeep.value_checks import may_refuse_values
-from pbio_spark.channels.versions import ChannelVersions, find_version, load_versions
+from pbio_spark.channels.versions import find_version
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.planner import ReadPlanner
 from pbio_spark.engine.reading.planning.column_paths import is_below
@@ -43,6 +42,8 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore, MemoryStore
 from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions, stored_format
+from pbio_spark.versioning.names.spaces import doubt_evolution
 from pbio_spark.versioning.schema_names import find_alias
 
 _OF_VALUES = ("PBIO_REJECTED", "PBIO_TRAP", "PBIO_VALUE_BEYOND_TYPE", "PBIO_UNEXPECTED_NULL", "PBIO_INCOMPATIBLE_TYPE")

@@ -115,7 +115,8 @@ def evolve(
         priors = (prior for prior in current.history if prior.id in prior_ids(current))
         is_same = (new.record if isinstance(new, Format) else new) == current.record
         if not (
-            is_same and (text.is_idle or {*priors} & {*find_taken(text, current.record, KnownVersions([current]))})
+            is_same
+            and (text.is_idle or {*priors} & {*find_taken(text, current.record, KnownVersions.of_format(current))})
         ):
             new = evolve_format(channel.format, new, text.ecode, changes=text.changes, upgrade=text.upgrade)
     info = channel.space.evolve_channel(channel, new, keep=keep).info

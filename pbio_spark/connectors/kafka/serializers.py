@@ -48,8 +48,9 @@ from pbio_spark.formats.open_store import to_store
 from pbio_spark.formats.spellings import RecordType, is_label, is_spelling, type_to_format, type_to_reader_type
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.storage.settings import with_storage_options
-from pbio_spark.versioning.catalogue import Catalogue, resolve_label
-from pbio_spark.versioning.names.doubts import check_number
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.names.lookup import resolve_label
+from pbio_spark.versioning.names.spaces import doubt_in_store
 from pbio_spark.wire import DATA_ITEM, ITEM_HEAD, decode, encode
 from pbio_spark.wire.container import legible_id
 
@@ -262,10 +263,6 @@ def _check_type(type_: object) -> None:
 def _resolve(type_: RecordType, store: FormatStore) -> RecordType:
     """The format that a number or ID means, or any other type as it is. Reports a doubtful number."""
     resolved = resolve_label(type_, store)
-    if (
-        isinstance(type_, str)
-        and isinstance(resolved, Format)
-        and (doubt := check_number(type_, resolved, Catalogue(store=store)))
-    ):
+    if isinstance(type_, str) and isinstance(resolved, Format) and (doubt := doubt_in_store(type_, resolved, store)):
         report_doubt(doubt, None)
     return resolved

@@ -46,7 +46,7 @@ from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.doubts.report import check_meanings, check_splits
 from pbio_spark.engine.reading.names import warn_of_new_columns
 from pbio_spark.engine.reading.plan import ReadPlan
-from pbio_spark.engine.reading.planning.bind import bind_request, find_reader_types
+from pbio_spark.engine.reading.planning.bind import bind_reader_types, bind_request
 from pbio_spark.engine.reading.planning.check import CompiledRead, PlanChecker
 from pbio_spark.engine.reading.planning.compile import (
     FUSED,
@@ -73,7 +73,8 @@ from pbio_spark.engine.reading.walking.sweep import LEAST_SWEPT, sweep_kernel
 from pbio_spark.engine.reading.walking.walk import walk_kernel
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
-from pbio_spark.versioning.catalogue import Catalogue, ReaderType, order_versions
+from pbio_spark.versioning.catalogue import Catalogue, order_versions
+from pbio_spark.versioning.names.reader_types import ReaderType
 
 if TYPE_CHECKING:
     from pbio_spark.engine.columns import AnyConverter
@@ -173,7 +174,7 @@ class ReadPlanner:
 
         # A channel stores all its formats, so none that comes later changes a route, and its type is bound once.
         if plans is None:
-            own = Catalogue([channel, *self._given], catalogue.store)
+            own = catalogue.with_formats([channel, *self._given])
             bound = bind_request(request, own, [channel], channel)
             catalogue.warnings |= own.warnings
             return BoundRead(summary, self._start_plan(bound, NO_UNITS))
@@ -254,7 +255,7 @@ class ReadPlanner:
 
     def find_types(self, formats: Sequence[Format]) -> list[ReaderType]:
         """What the reader's types mean for the records of some formats. Raises what `bind_request` raises."""
-        return find_reader_types(self.request, self.catalogue, formats)
+        return bind_reader_types(self.request, self.catalogue, formats)
 
     def find_table_type(
         self,

@@ -22,7 +22,7 @@ from pbio_spark.formats.transform_text import TransformText
 
 if TYPE_CHECKING:
     from morph.suspects.find import Concern
-    from pbio_spark.versioning.catalogue import ReaderType
+    from pbio_spark.versioning.names.reader_types import ReaderType
 
 PARAMETERS = "param"
 """The name by which programs know their parameter block."""

@@ -21,7 +21,7 @@ from pbio_spark.engine.pushdown.predicates import TRUE
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import metadata_to_notes
-from pbio_spark.formats.arrow.tags import had_steps, list_carried, list_tags
+from pbio_spark.formats.arrow.tags import had_steps, list_tags
 from pbio_spark.formats.spellings import RecordType
 from pbio_spark.tables.api import Path, TableQuery, open_table, parse_read, query_table
 from pbio_spark.tables.base import ScanTask
@@ -268,7 +268,7 @@ def _limit(batches: Iterator[pa.RecordBatch], rows: int) -> Iterator[pa.RecordBa
 
 def _name_versions(schema: pa.Schema) -> dict[str, str]:
     """For each column with a tag, the version that it is read as. Only steps give it a number outside its folder."""
-    known = KnownVersions(list_carried(schema))
+    known = KnownVersions.carried_by(schema)
     tags = {key for _, key in list_tags(schema)}
     tagged, has_steps = {form.id.hex(): form for form in known.formats if form.id.hex() in tags}, had_steps(schema)
     titles = {key: known.title(form) if has_steps else f"{form.name} {key}" for key, form in tagged.items()}

@@ -15,6 +15,7 @@ from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import options_to_catalogue
 from pbio_spark.tables.write.target import WriteMode, files_there, read_target
 from pbio_spark.tables.write.write_format import find_exact_format, find_label
+from pbio_spark.versioning.names.lookup import find_format
 
 
 class TargetTypes:
@@ -49,5 +50,5 @@ class TargetTypes:
         catalogue = options_to_catalogue(options, target.described)
         if label is not None:
             with suppress(PbioError):
-                return [catalogue.find(label, target.stored)]
-        return catalogue.with_stored() if label or options.transforms else target.stored
+                return [find_format(label, catalogue, target.stored)]
+        return catalogue.list_all() if label or options.transforms else target.stored

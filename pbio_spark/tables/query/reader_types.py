@@ -14,6 +14,7 @@ from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.names.lookup import find_format
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +35,7 @@ class ReaderTypes:
         return [type_ for type_ in self.types if isinstance(type_, str)]
 
     def look_up(self, catalogue: Catalogue, read: Sequence[Format]) -> dict[str, Format]:
-        """What the names mean now. Raises what `Catalogue.find` raises."""
+        """What the names mean now. Raises what `find_format` raises."""
         request = ReadRequest(reader_types=(*self.names,), transforms=self.transforms)
         types = ReadPlanner(request, catalogue).find_types(read)
         return {name: type_.format for name, type_ in zip(self.names, types, strict=True) if type_.format}
@@ -49,7 +50,7 @@ class ReaderTypes:
 
         Raises PBIO_BAD_OPTION if the columns of this run are those of another version.
         """
-        fixed = {name: catalogue.find(stored[name]) for name in self.names if name in stored}
+        fixed = {name: find_format(stored[name], catalogue) for name in self.names if name in stored}
         for name, form in fixed.items():
             if record_to_shape(self.inferred.get(name, form).record) != record_to_shape(form.record):
                 raise PbioError(

@@ -32,10 +32,11 @@ from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.tables.options.options import Options, declared_formats
 from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
-from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.catalogue import Catalogue, append_histories
 from pbio_spark.versioning.columns.varying import list_varying
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.numbers import is_end
+from pbio_spark.versioning.names.ends import is_end
+from pbio_spark.versioning.names.lookup import find_format
 from pbio_spark.wire.indexes.sidecar import FileIndex
 
 if TYPE_CHECKING:
@@ -204,7 +205,7 @@ def tag_columns(
     if len(options.reader_format) > 1 or options.transform or options.field_aliases:
         return schema
     catalogue = options_to_catalogue(options, (*described, *formats))
-    known = KnownVersions(catalogue.with_stored() if options.reader_format else catalogue.formats)
+    known = catalogue.all_versions() if options.reader_format else catalogue.met_versions()
     is_fixed = False
     if options.reader_format:
         (wanted,) = _make_planner(options, catalogue).find_types(formats)
@@ -236,10 +237,10 @@ def _replaces_step(
     entries: Iterable[TransformText], catalogue: Catalogue, read: Sequence[Format], tags: Iterable[Format]
 ) -> bool:
     """Whether an entry of `transforms` has both ends in the history that some tags carry."""
-    history = KnownVersions(tags).by_id
+    history = {form.id for form in append_histories(tags)}
     for entry in (entry for entry in entries if entry.source and entry.target):
         with suppress(PbioError):  # the plan reports it
-            if all(catalogue.find(end, read).id in history for end in (entry.source, entry.target)):
+            if all(find_format(end, catalogue, read).id in history for end in (entry.source, entry.target)):
                 return True
     return False
 

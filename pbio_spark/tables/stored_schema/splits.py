@@ -64,8 +64,8 @@ def _make_finder(
     catalogue = options_to_catalogue(options, schema.formats)
     request = ReadRequest(transforms=options.transforms, is_stream=True)
     own = bind_transforms(request, catalogue, [*earlier, *formats], ())
-    history, by_key = catalogue.find_history(own.formats, own.transforms)
-    declared, _ = catalogue.find_history(own.formats, select_named(own.transforms))
+    history, by_key = catalogue.history_of_names(own.formats, own.transforms)
+    declared, _ = catalogue.history_of_names(own.formats, select_named(own.transforms))
     find_effects = cache(lambda key: _plan_to_effects(planner.find_sources(by_key[key])))
     owners = {pin.column: pin.key for pin in schema.pins}
     keys = [*(form.id.hex() for form in planner.sort_by_age(formats)), *owners.values()]

@@ -31,6 +31,7 @@ from pbio_spark.tables.write.target import WriteTarget
 from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.origins import CopyOrigin, comment_to_origin
+from pbio_spark.versioning.renaming import rename_history
 from pbio_spark.versioning.rows.tags import ColumnTags, TagConflict
 from pbio_spark.wire import ItemKind, Scanner
 
@@ -73,7 +74,7 @@ def join_origin(
         return None
     known = KnownVersions(link_aliases((*origin.history, *origin.columns.values(), *tags.known.formats)))
     root = min(map(known.locate, origin.columns.values()), key=lambda version: len(version.ancestors))
-    renamed = known.rename(origin.name, root)
+    renamed = rename_history(known, origin.name, root)
     if not renamed.keys() >= {form.id for form in (*origin.columns.values(), *tags.formats.values())}:
         return None
     if conflict is None and not any(carries_transforms(form) and form in target.described for form in renamed.values()):

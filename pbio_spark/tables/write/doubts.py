@@ -23,7 +23,8 @@ from pbio_spark.formats.spellings import DEFAULT_NAME, with_name
 from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.target import WriteMode, WriteTarget
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.numbers import LATEST, OLDEST, find_end
+from pbio_spark.versioning.names.ends import find_end
+from pbio_spark.versioning.names.numbers import LATEST, OLDEST
 from pbio_spark.versioning.rows.choice import Ambiguity
 from pbio_spark.versioning.rows.evidence import read_as
 

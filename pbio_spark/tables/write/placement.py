@@ -33,6 +33,7 @@ from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.versioning.inheritance import inherit_steps
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.origins import CopyOrigin
 from pbio_spark.versioning.rows.copied_types import keep_copied_types
@@ -89,7 +90,7 @@ class Placement:
             return form
         known = KnownVersions(self.relatives)
         if is_same_type(self.model.record, record):
-            return known.inherit(form, self.model)
+            return inherit_steps(form, self.model, known)
         return extend(form, known.with_ancestors(self.model))
 
     def warn(self, place: str) -> None:

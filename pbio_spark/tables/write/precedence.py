@@ -51,8 +51,13 @@ from pbio_spark.tables.write.placement import Placement, is_same_type, with_mask
 from pbio_spark.tables.write.target import WriteMode, WriteTarget, several_there
 from pbio_spark.tables.write.write_format import find_exact_format, find_label
 from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.inheritance import inherit_steps
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.numbers import LATEST, is_end
+from pbio_spark.versioning.names.ends import is_end
+from pbio_spark.versioning.names.lookup import find_among, has_format
+from pbio_spark.versioning.names.numbers import LATEST
+from pbio_spark.versioning.names.write_labels import find_in_folder
+from pbio_spark.versioning.renaming import rename_history
 from pbio_spark.versioning.rows.tags import NAME_ONE_VERSION
 
 
@@ -84,7 +89,7 @@ class _Write:
     @cached_property
     def _given(self) -> KnownVersions:
         """The formats of the target and of the options."""
-        return KnownVersions(options_to_catalogue(self._options, self._target.described).with_stored())
+        return options_to_catalogue(self._options, self._target.described).all_versions()
 
     @cached_property
     def _brought(self) -> KnownVersions:
@@ -101,7 +106,7 @@ class _Write:
         is_named = name in names and (
             names <= {name, *(form.name for form in formats)} or brought.formats[0].name == name
         )
-        by_tag = brought.by_id if is_named else brought.rename(name)
+        by_tag = brought.by_id if is_named else rename_history(brought, name)
         return Candidates(self._schema, name, KnownVersions((*formats, *by_tag.values())), by_tag)
 
     def _to_format(self, placement: Placement) -> Format:
@@ -120,7 +125,9 @@ class _Write:
         form = find_exact_format(options, target.path, target.described if target.mode is WriteMode.APPEND else ())
         schema = close_gaps(self._schema, self._gaps, [form.record])
         if options.nulls == "mask" and (nullable := with_masks(form.record)) != form.record:
-            form = KnownVersions([form]).inherit(record_to_format(nullable, form.machine or "native"), form)
+            form = inherit_steps(
+                record_to_format(nullable, form.machine or "native"), form, KnownVersions.of_format(form)
+            )
         return Placement(schema, form.name, exact=form)
 
     def place_by_label(self, label: str) -> Placement:
@@ -140,7 +147,7 @@ class _Write:
                 by=", or ",
             )
             raise error
-        form, doubt = self._look_up(label, name, lasting, columns.known)
+        form, doubt = find_in_folder(label, name, lasting, columns.known, self._target.stored)
         version = columns.known.history.version_of(form.id.hex())
         if (conflict := columns.find_tag_conflict(version)) and conflict.is_established:
             read_as = columns.known.label(conflict.first)
@@ -180,29 +187,7 @@ class _Write:
                 raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
             return name
         formats = self._target.described or self._given.formats or self._brought.formats
-        return name_of(options) if options.format_name else Catalogue(formats).find(label, self._target.stored).name
-
-    def _look_up(
-        self, label: str, name: str, lasting: KnownVersions, every: KnownVersions
-    ) -> tuple[Format, Doubt | None]:
-        """A format of a version, and a doubt if its number may move. What the rows bring counts last."""
-        for known in (lasting, every):
-            named = [form for form in known.formats if form.name == name]
-            if is_end(label) and named:
-                stored = [form for form in self._target.stored if form.name == name]
-                return Catalogue(known.formats).find(label, stored or named), None
-            for version in known.history.fixed_numbers:
-                if known.history.label(version) == label:
-                    return known.formats_of(version)[-1], None
-        if not (every.formats or is_end(label)):
-            hint = Remedies(
-                Remedy("give a file of {} or its format as {writeFormat}", label),
-                Remedy("a {formatStore} that has it"),
-                by=", or ",
-            )
-            raise PbioError("PBIO_UNKNOWN_FORMAT", f"neither the target nor the rows describe {label}", hint=hint)
-        catalogue = Catalogue(form for form in lasting.formats if form.name == name or not is_end(label))
-        return catalogue.find(label), next(iter(catalogue.warnings.values()), None)
+        return name_of(options) if options.format_name else find_among(label, formats, self._target.stored).format.name
 
     def _confirm_steps(self, label: str, name: str) -> Placement:
         """With both options, the version must be the result of the steps."""
@@ -242,7 +227,7 @@ class _Write:
         """The target lacks the parent, which the rows bring. Its history must not disturb the stored rows."""
         known = self._meet(name, self._given.formats).known
         parents = [text.target for text in self._options.transforms if is_label(text.target)]
-        if not all(Catalogue(known.formats).has(parent, ()) for parent in parents):
+        if not all(has_format(parent, Catalogue(known.formats)) for parent in parents):
             # A table with a record name of its own names its parent as the sender does.
             known = KnownVersions((*self._given.formats, *self._brought.formats))
         columns = Candidates(self._schema, name, known, {})

@@ -45,7 +45,7 @@ from pbio_spark.tables.write.precedence import apply_rules
 from pbio_spark.tables.write.target import WriteTarget
 from pbio_spark.tables.write.write_format import find_label
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.numbers import is_end
+from pbio_spark.versioning.names.ends import is_end
 from pbio_spark.versioning.origins import CopyOrigin
 from pbio_spark.versioning.rows.tags import LOST_CORRECTION, NAME_ONE_VERSION, ColumnTags, TagConflict
 

@@ -34,7 +34,9 @@ from pbio_spark.tables.options.options import Options, nulls_of
 from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.placement import Placement, extend, has_type, is_same_type, with_units
 from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.inheritance import inherit_steps
 from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.lookup import find_format
 from pbio_spark.versioning.names.numbers import LATEST
 from pbio_spark.versioning.rows.copied_types import keep_copied_types
 
@@ -181,13 +183,13 @@ def find_parent(
     Args:
         read: the formats whose history `latest` and `oldest` refer to; none for all.
 
-    Raises what `Catalogue.find` raises.
+    Raises what `find_format` raises.
     """
     taken = find_taken(text, record, known)
     parent = next((prior for prior in taken if text.target.lower() == LATEST or prior.is_called([text.target])), None)
     if parent is None:
         catalogue = Catalogue(known.formats)
-        parent = catalogue.find(text.target, read)
+        parent = find_format(text.target, catalogue, read)
         for doubt in catalogue.warnings.values():
             report_doubt(doubt, strict)
     if text.ecode is None and not text.is_spelled_out and text.target.lower() != parent.id.hex():
@@ -195,7 +197,7 @@ def find_parent(
         parent = _choose_twin(known.history.version_of(parent.id.hex()), known)
     if text.target.lower() == LATEST and not known.find_carriers(parent):
         parent = _link_latest(parent, known)
-    return known.with_ancestors(parent) if prior_ids(parent) else known.inherit(parent, parent)
+    return known.with_ancestors(parent) if prior_ids(parent) else inherit_steps(parent, parent, known)
 
 
 def _choose_twin(version: Version, known: KnownVersions) -> Format:

@@ -24,7 +24,8 @@ from pbio_spark.tables.options.options import Options, machine_of, option_name
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.tables.query.schema import formats_with_records
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.numbers import is_end
+from pbio_spark.versioning.names.ends import is_end
+from pbio_spark.versioning.names.lookup import find_format
 
 _ID = re.compile(r"(?:[0-9a-fA-F]{2}){8,12}")
 
@@ -76,7 +77,7 @@ def _find(options: Options, said: str, target: str | None) -> tuple[Format, tupl
         stored = tuple(store_of(options) or ())
         there = paths_to_formats((target,)) if target is not None and is_there(target) else ()
         known = tuple(dict.fromkeys((*stored, *there)))
-        return options_to_catalogue(options, known).find(said, known), known
+        return find_format(said, options_to_catalogue(options, known), known), known
     path, which = split_choice(said, is_there)
     path = like(path, said)
     if not is_there(path):

@@ -1,6 +1,18 @@
-"""The doubts about a number or `oldest` that may mean another version.
+"""Finds the reasons why a number such as `trip@2`, or `oldest`, may mean another version than a job was written for.
 
-Reads call `find_name_doubts`. Writes, subscriptions and code at the sources reach it through `check_number`.
+Both count from the *root*, the oldest version that the known formats describe, along the *steps* that convert each
+version to its parent. They therefore move if a job sees another root or other steps. The doubts are these:
+
+    no steps fix the number     the lookup of the name says so itself
+    a cut history               a file lacks the root, so numbers shift when the files that have it expire
+    a copy                      `record@1` is an ancestor that a copied table has brought along, and has no rows
+    an implied step             a channel has evolved without declaring a step, and numbers count only declared ones
+    another answer              a writer or a subscriber gets another version by the name than a read would
+
+For example, a folder has a file of `trip@3` that describes its parent but not its grandparent, and an old file that
+describes all three. Once the old file is deleted, `trip@2` means the third version. That is a cut history.
+
+Reads call `find_name_doubts`. Writes, subscriptions and code at the sources call `check_number`.
 """
 
 from __future__ import annotations
@@ -24,13 +36,14 @@ from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.implied import carries_implied_step
-from pbio_spark.versioning.names.numbers import OLDEST, suggest_ids
+from pbio_spark.versioning.names.lookup import find_format
+from pbio_spark.versioning.names.numbers import OLDEST, find_fixed, suggest_ids
 from pbio_spark.wire.indexes.sidecar import FileIndex
 
 
 @dataclass(frozen=True)
 class FileHistories:
-    """What each file of a read describes, and which of their formats have records."""
+    """The formats that each file of a read describes, and which of them have records."""
 
     indexes: Sequence[FileIndex] = ()
 
@@ -41,6 +54,7 @@ class FileHistories:
 
     @cached_property
     def with_records(self) -> set[Format]:
+        """The formats of which any file has records."""
         pairs = (zip(index.formats, index.counts, strict=True) for index in self.indexes)
         return {form for of_file in pairs for form, count in of_file if count}
 
@@ -49,33 +63,35 @@ NO_FILES = FileHistories()
 
 
 def counts_from_root(name: str) -> bool:
-    """Whether a name is a number or `oldest`."""
-    return name.lower() == OLDEST or (name.rpartition("@")[2].isdigit() and "@" in name)
+    """Return True if a name is `oldest`, or has a number."""
+    return name.lower() == OLDEST or ("@" in name and name.rpartition("@")[2].isdigit())
 
 
 def find_name_doubts(
     name: str, catalogue: Catalogue, read: Sequence[Format], files: FileHistories, channel: Format | None = None
 ) -> list[Doubt]:
-    """The doubts about one name. A name that means nothing has none, since its lookup raises an error elsewhere.
+    """List the doubts of a read about one name. A name that means nothing has none, since its lookup is an error.
 
     Args:
-        channel: the type of the channel that is read.
+        read: the formats whose records are read.
+        channel: the type of the channel that is read, if it is one.
     """
     if not counts_from_root(name):
         return []
-    trial = _as_read(catalogue, channel)
+    as_read = _as_read(catalogue, channel)
     try:
-        key = trial.find(name, read).id.hex()
+        key = find_format(name, as_read, read).id.hex()
     except PbioError:
         return []
-    if channel is not None and (moved := _doubt_implied(name, key, catalogue)):
+    if channel is not None and (moved := _doubt_implied_step(name, key, catalogue)):
         return moved
-    doubts = list(trial.warnings.values())
-    if doubts and channel is not None and _is_fixed_by_channel(name, key, channel, trial):
+    doubts = list(as_read.warnings.values())
+    if doubts and channel is not None and _is_fixed_by_channel(name, key, channel, as_read):
         return []
-    history, _ = trial.find_history()
-    if not any(doubt.is_error("all") for doubt in doubts) and history.version_of(key) in history.chained:
-        doubts += _doubt_cut(name, key, history, trial, files) or _doubt_copy(name, key, history, files)
+    history, _ = as_read.history_of_names()
+    is_doubted = any(doubt.is_error("all") for doubt in doubts)
+    if not is_doubted and history.version_of(key) in history.chained:
+        doubts += _doubt_cut_history(name, key, history, as_read, files) or _doubt_copy(name, key, history, files)
     return doubts
 
 
@@ -87,98 +103,99 @@ def check_number(
     files: FileHistories = NO_FILES,
     channel: Format | None = None,
 ) -> Doubt | None:
-    """The doubt that a read would have about a name, for another entry, which has found `chosen` by that name.
+    """Return the doubt about a name by which a writer or a subscriber has got the format `chosen`.
 
-    It is also a doubt if a read would find another version.
+    That is the first doubt that a read would have, or else the fact that a read would get another version.
     """
     if not counts_from_root(name):
         return None
-    catalogue = Catalogue((*catalogue.formats, chosen), catalogue.store)
-    trial = _as_read(catalogue, channel)
+    catalogue = catalogue.with_formats((*catalogue.formats, chosen))
+    as_read = _as_read(catalogue, channel)
     try:
-        found = trial.find(name, read)
+        found = find_format(name, as_read, read)
     except PbioError:
         return None
-    history, _ = trial.find_history([chosen])
+    history, _ = as_read.history_of_names([chosen])
     doubts = [doubt for doubt in find_name_doubts(name, catalogue, read, files, channel) if doubt.is_error("all")]
     if history.version_of(found.id.hex()).stem is not history.version_of(chosen.id.hex()).stem:
         reason = f"{name} means another type here than in a read, which gets {found.id.hex()}"
         doubts.append(Doubt(DoubtKind.NUMBER_OUTSIDE_READ, reason, "", versions=(name,)))
     if not doubts:
         return None
-    hint = suggest_ids(chosen.id.hex(), history)
-    return replace(doubts[0], kind=DoubtKind.NUMBER_OUTSIDE_READ, hint=hint)
+    # The hints of a read name its options, and its doubts may stop `strict=true`, which these never do.
+    return replace(doubts[0], kind=DoubtKind.NUMBER_OUTSIDE_READ, hint=suggest_ids(chosen.id.hex(), history))
 
 
 def _as_read(catalogue: Catalogue, channel: Format | None) -> Catalogue:
-    """A new catalogue in which names mean what they do in a read: with a channel's type first, and no implied steps."""
+    """Return a catalogue in which names mean what they do in a read: a channel's type first, and no implied steps."""
     formats = catalogue.formats
     if channel is not None:
         formats = (channel, *(form for form in formats if not carries_implied_step(form)))
-    return Catalogue(formats, catalogue.store)
+    return catalogue.with_formats(formats)
 
 
 def _is_fixed_by_channel(name: str, key: str, channel: Format, catalogue: Catalogue) -> bool:
-    """Other types of that name in the space, such as events with further fields, do not move a channel's numbers."""
-    history = Catalogue([channel, *filter(prior_ids, catalogue.formats)], catalogue.store).trace_history((), (), ())
+    """Return True if the channel's own history fixes a number.
+
+    Other types of that name in the space, such as events with further fields, do not move a channel's numbers.
+    """
+    history = catalogue.with_formats([channel, *filter(prior_ids, catalogue.formats)]).history_of_routes()
     return history.labels.get(key) == name and history.version_of(key) in history.fixed_numbers
 
 
-def _doubt_implied(name: str, key: str, catalogue: Catalogue) -> list[Doubt]:
-    """Numbers count only declared steps. So the first type of a channel loses its number to a later one, if it has
-    evolved without a step to it, or by a step between two schemas."""
-    if not any(map(carries_implied_step, catalogue.formats)):
+def _doubt_implied_step(name: str, key: str, catalogue: Catalogue) -> list[Doubt]:
+    """List the doubt if a channel's first type has lost its number to a later type with another meaning.
+
+    That happens if the channel has evolved without a step to its first type, or by a step between two schemas.
+    """
+    implied = {form.id.hex() for form in catalogue.formats if carries_implied_step(form)}
+    if not implied:
         return []
-    history = catalogue.trace_history((), (), ())
-    adopted = [version for version in history.fixed_numbers if history.label(version) == name]
-    if key not in history.labels or not adopted:
+    history = catalogue.history_of_routes()
+    in_channel_order = find_fixed(name, history)
+    if key not in history.labels or in_channel_order is None:
         return []
-    route = history.find_routes(key).get(adopted[0], ())
+    route = history.find_routes(key).get(in_channel_order, ())
     if not history.meanings.find_changes(route):
         return []
-    implied = {form.id.hex() for form in catalogue.formats if carries_implied_step(form)}
-    earlier = min(adopted[0].keys, key=implied.__contains__)
+    # The carrier of an implied step exists only in memory, so the hint prefers an ID that the space has.
+    earlier = min(in_channel_order.keys, key=implied.__contains__)
     reason = f"{name} counts only declared steps, and has had another meaning before the channel evolved"
     hint = Remedy("to keep that, give {readerFormat}={}; for the later one, give {readerFormat}={}", earlier, key)
-    kind = (
-        DoubtKind.NUMBER_SKIPS_IMPLIED_STEP
-        if _is_established(history, route)
-        else DoubtKind.SUSPECTED_NUMBER_SKIPS_IMPLIED_STEP
-    )
+    is_established = _is_established(history, route)
+    kind = DoubtKind.NUMBER_SKIPS_IMPLIED_STEP if is_established else DoubtKind.SUSPECTED_NUMBER_SKIPS_IMPLIED_STEP
     return [Doubt(kind, reason, hint, versions=(name,))]
 
 
-def _doubt_cut(name: str, key: str, history: History, catalogue: Catalogue, files: FileHistories) -> list[Doubt]:
-    """Numbers count from the root. If a file lacks the root, they shift once the files that have it are gone."""
+def _doubt_cut_history(
+    name: str, key: str, history: History, catalogue: Catalogue, files: FileHistories
+) -> list[Doubt]:
+    """List the doubt if the history of some file begins after the root, and the store does not complete it."""
     named = history.version_of(key)
     family = history.find_family([named])
     stored = list(catalogue.store or ())
     known = {form.id: form for formats in (stored, *files.described) for form in formats}
     with_priors = {format_id for format_id, form in known.items() if prior_ids(form)}
     for formats in files.described:
-        continued = (form for form in (*formats, *stored) if form.id in with_priors)
-        for start in _find_starts(formats, continued, history):
-            is_counted = name.lower() == OLDEST or any(older.name == named.name for older in start.ancestors)
-            if start in family and is_counted:
-                label = history.label(named)
+        continuing = (form for form in (*formats, *stored) if form.id in with_priors)
+        for start in _find_cuts(formats, continuing, history):
+            # Each record name has numbers of its own, so lost ancestors of another name shift none.
+            shifts = name.lower() == OLDEST or any(older.name == named.name for older in start.ancestors)
+            if start in family and shifts:
                 reason = (
                     f"{name} means another version once older files expire, or did before they came, since the history "
                     f"of some files begins at {history.label(start)}"
                 )
-                hint = Remedies(
-                    suggest_ids(key, history),
-                    Remedy(
-                        "if it has always meant the first of these, give a {formatStore} that has the whole history"
-                    ),
-                    by="; or, ",
-                )
-                return [Doubt(DoubtKind.CUT_HISTORY, reason, hint, versions=(label, history.label(start)))]
+                complete = "if it has always meant the first of these, give a {formatStore} that has the whole history"
+                hint = Remedies(suggest_ids(key, history), Remedy(complete), by="; or, ")
+                labels = history.label(named), history.label(start)
+                return [Doubt(DoubtKind.CUT_HISTORY, reason, hint, versions=labels)]
     return []
 
 
-def _find_starts(formats: Sequence[Format], with_priors: Iterable[Format], history: History) -> Iterator[Version]:
-    """The versions of a file's formats that have a parent, to which none of the formats `with_priors` leads."""
-    continued = {history.version_of(form.id.hex()) for form in with_priors}
+def _find_cuts(formats: Sequence[Format], continuing: Iterable[Format], history: History) -> Iterator[Version]:
+    """Yield the versions of a file's formats that have a parent, but no step to it among the formats `continuing`."""
+    continued = {history.version_of(form.id.hex()) for form in continuing}
     for form in formats:
         version = history.version_of(form.id.hex())
         if version.parents and version not in continued:
@@ -186,8 +203,11 @@ def _find_starts(formats: Sequence[Format], with_priors: Iterable[Format], histo
 
 
 def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> list[Doubt]:
-    """A copy in a new folder is called `record`, and brings its history. Up to release 1.2.0 it brought none, so its
-    rows were `record@1`. Nothing tells such a copy from a history of that name whose first records have expired."""
+    """List the doubt if a name means the root of a history called `record`, and all rows are of later versions.
+
+    A copy in a new folder is called `record`, and brings its history. Up to release 1.2.0 it brought none, so its rows
+    were `record@1`. Nothing tells such a copy from a history of that name whose first records have expired.
+    """
     first = history.version_of(key)
     if first.name != DEFAULT_NAME or first.parents:
         return []
@@ -198,25 +218,28 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
     route = history.find_routes(copied.key)[first]
     has_same_names = record_to_leaves(first.shape).keys() == record_to_leaves(copied.shape).keys()
     if has_same_names and not history.meanings.find_changes(route):
-        return []
-    labels = history.label(copied), history.label(first)
+        return []  # Either answer gives the same columns.
+    copied_label = history.label(copied)
+    first_label = history.label(first)
     reason = (
-        f"{name} means the first version, which no record has. The rows were written as {labels[0]}, with other "
+        f"{name} means the first version, which no record has. The rows were written as {copied_label}, with other "
         "names or meanings, perhaps as a copy that brought its history along"
     )
-    own = labels[0] if copied in history.fixed_numbers else written[copied].id.hex()
-    hint = Remedy(
-        "for the rows as they were written, give {readerFormat}={}; for {}, give {readerFormat}={}", own, labels[1], key
-    )
-    is_established = not has_same_names or _is_established(history, route)
-    kind = (
-        DoubtKind.FIRST_VERSION_WITHOUT_RECORDS if is_established else DoubtKind.SUSPECTED_FIRST_VERSION_WITHOUT_RECORDS
-    )
-    return [Doubt(kind, reason, hint, versions=labels)]
+    as_written = copied_label if copied in history.fixed_numbers else written[copied].id.hex()
+    choices = "for the rows as they were written, give {readerFormat}={}; for {}, give {readerFormat}={}"
+    hint = Remedy(choices, as_written, first_label, key)
+    if not has_same_names or _is_established(history, route):
+        kind = DoubtKind.FIRST_VERSION_WITHOUT_RECORDS
+    else:
+        kind = DoubtKind.SUSPECTED_FIRST_VERSION_WITHOUT_RECORDS
+    return [Doubt(kind, reason, hint, versions=(copied_label, first_label))]
 
 
 def _is_established(history: History, route: Route) -> bool:
-    """Whether release 1.5.0 had a doubt about the meanings along a route."""
+    """Return True if the frozen comparison of meanings sees the change along a route, or cannot analyse it.
+
+    Only such a change may stop a job under `strict=true`. That comparison never changes, so no upgrade stops more jobs.
+    """
     with suppress(MorphError):
         return not history.meanings.seems_same(route)
     return True

@@ -30,6 +30,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import Trust, find_trust, has_own_name, list_carried, list_tags
 from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.renaming import rename_history
 from pbio_spark.versioning.rows.choice import VersionList, find_tag_conflict
 from pbio_spark.versioning.rows.evidence import RowEvidence
 from pbio_spark.versioning.schema_names import are_one_name
@@ -198,7 +199,7 @@ class ColumnTags:
         family = known.history.find_family([known.locate(form)])
         if any(known.locate(tag) in family for tag in self.formats.values()):
             return known, self.meanings, form
-        if not (renamed := known.rename(form.name)):
+        if not (renamed := rename_history(known, form.name)):
             return known, self.meanings, form
         tags = {path: renamed[tag.id] for path, tag in self.meanings.items()}
         return KnownVersions(renamed.values()), tags, renamed[form.id]

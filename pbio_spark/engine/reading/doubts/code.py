@@ -53,7 +53,7 @@ def find_idle_entries(plan: ReadPlan, formats: Sequence[Format], catalogue: Cata
         meant = [entry for entry in entries if _is_meant_for(entry, name, known, differing)] if differing else []
         if not meant:
             continue
-        history, _ = catalogue.find_history((*formats, *request.described), request.transforms)
+        history, _ = catalogue.history_of_names((*formats, *request.described), request.transforms)
         first, *others = (history.version_of(form.id.hex()) for form in layouts)
         if set(others) <= set(history.find_family([first])):
             continue

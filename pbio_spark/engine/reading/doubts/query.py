@@ -24,6 +24,7 @@ from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
 from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.names.doubts import FileHistories, find_name_doubts
+from pbio_spark.versioning.names.lookup import find_format
 
 
 @dataclass(frozen=True)
@@ -85,7 +86,7 @@ class ReadQuery:
         """What a reader writes to mean the version of a format: `name@N` if that draws no doubt, or else the ID."""
         label = self.label(key)
         with suppress(PbioError):
-            found = self._catalogue.find(label, self.formats).id.hex()
+            found = find_format(label, self._catalogue, self.formats).id.hex()
             is_same = self._numbered.labels[found] == self._numbered.labels.get(key)
             if is_same and not find_name_doubts(label, self._catalogue, self.formats, self.files):
                 return label
@@ -98,7 +99,7 @@ class ReadQuery:
     @cached_property
     def _numbered(self) -> History:
         """The history in which `readerFormat` looks numbers up. Unlike that of the routes, it has the whole store."""
-        return self._catalogue.find_history()[0]
+        return self._catalogue.history_of_names()[0]
 
 
 def list_columns(columns: Iterable[pa.Field]) -> Iterator[Path]:

@@ -60,7 +60,7 @@ def _make_finder(query: ReadQuery, wanted: Key, name: str) -> SplitFinder:
     types = dict(request.reader.types)
     catalogue = Catalogue((*query.plan.formats, *query.formats), query.plan.store)
     more = (*request.described, *request.read)
-    declared = catalogue.trace_history(more, select_named(request.transforms), types.values())
+    declared = catalogue.history_of_routes(more, select_named(request.transforms), types.values())
     versions = rank_versions(declared, request.reader, wanted, name)
     effects = cache(partial(_find_effects, query, types[wanted]))
     owners: dict[Path, Key] = {}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -29,9 +29,9 @@ from pbio_spark.formats.arrow.nesting import map_nested
 from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.spellings import OF_CLASS, with_name
-from pbio_spark.versioning.catalogue import Catalogue, ReaderType
-from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.numbers import is_end
+from pbio_spark.versioning.catalogue import Catalogue, append_histories
+from pbio_spark.versioning.names.ends import is_end
+from pbio_spark.versioning.names.reader_types import ReaderType, find_reader_types
 
 
 def bind_request(
@@ -47,7 +47,7 @@ def bind_request(
     Programs without a reader type are written for the union of `formats`, whose records are read; in a stream a filter
     is written for the columns. The type of a `channel` stands in for a reader type. `InputSummary` has the others.
 
-    Raises PBIO_NO_SCHEMA, PBIO_BAD_OPTION, and what `Catalogue.find`, `bind_transforms` and `merge_formats` raise.
+    Raises PBIO_NO_SCHEMA, PBIO_BAD_OPTION, and what `find_format`, `bind_transforms` and `merge_formats` raise.
     """
     columns = request.selection.data_schema if request.is_projection else None
     has_program = request.filter is not None or request.transform is not None
@@ -86,7 +86,7 @@ def bind_request(
         transform=request.transform,
         context=replace(request.context, output=output),
         on_reject=request.on_reject,
-        described=(*own.formats, *catalogue.find_stored(types), *Catalogue(versions.values()).formats),
+        described=(*own.formats, *_list_described(types, versions.values(), catalogue)),
         read=(*earlier, *read),
         table=_find_table_type(request) if columns is None and not targets else None,
         has_class_defaults=_has_class_defaults(request),
@@ -94,6 +94,11 @@ def bind_request(
     if not has_program or targets or not formats or request.is_stream:
         return bound
     return _with_input_type(bound, formats, catalogue)
+
+
+def _list_described(types: Sequence[Record], named: Iterable[Format], catalogue: Catalogue) -> list[Format]:
+    """List the formats that the routes to a reader's types may need, beside those of the input."""
+    return [*catalogue.list_stored_carriers(types), *dict.fromkeys(append_histories(named))]
 
 
 def _with_input_type(bound: BoundRequest, formats: Sequence[Format], catalogue: Catalogue) -> BoundRequest:
@@ -107,22 +112,24 @@ def _has_class_defaults(request: ReadRequest) -> bool:
     return request.has_class_defaults or any(record.name.endswith(OF_CLASS) for record in records)
 
 
-def find_reader_types(request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format]) -> list[ReaderType]:
+def bind_reader_types(request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format]) -> list[ReaderType]:
     """The reader's own transforms order what stored ones leave unordered. Raises what `bind_request` raises."""
     if not (request.transforms and any(map(is_end, request.reader_types))):
-        return catalogue.find_types(request.reader_types, formats)
-    others = catalogue.find_types((type_ for type_ in request.reader_types if not is_end(type_)), formats)
+        return find_reader_types(request.reader_types, catalogue, formats)
+    others = find_reader_types((type_ for type_ in request.reader_types if not is_end(type_)), catalogue, formats)
     own = bind_transforms(request, catalogue, formats, [type_.record for type_ in others])
-    linked = Catalogue((*catalogue.formats, *own.formats), catalogue.store, own=own.transforms)
-    return [(linked if is_end(type_) else catalogue).find_types([type_], formats)[0] for type_ in request.reader_types]
+    linked = catalogue.with_formats((*catalogue.formats, *own.formats), own.transforms)
+    return [
+        find_reader_types([type_], linked if is_end(type_) else catalogue, formats)[0] for type_ in request.reader_types
+    ]
 
 
 def _find_wanted(
     request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format], channel: Format | None
 ) -> list[ReaderType]:
     if channel is None or request.pins:
-        return find_reader_types(request, catalogue, formats)
-    wanted = catalogue.find_types(request.reader_types, formats)
+        return bind_reader_types(request, catalogue, formats)
+    wanted = find_reader_types(request.reader_types, catalogue, formats)
     if not wanted and (not request.is_projection or request.filter is not None or request.transform is not None):
         return [ReaderType(channel.record, channel, is_exact=True)]
     return wanted
@@ -163,7 +170,7 @@ def _for_latest(request: ReadRequest, catalogue: Catalogue, formats: Sequence[Fo
         or request.transforms
     ):
         return policy
-    history = KnownVersions((*catalogue.with_stored(), *formats)).history
+    history = catalogue.all_versions().adding(*formats).history
     first, *others = (history.version_of(form.id.hex()) for form in formats)
     return policy if {*others} <= {*history.find_family([first])} else replace(policy, mismatch_threshold=1.0)
 

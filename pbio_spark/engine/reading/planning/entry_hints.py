@@ -44,7 +44,7 @@ def suggest_for_rejection(rejection: Rejection, planner: FormatPlanner, request:
 
 def suggest_for_merge(hint: str, formats: Sequence[Format], catalogue: Catalogue, request: BoundRequest) -> str:
     """The hint that links all formats of a table to its first."""
-    history = catalogue.trace_history((*request.described, *formats), request.transforms, ())
+    history = catalogue.history_of_routes((*request.described, *formats), request.transforms)
     keys = [form.id.hex() for form in formats]
     missing = MissingSteps(history, keys)
     steps = dict.fromkeys(step for key in keys for step in missing.between(key, keys[0]))

@@ -27,7 +27,9 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.suspects import suspects_to_doubts
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.versioning.catalogue import Catalogue, record_to_known
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.names.lookup import check_lasting, find_alike, find_format, has_format
+from pbio_spark.versioning.names.record_types import record_to_known
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -56,7 +58,7 @@ def bind_transforms(
     names = {"", *(form.name for form in formats), *(record.name for record in targets)}
     if not (texts := [text for text in request.transforms if text.format_name in names]):
         return OwnTransforms()
-    known = catalogue.with_stored()
+    known = catalogue.list_all()
     wanted = [record_to_known(record, known) for record in targets]
     transforms: dict[object, Transform] = {}
     named: dict[Format, None] = {}
@@ -93,7 +95,7 @@ def _warn_of_unlinked(
     redefined: Mapping[Path, Format], own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
 ) -> None:
     """Nothing says which meaning a redefined field has in a type that no entry names."""
-    history, _ = catalogue.find_history((*formats, *own.formats), own.transforms)
+    history, _ = catalogue.history_of_names((*formats, *own.formats), own.transforms)
     for path, new in redefined.items():
         family = history.find_family([history.version_of(new.id.hex())])
         for form in (form for form in formats if form.name == new.name and field_at(form.record, path)):
@@ -114,7 +116,7 @@ def list_linked_names(transforms: Iterable[TransformText], formats: Iterable[For
     catalogue = Catalogue(formats)
     for text in transforms:
         with suppress(PbioError):  # `bind_transforms` reports it
-            yield {catalogue.find(end).name for end in (text.source, text.target)}
+            yield {find_format(end, catalogue).name for end in (text.source, text.target)}
 
 
 def _find_ends(
@@ -130,18 +132,18 @@ def _find_ends(
         )
     try:
         if is_stream:
-            catalogue.check_lasting(source)
-            catalogue.check_lasting(to, [form.name for form in wanted])
-            is_wanted = source.lstrip().startswith("{") and catalogue.find(source, formats) in wanted
+            check_lasting(source, catalogue)
+            check_lasting(to, catalogue, [form.name for form in wanted])
+            is_wanted = source.lstrip().startswith("{") and find_format(source, catalogue, formats) in wanted
             is_wanted |= bool(text.format_name) and source.lstrip().startswith("{")  # a chain may lead through it
-            if not is_wanted and not catalogue.has(source, formats):  # old records may need its inverse
+            if not is_wanted and not has_format(source, catalogue, formats):  # old records may need its inverse
                 log.info("the transform from %r to %r waits for records of its type", source, to)
                 return
         own = [form for form in wanted if form.name == to]  # the reader's own name takes precedence
-        old = own[0] if len(own) == 1 else catalogue.find(to, formats, wanted)
-        sources = catalogue.find_alike(source, formats)
+        old = own[0] if len(own) == 1 else find_format(to, catalogue, formats, wanted)
+        sources = find_alike(source, catalogue, formats)
         if any(record_to_meaning(new.record) == record_to_meaning(old.record) for new in sources):
-            sources = [catalogue.find(source, formats)]  # the step itself is about nulls or names of values
+            sources = [find_format(source, catalogue, formats)]  # the step itself is about nulls or names of values
     except PbioError as error:
         place = f"transforms, from {source!r} to {to!r}"
         raise PbioError(error.code, error.reason, field=place, hint=recall_hint(error) or "") from None
@@ -171,7 +173,7 @@ def _link(
     entries: Sequence[TransformText], own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
 ) -> OwnTransforms:
     """With the steps of the entries that name no types."""
-    history, by_key = catalogue.find_history((*formats, *own.formats), own.transforms)
+    history, by_key = catalogue.history_of_names((*formats, *own.formats), own.transforms)
     items = tuple((tuple((text.changes or {}).items()), tuple((text.upgrade or {}).items())) for text in entries)
     try:
         links = link_types(

@@ -159,7 +159,7 @@ def make_planner(request: BoundRequest, catalogue: Catalogue) -> FormatPlanner |
         if not (reader.types or reader.pins):
             return None
         reader = replace(reader, read=(), earlier=())  # without steps, each format is bound by itself
-    history = catalogue.trace_history(more, request.transforms, (record for _, record in reader.types))
+    history = catalogue.history_of_routes(more, request.transforms, (record for _, record in reader.types))
     # A version tag may name a format of another folder, and then binds nothing.
     kept = tuple((path, key) for path, key in reader.kept if history.graph.record(key) is not None)
     reader = replace(reader, kept=kept, sees_all=request.input_type is not None)

@@ -178,7 +178,7 @@ class Unfilled:
         if not groups:
             return
         all_ = [form for _, form in readers]
-        labels = labels_of(versions(tuple(dict.fromkeys((*self.catalogue.with_stored(), *all_)))))
+        labels = labels_of(versions(tuple(dict.fromkeys((*self.catalogue.list_all(), *all_)))))
         parts = []
         for (forms, is_lost), paths in groups.items():
             verb, them = ("is", "it") if len(paths) == 1 else ("are", "them")

@@ -1,0 +1,79 @@
+"""Makes a new format count as a version that is already known.
+
+A writer often needs a format that no history has yet: the type of `load@2`, but laid out for another machine, or with
+room for nulls. Such a format is *bare*, which means that it carries no *steps*, the programs that convert records to an
+older version. Readers who meet only this format could not convert its records. So it inherits the steps from a
+*carrier*, a format of the same version that has them:
+
+>>> from pbio_spark.formats.evolve import evolve
+>>> v1, v2 = {"load": {"n": "int32"}}, {"load": {"m": "int32"}}
+>>> carrier = evolve(v1, v2, changes={"n": "m"})
+>>> on_sparc = inherit_steps(Format.of(v2, "sparc"), carrier, KnownVersions.of_format(carrier))
+>>> on_sparc.id == carrier.id, on_sparc.transforms == carrier.transforms
+(False, True)
+
+If the carrier's programs do not suit the new type, the new format gets a step to the carrier that changes nothing.
+"""
+
+from __future__ import annotations
+
+from ecode.types import Record
+from morph import MorphError, compile_transform
+from morph.effects import Computed, programs_to_effects
+from morph.transforms import record_to_meaning
+from pbio_spark.formats.format import Format
+from pbio_spark.formats.history import base_id, prior_ids
+from pbio_spark.versioning.known import KnownVersions
+
+
+def inherit_steps(bare: Format, model: Format, known: KnownVersions) -> Format:
+    """Return a bare format as the version of `model`, whose type differs at most in how it stores nulls."""
+    from pbio_spark.formats.evolve import evolve, with_base, with_transforms
+
+    carriers = known.find_carriers(model)
+    if not carriers:
+        return known.with_ancestors(bare)  # The version is the first of its history, and has no steps.
+
+    meaning = record_to_meaning(bare.record)
+    fitting = [carrier for carrier in carriers if record_to_meaning(carrier.record) == meaning]
+    if base := known.by_id.get(base_id((fitting or carriers)[0]) or b""):
+        # The version only adds fields to another one, so the new format says that it extends the same.
+        stepped = with_transforms(bare, fitting[0].transforms, ()) if fitting else bare
+        return known.with_ancestors(with_base(stepped, base))
+
+    # Without a fitting carrier, the new type stores nulls in another way than all carriers do.
+    if not fitting and _is_told_by_type(bare.record, model, known):
+        return known.with_ancestors(bare)
+    fitting = fitting or [carrier for carrier in carriers if _only_copies(carrier, bare.record, known)]
+    if fitting:
+        return with_transforms(bare, fitting[0].transforms, known.with_ancestors(fitting[0]).history)
+    # Neither its type nor inherited programs can say which version it is, so a step without changes says it.
+    return evolve(known.with_ancestors(carriers[0]), bare, changes={})
+
+
+def _is_told_by_type(record: Record, model: Format, known: KnownVersions) -> bool:
+    """Return True if readers take a bare type for the version of `model`, in whichever order they meet the files.
+
+    Several versions may have one type. A bare format then counts as the earliest of them.
+    """
+    version = known.version_of(model)
+    if version is None or known.history.find_version(record) is not version:
+        return False
+    return all(other is version or version in other.ancestors for other in known.history.equals_of(version))
+
+
+def _only_copies(carrier: Format, record: Record, known: KnownVersions) -> bool:
+    """Return True if the programs of a carrier compile for a type with nulls, and compute nothing from its fields.
+
+    A program that computes would take the nulls for zeros.
+    """
+    if not known.by_id.keys() >= {*prior_ids(carrier)}:
+        return False
+    try:
+        programs = [
+            compile_transform(step.ecode, record, known.by_id[step.prior].record) for step in carrier.transforms
+        ]
+        effects = [effect for program in programs for effect in programs_to_effects([program]).values()]
+    except MorphError:
+        return False
+    return not any(isinstance(effect, Computed) and effect.sources for effect in effects)

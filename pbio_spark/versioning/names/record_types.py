@@ -1,0 +1,113 @@
+"""Finds the known format that a record type means, if a user has spelled the type out as JSON or as a class.
+
+Such a type may say less than the sender's format: it may lack units or other notes, store nulls in another way, or
+have no record name that fits. The format is still worth finding, since only formats have steps to other versions. Here
+the user leaves out the unit, and exactly one known type fits:
+
+>>> metres = Format.of({"trip": {"length": {"type": "float64", "units": "m"}}})
+>>> spelled = Format.of({"trip": {"length": "float64"}}).record
+>>> record_to_known(spelled, [metres]) == metres
+True
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+
+from ecode.types import NO_NOTES, Field, Notes, Record, Struct
+from morph.transforms import record_to_meaning, record_to_version
+from morph.twins import without_nulls
+from morph.units import record_to_fields
+from pbio_spark.formats import Format
+from pbio_spark.formats.layout import record_to_format
+from pbio_spark.formats.spellings import ANY_NAME, DEFAULT_NAME, OF_CLASS, with_name
+from pbio_spark.versioning.catalogue import link_formats
+
+
+def record_to_known(record: Record, known: Sequence[Format]) -> Format:
+    """Return the format that a record type means.
+
+    That is a format of the earliest version with the same type. Failing that, it is the only known type that differs
+    just in its notes, and contradicts none. Otherwise it is a new format.
+    """
+    meaning = record_to_meaning(record)
+    if same := [form for form in known if record_to_meaning(form.record) == meaning]:
+        history = link_formats(known)
+        return min(same, key=lambda form: len(history.version_of(form.id.hex()).ancestors))
+    bare = _strip_notes(record)
+    fitting = (form for form in reversed(known) if _strip_notes(form.record) == bare and _agree(record, form.record))
+    by_type = {record_to_meaning(form.record): form for form in fitting}
+    return next(iter(by_type.values())) if len(by_type) == 1 else record_to_format(record, "x86-64")
+
+
+def list_alike(record: Record, known: Sequence[Format]) -> list[Format]:
+    """List a format of each known type that differs from a record type only in how it stores nulls."""
+    seen = as_programs_see(record)
+    alike = (form for form in known if as_programs_see(form.record) == seen and _agree(record, form.record))
+    by_type = {record_to_meaning(form.record): form for form in alike}
+    return [record_to_known(form.record, known) for form in by_type.values()]
+
+
+def has_open_name(record: Record) -> bool:
+    """Return True if the name of a type ends in `?`, which says that it also fits records of another name."""
+    return record.name.endswith(ANY_NAME)
+
+
+def settle_name(record: Record, known: Sequence[Format], read: Iterable[Format]) -> Record:
+    """Give a type whose name is open, such as the `Load?` of a Python class, the name of the records that it means.
+
+    Args:
+        known: all formats that the job knows.
+        read: the formats whose records are read.
+    """
+    own_name = record.name.removesuffix(OF_CLASS if record.name.endswith(OF_CLASS) else ANY_NAME)
+    read_names = list({form.name for form in read})
+    renamed = {name: _as_version(with_name(record, name)) for name in {form.name for form in known}}
+    with_same_fields = [form.name for form in known if renamed[form.name] == _as_version(form.record)]
+    is_nameless = own_name == DEFAULT_NAME and own_name not in read_names  # as the type of a schema is
+    best_first = [
+        *(name for name in with_same_fields if is_nameless and name in read_names),
+        *(name for name in (record.name, own_name) if name in renamed),
+        *with_same_fields,
+        *(read_names if len(read_names) == 1 else ()),
+        own_name or DEFAULT_NAME,
+    ]
+    return with_name(record, best_first[0])
+
+
+def as_programs_see(record: Record) -> Record:
+    """Return a type without the pointers and masks that hold its nulls, and with only units and logical types."""
+
+    def keep_meaning(field: Field) -> Field:
+        return replace(field, notes=replace(NO_NOTES, logical=field.notes.logical, units=field.notes.units))
+
+    structs = record_to_meaning(without_nulls(record)).structs
+    return Record(tuple(Struct(struct.name, tuple(map(keep_meaning, struct.fields))) for struct in structs))
+
+
+def _as_version(record: Record) -> Record:
+    """Return a type as programs see it, also without the names of its inner structures."""
+    return as_programs_see(record_to_version(record))
+
+
+def _strip_notes(record: Record) -> Record:
+    """Return a type without any note, and without the order of its fields."""
+
+    def strip(struct: Struct) -> Struct:
+        return Struct(struct.name, tuple(replace(field, notes=NO_NOTES) for field in struct.fields))
+
+    return Record(tuple(map(strip, record_to_meaning(record).structs)))
+
+
+def _agree(record: Record, other: Record) -> bool:
+    """Return True if no field of one type has a note that the same field of the other type contradicts."""
+    ours = record_to_fields(record)
+    theirs = record_to_fields(other)
+    return not any(_contradict(field.notes, theirs[path].notes) for path, field in ours.items() if path in theirs)
+
+
+def _contradict(ours: Notes, theirs: Notes) -> bool:
+    """Return True if both notes state a unit, a logical type or names of values, and these differ."""
+    pairs = ((ours.units, theirs.units), (ours.logical, theirs.logical), ({*ours.symbols}, {*theirs.symbols}))
+    return any(own and other and own != other for own, other in pairs)

@@ -1,0 +1,85 @@
+"""Decides which version a writer means by a label such as `trip@2`, in the option `writeFormat` or `format=`.
+
+A reader looks a number up among all formats that it knows. A writer has several sources, which may count differently:
+its target, and the history that the rows have brought from their own read. So it asks them in order, and takes the
+first in which *steps*, the programs that link a version to its parent, fix that number.
+
+    a folder    1. the folder and the format store    2. these, with what the rows bring
+    a channel   1. its space    2. the channel's type    3. that type, with what the rows bring    4. the rows alone
+
+Here the folder is empty, so the history of the rows decides:
+
+>>> from pbio_spark.formats.evolve import evolve
+>>> second = evolve({"trip": {"km": "float64"}}, {"trip": {"m": "float64"}}, changes={"km": "m / 1000"})
+>>> find_in_folder("trip@2", "trip", KnownVersions(), KnownVersions.of_format(second), ()).format == second
+True
+
+If no source fixes the number, the label means what it would mean to a reader of the target.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.errors import PbioError
+from pbio_spark.formats import Format
+from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.ends import is_end
+from pbio_spark.versioning.names.lookup import NamedFormat, find_among, find_format
+from pbio_spark.versioning.names.numbers import find_fixed
+
+
+def find_in_folder(
+    label: str, name: str, lasting: KnownVersions, with_brought: KnownVersions, stored: Sequence[Format]
+) -> NamedFormat:
+    """Return the format that `name@N`, `latest` or `oldest` means in a write to a folder.
+
+    Args:
+        name: the name of the records that are written.
+        lasting: the versions that later jobs know too: those of the folder and of the format store.
+        with_brought: the same, and the versions that the rows bring.
+        stored: the formats that have records in the folder.
+
+    Raises PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS, PBIO_NO_SCHEMA.
+    """
+    for known in (lasting, with_brought):
+        namesakes = [form for form in known.formats if form.name == name]
+        if is_end(label) and namesakes:
+            with_records = [form for form in stored if form.name == name]
+            return NamedFormat(find_among(label, known.formats, with_records or namesakes).format)
+        if (version := find_fixed(label, known.history)) is not None:
+            return NamedFormat(known.formats_of(version)[-1])
+    if not (with_brought.formats or is_end(label)):
+        hint = Remedies(
+            Remedy("give a file of {} or its format as {writeFormat}", label),
+            Remedy("a {formatStore} that has it"),
+            by=", or ",
+        )
+        raise PbioError("PBIO_UNKNOWN_FORMAT", f"neither the target nor the rows describe {label}", hint=hint)
+    # The end of another record's history is no answer, so for `latest` and `oldest` this raises the reader's error.
+    return find_among(label, (form for form in lasting.formats if form.name == name or not is_end(label)))
+
+
+def find_in_space(label: str, types: Sequence[Format], store: FormatStore, carried: Sequence[Format]) -> Format:
+    """Return the format, with its history, that a label or an ID means in a write to some channels.
+
+    The space may have unrelated types of one name, or lack a version, which is why the other sources are asked too.
+
+    Args:
+        types: the types of the channels, each with its history.
+        store: the formats of their space.
+        carried: the formats that the rows bring.
+
+    Raises what `find_format` raises.
+    """
+    if "@" in label:
+        for known in map(KnownVersions, ([*store], types, [*types, *carried], carried)):
+            if find_fixed(label, known.history) is not None:
+                return known.with_stored_ancestors(find_among(label, known.formats).format)
+    # What the rows bring must not take part in the numbering of the space. It counts only if an ID names it.
+    is_carried_id = any(form.id.hex() == label for form in carried)
+    catalogue = Catalogue(carried if is_carried_id else (), store)
+    return catalogue.all_versions().with_stored_ancestors(find_format(label, catalogue, types))

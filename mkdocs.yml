@@ -63,6 +63,7 @@ nav:
       - reference/cli.md
       - reference/limits.md
       - reference/errors.md
+      - reference/doubts.md
       - reference/benchmarks.md
       - Rules by topic:
           - reference/python.md

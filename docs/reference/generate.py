@@ -15,6 +15,7 @@ import pyarrow as pa
 
 from docs.reference.generate_api import api
 from docs.reference.generate_cli import cli
+from docs.reference.generate_doubts import doubts, link_doubts
 from docs.reference.generate_keywords import KEYWORDS, keywords
 from docs.reference.generate_limits import limits
 from docs.reference.generate_measures import MEASURES, measures
@@ -153,7 +154,7 @@ def errors() -> str:
     ):
         lines += ["", f"## {heading}", "", "| code | meaning |", "| --- | --- |"]
         for code, meaning in sorted(codes.items()):
-            text = f"{meaning} {REMEDIES[code]}" if code in REMEDIES else meaning
+            text = " ".join(filter(None, (meaning, REMEDIES.get(code), link_doubts(code))))
             lines.append(f"| `{code}` | {text} |")
     return "\n".join(lines) + "\n"
 
@@ -368,7 +369,7 @@ Plain `pbio cat` prints dates and times as their stored numbers, such as `19783`
 Columns of Arrow and Spark must be of the field's kind: cast a `DOUBLE` column before writing it to an integer field.
 
 A value beyond its field is noticed in a dict, a table and a DataFrame alike, at any depth. Two kinds can be stored
-intact, so they are [doubts](versions.md#doubts), which fail only `strict=all`:
+intact, so they are [doubts](doubts.md), which fail only `strict=all`:
 
 | value | is a bad record, unless the reader |
 | --- | --- |
@@ -386,7 +387,7 @@ in the option `defaults`: `["decimal(10,2)", 1.5]`, `["date", "2024-01-01"]`.
 | Dates, timestamps, intervals | A whole number counts days for a date, and otherwise microseconds. |
 | Binary | Text stands for its bytes in UTF-8, and is not hexadecimal. |
 | Enumerations | The default is a name or its number. It also replaces the names that a step finds no number for. |
-| An enumeration of a dataclass | If its default replaces a name, that is [a doubt](versions.md#doubts). |
+| An enumeration of a dataclass | If its default replaces a name, that is [a doubt](doubts.md). |
 | A `float32` that becomes a `float64` | The column shows the default as it is spelled: 0.1, and not 0.10000000149. |
 | Pointers, lists, maps, structures | They have no default. The fields of a structure may have one, wherever it is. |
 | A dict that leaves a field out | It gives a null, and not the default. |
@@ -473,6 +474,7 @@ PAGES: dict[str, Callable[[], str]] = {
     "options.md": options,
     "types.md": types,
     "errors.md": errors,
+    "doubts.md": doubts,
     "limits.md": limits,
     "api.md": api,
     "cli.md": cli,

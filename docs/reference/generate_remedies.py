@@ -36,8 +36,6 @@ spark.createDataFrame([(0,)], "n INT")  # runs nothing
 spark.range(3).write.format("pbio").mode("append").save("/data/readings")
 ```"""
 
-DOUBT = "This is a warning, or with `strict=all` an error. "
-
 REMEDIES = {
     "PBIO_BAD_ITEM": "Lenient modes and `--skip-bad` resume at the next indexed place and log the loss, of which "
     "`PERMISSIVE` makes a row. Use `resync=true` only for corrupt files, since bytes in a record can look like items. "
@@ -63,24 +61,5 @@ REMEDIES = {
     "PBIO_REJECTED": "The hint suggests [a transform](../versions.md#reading-as-your-own-type).",
     "PBIO_SEVERAL_FORMATS": "Choose one with `formatName`; `pbio formats FOLDER` lists them.",
     "PBIO_TRUNCATED": "`truncatedTail=ignore` reads the complete records.",
-    "PBIO_AMBIGUOUS_VERSION": DOUBT + "Name the version with `writeFormat`.",
-    "PBIO_TAG_CONFLICT": DOUBT + "Read the rows as the target's version, or say which they are with `writeFormat`.",
-    "PBIO_HISTORY_LOST": DOUBT + "Name the version with `writeFormat`, or declare the step in `transforms`.",
-    "PBIO_HISTORY_CHANGED": DOUBT + "Name the version with `writeFormat`, or declare the step in `transforms`.",
-    "PBIO_UNSTABLE_NUMBER": DOUBT + "[Name the type or its ID](../versions.md#naming-a-version).",
-    "PBIO_DOUBTFUL_SCALE": DOUBT + "Use the corrected expression, or cast the field to mean its stored numbers.",
-    "PBIO_TWO_MEANINGS": DOUBT + "Name the version, or state the unit. A stream's checkpoint and "
-    "`pbio.schemaLocation` settle it too. Types that no step links need an entry in `transforms`.",
-    "PBIO_UNIT_CONFLICT": "This is a warning, or with `strict=all` an error. "
-    "[Read with the table's schema](../lakehouse.md#appending-and-merging).",
-    "PBIO_TWO_PROGRAMS": DOUBT + "Choose one with an entry of `transforms` that has `from` and `to`.",
-    "PBIO_UNUSED_TRANSFORM": DOUBT + "A stored step wins over it. The hint spells out the entry that wins.",
-    "PBIO_MEANING_CHANGED": DOUBT + "Keep the meaning with the `readerFormat` in the hint, or renew the "
-    "checkpoint, the table and any stored schema.",
-    "PBIO_VERSION_MOVED": DOUBT + "Call `create_channel` with the version, or give the handler its type.",
-    "PBIO_AMBIGUOUS_MACHINE": DOUBT + "Give `machine`; `native` is the one that reads.",
-    "PBIO_DOUBTFUL_CODE": DOUBT + "[Warnings about code](../code.md#warnings-about-code) lists the spellings.",
-    "PBIO_DOUBTFUL_LAYOUT": DOUBT + "Correct the header as the hint says.",
-    "PBIO_STALE_STATE": DOUBT + "Give the code a new name, or other state.",
     "PBIO_USE_A_CHANNEL": "Write to a disk or a bucket, or use `foreachBatch`, which may repeat a batch.",
 }

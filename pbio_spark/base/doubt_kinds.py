@@ -121,30 +121,32 @@ class DoubtKind(Enum):
         DoubtSubject.READING,
         "PBIO_TWO_MEANINGS",
         "all",
-        "No step leads from a format to the version of a column, so a field whose meaning has changed is copied by "
-        "name.",
+        "No step leads from a format to the version of a stored column or of `readerFormat`, so a field whose meaning "
+        "has changed is copied by name.",
         "Link the versions with the entries of `transforms` in the hint.",
     )
     ASSUMED_INVERSE = DoubtRow(
         DoubtSubject.READING,
         "PBIO_TWO_MEANINGS",
         "all",
-        "An old field fills a newer column, although the steps between them have no inverse and may not keep every "
-        "value.",
+        "An old field fills a newer column, although the steps between them have no inverse and may keep only a range "
+        "of values.",
         "Give those steps an `upgrade`.",
     )
     SPLIT_COLUMN = DoubtRow(
         DoubtSubject.READING,
         "PBIO_SPLIT_COLUMN",
         "all",
-        "Records leave a column null and bring another field, and no step explains that.",
-        "Give one of the entries of `transforms` in the hint.",
+        "A format leaves a stored column, or one of `readerFormat`, null and brings another field, and no step "
+        "explains that.",
+        "Give either list of `transforms` in the hint. With `readerFormat`, also `fieldAliases`, `defaults` or "
+        "`onUnfilled=ignore`.",
     )
     UNFILLED_IN_MAP = DoubtRow(
         DoubtSubject.READING,
         "PBIO_UNFILLED",
         "all",
-        "No record fills a field inside a map, where any other unfilled column would fail the read.",
+        "No record fills a field inside a map, where that would be an error for other fields.",
         "Correct the name, or give `onUnfilled=warn` or `ignore`.",
     )
 
@@ -153,7 +155,7 @@ class DoubtKind(Enum):
         DoubtSubject.NUMBERS,
         "PBIO_UNSTABLE_NUMBER",
         "true",
-        "A read names a number that no history fixes, so other files may change what it means.",
+        "A job names a number that no history fixes, as among unlinked types, so other files may change what it means.",
         "Name the type or its ID.",
     )
     CUT_HISTORY = DoubtRow(
@@ -215,7 +217,7 @@ class DoubtKind(Enum):
         DoubtSubject.NUMBERS,
         "PBIO_UNSTABLE_NUMBER",
         "never",
-        "Releases up to 1.1.0 meant another version of these files by the number.",
+        "For these files, releases up to 1.1.0 meant another version by the number.",
         "Name the ID.",
         level=logging.INFO,
     )
@@ -233,7 +235,7 @@ class DoubtKind(Enum):
         DoubtSubject.WRITING,
         "PBIO_AMBIGUOUS_VERSION",
         "true",
-        "A column has had two meanings, and the rows in the target do not say which they have.",
+        "A copied column has had two meanings, and the rows that the target has already do not say which they have.",
         "Read as the version that they have, or confirm the new one once with `writeFormat`.",
     )
     SUSPECTED_STORED_ROWS_OF_UNKNOWN_VERSION = _suspected(STORED_ROWS_OF_UNKNOWN_VERSION)
@@ -277,7 +279,7 @@ class DoubtKind(Enum):
         DoubtSubject.WRITING,
         "PBIO_HISTORY_LOST",
         "true",
-        "Rows are written without a history or a unit that they had, or that the rows had which they replace.",
+        "A write loses a history or a unit of its rows, or of the rows that it replaces.",
         "Give `writeFormat` or `transforms`.",
     )
     STRAY_TYPE = DoubtRow(
@@ -291,14 +293,15 @@ class DoubtKind(Enum):
         DoubtSubject.WRITING,
         "PBIO_HISTORY_LOST",
         "all",
-        "A column was read with a unit, and is computed anew and written without one.",
+        "A computed column has the name of one that was read with a unit, and neither it nor the target states a unit.",
         "State the unit in `writeFormat`, or rename the column.",
     )
     HISTORY_DISTURBS_TARGET = DoubtRow(
         DoubtSubject.WRITING,
         "PBIO_HISTORY_CHANGED",
         "true",
-        "The history of written rows would change what stored rows or a number mean in the target.",
+        "The history of written rows changes what stored rows or a number mean in the target, or is left out for that "
+        "reason.",
         "Give `writeFormat` or `transforms`.",
     )
     FLOATS_FOR_INTEGERS = DoubtRow(
@@ -320,14 +323,14 @@ class DoubtKind(Enum):
         "PBIO_HISTORY_CHANGED",
         "all",
         "A write or an evolution puts a version before a known one, whose number then moves.",
-        "Convert the older records in their read, or give `strict=false` for that one call.",
+        "Convert the older records in their read, or make that one call without `strict=all`.",
     )
     SECOND_SUCCESSOR = DoubtRow(
         DoubtSubject.WRITING,
         "PBIO_HISTORY_CHANGED",
         "all",
         "A write or an evolution gives a version a second successor of the same name.",
-        "Evolve from the latest version, or give `strict=false` for that one call.",
+        "Evolve from the latest version, or make that one call without `strict=all`.",
     )
     CORRECTION_LOST = DoubtRow(
         DoubtSubject.WRITING,
@@ -363,7 +366,8 @@ class DoubtKind(Enum):
         DoubtSubject.STEPS,
         "PBIO_UNUSED_TRANSFORM",
         "never",
-        "An entry with `formatName` is not used, and the layouts that it seems meant for stay unlinked.",
+        "An entry has the `formatName` of the table that is read, or a misspelling of it, but is not used, and "
+        "nothing links the table's layouts. One list may serve many tables.",
         "Correct the entry as the hint says.",
     )
     TYPE_WITHOUT_ENTRY = DoubtRow(
@@ -384,29 +388,32 @@ class DoubtKind(Enum):
         DoubtSubject.STEPS,
         "PBIO_DOUBTFUL_SCALE",
         "true",
-        "An expression of a step mixes scales, has a constant beside a decimal or a time, or may cut off a fraction.",
+        "An expression of a step mixes scales, or has a constant beside a decimal or a time. Or an entry without "
+        "`from` and `to` risks a value otherwise, as by cutting off a fraction or guessing a unit.",
         "Make the correction in the hint, or write a cast.",
     )
     SUSPECT_SCALE = DoubtRow(
         DoubtSubject.STEPS,
         "PBIO_DOUBTFUL_SCALE",
         "all",
-        "Code uses the stored number of a decimal or a time as if it had another scale.",
-        "Make the correction in the hint, or write a cast.",
+        "A step's program is written to copy between decimals of different scales.",
+        "Leave the field to `changes`, or write a cast.",
     )
     SUSPECT_UNIT = DoubtRow(
         DoubtSubject.STEPS,
         "PBIO_UNIT_CONFLICT",
         "all",
-        "An expression or a program gives a field a value in another unit than it states.",
-        "Write the conversion in the hint, or add `+ 0`.",
+        "An expression or a program gives a field a value in another unit than it states, or an entry serves types "
+        "with different units.",
+        "Write the conversion in the hint, add `+ 0`, or give the entry `from` and `to`.",
     )
     SUSPECT_CODE = DoubtRow(
         DoubtSubject.STEPS,
         "PBIO_DOUBTFUL_CODE",
         "all",
-        "Code is valid but probably means something else than intended, such as `10 < x < 20`.",
-        "Use the spelling in the hint.",
+        "Code is valid but probably wrong, such as `10 < x < 20` or a copy between enumerations whose numbers differ; "
+        "or a step has no inverse inside its list or map.",
+        "Use the spelling or the entry in the hint.",
     )
 
     # Values
@@ -414,35 +421,35 @@ class DoubtKind(Enum):
         DoubtSubject.VALUES,
         "PBIO_RESIZED_ARRAY",
         "all",
-        "A step cuts an array, and no entry names it.",
+        "An entry of `transforms` cuts a fixed array that no entry names.",
         "Order the cut with the entry in the hint, or read the older version.",
     )
     ARRAY_PADDED = DoubtRow(
         DoubtSubject.VALUES,
         "PBIO_RESIZED_ARRAY",
         "all",
-        "A step pads an array with zeros.",
-        "Give the entry in the hint, or make the elements nullable.",
+        "A step pads a fixed array with zeros.",
+        "Give the entry in the hint, or nullable elements, as in `(*int16)[3]`.",
     )
     VALUE_WRAPPED = DoubtRow(
         DoubtSubject.VALUES,
         "PBIO_VALUE_BEYOND_TYPE",
         "all",
-        "A step assigns a field a value beyond its range.",
+        "A program assigns an integer a value beyond its range.",
         "Read the sender's version, or let the program limit or cast the value.",
     )
     ENUMERATION_RENUMBERED = DoubtRow(
         DoubtSubject.VALUES,
         "PBIO_DOUBTFUL_CODE",
         "all",
-        "A step copies the number of an enumeration into one that gives it another name.",
+        "A read meets a number that a program copies into an enumeration where it has another name.",
         "Read the sender's version, or correct the step.",
     )
     NUMBER_RESCALED = DoubtRow(
         DoubtSubject.VALUES,
         "PBIO_DOUBTFUL_SCALE",
         "all",
-        "A step copies the stored number of a decimal or a time into a field of another scale.",
+        "A read meets a value that a program copies between decimals of different scales.",
         "Read the sender's version, or correct the step.",
     )
     NAME_TO_DEFAULT = DoubtRow(
@@ -456,14 +463,14 @@ class DoubtKind(Enum):
         DoubtSubject.VALUES,
         "PBIO_VALUE_BEYOND_TYPE",
         "all",
-        "A column has a name that the reader's enumeration lacks.",
+        "A value is a name that the reader's enumeration lacks.",
         "Read the sender's version, or give the step an `upgrade` that replaces the name.",
     )
     VALUE_BEYOND_UNSIGNED = DoubtRow(
         DoubtSubject.VALUES,
         "PBIO_VALUE_BEYOND_TYPE",
         "all",
-        "A value does not fit the reader's unsigned type.",
+        "A value does not fit the reader's unsigned field, such as 300 for `uint8` or -5 for `uint32`.",
         "Read the sender's version, or a type in which the field is wider or signed.",
     )
     LARGE_FLOAT_TO_DEFAULT = DoubtRow(
@@ -491,7 +498,7 @@ class DoubtKind(Enum):
         DoubtSubject.VALUES,
         "PBIO_BAD_VALUE",
         "all",
-        "A table is written with a number that its enumeration does not name, or with text that is not UTF-8.",
+        "A written value is a number that its enumeration has no name for, or text that is not UTF-8.",
         "Correct the value, add the name, or make the field binary.",
     )
 
@@ -501,7 +508,8 @@ class DoubtKind(Enum):
         "PBIO_MEANING_CHANGED",
         "true",
         "A restart gives a stream's column another unit or meaning.",
-        "Give the earlier `readerFormat`, or use `pbio.schemaLocation`.",
+        "Give the earlier `readerFormat`, or state the unit. To change the meaning, renew the checkpoint and the "
+        "table.",
     )
     SUSPECTED_MEANING_CHANGED = _suspected(MEANING_CHANGED)
     OUTDATED_FILE_TAG = DoubtRow(
@@ -540,56 +548,58 @@ class DoubtKind(Enum):
         DoubtSubject.ARRIVALS,
         "PBIO_READ_AGAIN",
         "all",
-        "A batch would deliver records that the stream has delivered before.",
-        "Follow the hint, or give `acceptDoubts=repeats`.",
+        "A batch would deliver records again, as from a copied or rewritten file.",
+        "Remove the copy, have the file sent again whole, or give `acceptDoubts=repeats`.",
     )
     ROWS_GONE = DoubtRow(
         DoubtSubject.ARRIVALS,
         "PBIO_ROWS_GONE",
         "all",
-        "A file was removed or replaced before the stream had read its held-back or planned records.",
-        "Put the file back, or have it sent again whole.",
+        "A file was removed, replaced or cut while the stream was waiting for its rest, or had planned a batch with "
+        "it.",
+        "Have the file sent again whole, or give `acceptDoubts=vanished`.",
     )
     LATE_FILE = DoubtRow(
         DoubtSubject.ARRIVALS,
         "PBIO_LEFT_OUT",
         "all",
-        "A file is left out, since it is older than the default of `maxFileAge`.",
+        "An unread file is left out, since it is older than the default of `maxFileAge`.",
         "Give `maxFileAge`.",
     )
     DAMAGED_REST = DoubtRow(
         DoubtSubject.ARRIVALS,
         "PBIO_BAD_ITEM",
         "all",
-        "A file has a hole or corrupt bytes, and all that follows is left out.",
-        "Have the file sent again to the same path.",
+        "A file has a zeroed sector, or corrupt bytes that an earlier run has passed over, and all that follows is "
+        "left out.",
+        "Have the file sent again to the same path, or give `ignoreCorruptFiles`.",
     )
     STRUCT_RESIZED = DoubtRow(
         DoubtSubject.ARRIVALS,
         "PBIO_DOUBTFUL_LAYOUT",
         "all",
         "A struct has another size than when its files were read.",
-        "Keep the earlier struct for these files, or renew the checkpoint and the table.",
+        "Keep the earlier struct for these files, renew the checkpoint and the table, or give `acceptDoubts=lengths`.",
     )
     LOGS_FIT_OTHER_SIZE = DoubtRow(
         DoubtSubject.ARRIVALS,
         "PBIO_DOUBTFUL_LAYOUT",
         "all",
         "Finished logs end inside a record, and fit records of another size.",
-        "Give these logs their own struct, or correct the header.",
+        "Give these logs their own struct, correct the header, or give `acceptDoubts=lengths`.",
     )
     LOG_IS_TEXT = DoubtRow(
         DoubtSubject.ARRIVALS,
         "PBIO_DOUBTFUL_LAYOUT",
         "all",
-        "A log is text, such as an error page.",
-        "Leave the file out.",
+        "A C log is text, such as an error page.",
+        "Leave the file out, or give `acceptDoubts=lengths`.",
     )
     RUN_OF_ZEROS = DoubtRow(
         DoubtSubject.ARRIVALS,
         "PBIO_BAD_ITEM",
         "all",
-        "A log has a long run of records of only zeros.",
+        "A C log has a long run of records of only zeros.",
         "Give a `cSync` that zeros fail, have the file sent again, or give `acceptDoubts=zeros`.",
     )
     HALF_WRITTEN_RECORD = DoubtRow(
@@ -597,7 +607,7 @@ class DoubtKind(Enum):
         "PBIO_TRUNCATED",
         "all",
         "A record ends in zeros that go on, so it may be half written.",
-        "Let the logger write whole records, or give `acceptDoubts=zeros`.",
+        "Let the writer flush or close the file, have it sent again, or give `acceptDoubts=zeros`.",
     )
 
     # C headers and logs
@@ -634,41 +644,41 @@ class DoubtKind(Enum):
         "PBIO_DOUBTFUL_LAYOUT",
         "all",
         "The records that `recordCount` counts would fill the file if the struct were larger.",
-        "Check the machine and the packing, add the missing members, or correct `recordCount`.",
+        "Check the machine and the packing, or add the missing members. The hint says how to accept a trailer.",
     )
     BYTES_AFTER_COUNT = DoubtRow(
         DoubtSubject.C_LOGS,
         "PBIO_DOUBTFUL_LAYOUT",
         "all",
         "The bytes after the records that a file's header counts may hold more records.",
-        "Give the `recordCount` in the hint.",
+        "Correct the count in the file; or, if the rest is a trailer, end `recordCount` with `+0`.",
     )
     STRUCT_ENDS_IN_TRAILER = DoubtRow(
         DoubtSubject.C_LOGS,
         "PBIO_DOUBTFUL_LAYOUT",
         "all",
         "A struct ends inside the checksum or trailer of its records.",
-        "Correct the last member, or give the shorter records their own struct.",
+        "Correct the last member, give `cShortRecords`, or give each version its own struct.",
     )
     LONGER_RECORDS = DoubtRow(
         DoubtSubject.C_LOGS,
         "PBIO_DOUBTFUL_LAYOUT",
         "all",
         "A struct exactly fills some records, and others are longer, so they may be of another version.",
-        "Give each length its own struct, or say that members were only appended.",
+        "Give each version its own struct; or, if members were only appended, the newest with `cShortRecords=null`.",
     )
     COVERED_RECORDS = DoubtRow(
         DoubtSubject.C_LOGS,
         "PBIO_BAD_ITEM",
         "all",
-        "The length of a record covers valid records, so it may be corrupt.",
+        "The length of a record with a flexible array covers valid records, so it may be corrupt.",
         "Give `cChecksum`, or `mode=DROPMALFORMED`.",
     )
     COVERED_RECORDS_TOLERATED = DoubtRow(
         DoubtSubject.C_LOGS,
         "PBIO_BAD_ITEM",
         "never",
-        "The length of a record covers valid records, in a read that may skip corrupt ones.",
+        "The length of a record with a flexible array covers valid records, in a read that skips corrupt bytes.",
         "Give `cChecksum`.",
     )
 
@@ -685,7 +695,7 @@ class DoubtKind(Enum):
         "PBIO_TWO_MEANINGS",
         "all",
         "A subscription names no version, and a field had another meaning before the channel evolved.",
-        "Subscribe on a handle that names the version, or give the handler its type.",
+        "Subscribe on a handle from `create_channel` with the version, or give the handler its type.",
     )
     MODULATOR_SEES_OTHER_TYPE = DoubtRow(
         DoubtSubject.CHANNELS,
@@ -698,8 +708,8 @@ class DoubtKind(Enum):
         DoubtSubject.CHANNELS,
         "PBIO_TWO_MEANINGS",
         "true",
-        "New code of a derived channel reads a field whose meaning differs in the version that it, or the code before "
-        "it, has used.",
+        "New code reads a field that had another meaning in the version which its program, or the code that it "
+        "replaces, has used.",
         "Derive under a new name, from a handle that names the version.",
     )
     SUSPECTED_NEW_CODE_SEES_OTHER_MEANING = _suspected(NEW_CODE_SEES_OTHER_MEANING)
@@ -707,14 +717,15 @@ class DoubtKind(Enum):
         DoubtSubject.CHANNELS,
         "PBIO_TWO_MEANINGS",
         "all",
-        "New code sees a later version than that of its handle, and a field has another meaning there.",
+        "New code sees a later version than that of its handle, and reads a field that has another meaning there.",
         "Derive under a new name, from a handle that names the version.",
     )
     KEPT_CODE_SEES_OTHER_MEANING = DoubtRow(
         DoubtSubject.CHANNELS,
         "PBIO_TWO_MEANINGS",
         "true",
-        "Code at the sources keeps its version, and reads a field that has another meaning in this program's.",
+        "Code at the sources keeps its version, and reads a field that has another meaning for the program that now "
+        "gives it.",
         "Give the code a new name, or use a handle of the kept version.",
     )
     SUSPECTED_KEPT_CODE_SEES_OTHER_MEANING = _suspected(KEPT_CODE_SEES_OTHER_MEANING)
@@ -754,37 +765,39 @@ class DoubtKind(Enum):
         DoubtSubject.CHANNELS,
         "PBIO_AMBIGUOUS_VERSION",
         "all",
-        "Published rows fit two versions, between which a change of meaning is suspected.",
-        "Name the version of the rows.",
+        "Published rows fit two versions, between which a change of meaning is only suspected.",
+        "Name their version with `format=` or `writeFormat`, or give the columns their units.",
     )
     EVENT_BEYOND_TYPE = DoubtRow(
         DoubtSubject.CHANNELS,
         "PBIO_VALUE_BEYOND_TYPE",
         "all",
-        "A published event has a value that the channel's type cannot hold.",
+        "An event of an earlier version or another format has a value that the channel's type cannot hold.",
         "Correct the value, or evolve the channel to a type that holds it.",
     )
     KEPT_EVENT_BEYOND_TYPE = DoubtRow(
         DoubtSubject.CHANNELS,
         "PBIO_CANNOT_EVOLVE",
         "all",
-        "A channel evolves to a type that cannot hold a value of a kept event.",
+        "A channel evolves to a type that cannot hold a kept value, as in an unsigned field, an enumeration or a "
+        "`float32`.",
         "Keep the field's type, give an `upgrade` that replaces such values, or let the events expire.",
     )
     STEP_WITHOUT_INVERSE = DoubtRow(
         DoubtSubject.CHANNELS,
         "PBIO_CANNOT_EVOLVE",
         "all",
-        "A channel with events evolves by a step that only resembles a copy or a conversion. Subscribers of the new "
-        "version get null for old events.",
+        "A channel with events evolves by a step that only resembles a copy or a conversion, and has no inverse. "
+        "Subscribers of the new version get null for old events.",
         "Give the step an `upgrade`.",
     )
     EVENTS_MISSED = DoubtRow(
         DoubtSubject.CHANNELS,
         "PBIO_EVENTS_GONE",
         "all",
-        "A reader that fails on data loss misses events that a derived channel did not get.",
-        "Accept the loss with `failOnDataLoss=false`.",
+        "A reader misses events, as when code traps on them, its subscriber has expired, or a live source breaks the "
+        "protocol.",
+        "Accept the loss with `fail_on_loss=False`, in Spark `failOnDataLoss=false`.",
     )
     START_BEFORE_MODULATOR = DoubtRow(
         DoubtSubject.CHANNELS,
@@ -813,7 +826,7 @@ class DoubtKind(Enum):
         DoubtSubject.BP5,
         "PBIO_UNFILLED",
         "all",
-        "The attributes of a run do not name its columns, so it gets those of another run.",
+        "A run lacks the attributes of `columnAttributes`, so it gets the names of another run.",
         "Read such runs by themselves, with the option `columns`.",
     )
     MIXED_UNITS = DoubtRow(

@@ -39,6 +39,7 @@ RUN_BY = {
     "docs/python.md": {"python": "tests/engine/values/test_python_types.py"},
     "docs/reference/api.md": {"pycon": "tests/pages/test_api.py"},
     "docs/reference/cli.md": {"sh": "tests/cli/test_examples.py"},
+    "docs/reference/doubts.md": {"python": "tests/test_doubts.py"},
     "docs/reference/errors.md": {"python": HERE},
     "docs/reference/python.md": {"python": "tests/engine/values/test_python_types.py"},
     "docs/reference/spark.md": {"sql": HERE},

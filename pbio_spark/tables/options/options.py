@@ -438,8 +438,9 @@ class Options:
         *DECODES,
         *ENCODES,
         doc="Whether a doubt about the meaning of a column, or about records that are left out, is an error. "
-        "Otherwise it is a warning. `all` covers every doubt, including those that later releases add; `true` covers "
-        "a fixed set that no upgrade extends. By default `spark.pbio.strict` or `PBIO_STRICT` decides.",
+        "Otherwise it is a warning. The manual's table of doubts gives each its level. `true` covers a set that no "
+        "upgrade extends; `all` covers further doubts, including those that later releases add. By default "
+        "`spark.pbio.strict` or `PBIO_STRICT` decides.",
     )
     on_reject: Literal["fail", "drop", "corrupt"] = option(
         values.one_of("fail", "drop", "corrupt"),

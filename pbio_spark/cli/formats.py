@@ -153,9 +153,8 @@ def schema(
         if not (spark or arrow or json):
             from pbio_spark.engine.reading.planner import ReadPlanner
             from pbio_spark.engine.reading.request import ReadRequest
-            from pbio_spark.versioning.catalogue import Catalogue
 
-            planner = ReadPlanner(ReadRequest(), Catalogue(found.formats.values()))
+            planner = ReadPlanner.among(ReadRequest(), found.formats.values())
             for record in map(planner.find_table_type, found.versions(name).values()):
                 print(printable_lines("\n".join(struct_to_text(struct) for struct in record.structs)))
             return

@@ -82,10 +82,11 @@ def match(
     from pbio_spark.explore.readings import as_read
 
     paths = [split_spec(spec)[0] for spec in (incoming, *wanted)]
-    graph = formats_to_graph({f.id: f for path in paths for f in _formats(path)}.values())
+    history = formats_to_history(tuple({f.id: f for path in paths for f in _formats(path)}.values()))
+    graph = history.graph
     types = {f.id.hex(): f.record for spec in wanted for f in chosen_in_file(spec)}
     policy = Policy(diff_threshold, mismatch_threshold, same_name=not any_name)
-    keys, history = tuple(f.id.hex() for f in chosen_in_file(incoming)), History(graph)
+    keys = tuple(f.id.hex() for f in chosen_in_file(incoming))
     named = tuple((key, key) for key in types)
     reader = ReaderSpec(tuple(types.items()), named, read=keys, policy=policy, chosen=tuple(types))
     planner = FormatPlanner(history, reader)

@@ -49,7 +49,7 @@ def _graph_of(given: Formats, other: str) -> TransformGraph:
     if isinstance(given, TransformGraph):
         return given
     if isinstance(given, ChannelSpace):
-        return formats_to_graph(take_inventory(given, {}).formats.values())
+        return take_inventory(given, {}).to_graph()
     if isinstance(given, str | os.PathLike):
         given = [given]
     several = list(given) if isinstance(given, Iterable) else []

@@ -19,6 +19,7 @@ from pbio_spark.storage.listing import SPACE, find_entry
 from pbio_spark.storage.locations import for_reading, full_path, like, locate
 
 if TYPE_CHECKING:
+    from morph import TransformGraph
     from pbio_spark.channels import ChannelSpace
     from pbio_spark.tables.files.listing import ListedFile
     from pbio_spark.tables.options.options import Options
@@ -71,6 +72,12 @@ class Inventory:
     problems: list[tuple[str, PbioError]] = field(default_factory=list)
     declared: set[bytes] = field(default_factory=set)
     united: tuple[str, ...] = ()
+
+    def to_graph(self, store: FormatStore | None = None) -> TransformGraph:
+        """Return the formats with their steps, and with the older formats that these lead to in a store."""
+        from pbio_spark.formats.formats_to_graph import formats_to_graph
+
+        return formats_to_graph(self.formats.values(), store)
 
     def add(self, formats: Iterable[Format]) -> None:
         for form in formats:
@@ -195,9 +202,7 @@ def _add_store(inventory: Inventory, store: FormatStore) -> None:
 
 
 def _add_priors(inventory: Inventory, store: FormatStore) -> None:
-    from pbio_spark.formats.formats_to_graph import formats_to_graph
-
-    inventory.add(store.find(map(bytes.fromhex, formats_to_graph(inventory.formats.values(), store).keys)))
+    inventory.add(store.find(map(bytes.fromhex, inventory.to_graph(store).keys)))
 
 
 def _add_space(inventory: Inventory, space: ChannelSpace, options: Options, advance: Advance | None) -> None:

@@ -41,7 +41,6 @@ from pbio_spark.explore.readings import Reading, readings_by
 from pbio_spark.explore.steps import VersionStep, families_of, steps_of
 from pbio_spark.formats import Format
 from pbio_spark.formats.body.slots import slot_content, slot_size
-from pbio_spark.formats.formats_to_graph import formats_to_graph
 from pbio_spark.formats.merge import nulls_to_pointers
 from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.type_names import TypeNames
@@ -80,7 +79,7 @@ class FormatSurvey:
     def __init__(self, title: str, inventory: Inventory, advance: Advance) -> None:
         self.title, self.inventory, self._advance = title, inventory, advance
         self._profiler = Profiler(inventory)
-        self.graph = formats_to_graph(inventory.formats.values())
+        self.graph = inventory.to_graph()
         self.history = History(self.graph)
         unlogged = {key.hex() for key in inventory.declared if not inventory.records[key]}
         versions = history_to_lineage(self.history).types  # these keep their numbers, which are those of readers

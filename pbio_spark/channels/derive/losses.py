@@ -14,7 +14,6 @@ from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ErrorPolicy, ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.lineage import load_versions
 
 LOST = "lost"
@@ -37,4 +36,4 @@ def count_unreadable(stage: Stage, batches: Iterable[Prepared], store: FormatSto
 def _plan(stage: Stage, form: Format, store: FormatStore) -> ReadPlan:
     request = ReadRequest.of_type(stage.input, on_reject="drop", errors=ErrorPolicy("DROPMALFORMED"))
     summary = InputSummary([form], load_versions(stage.lineage, store).describe([form]), channel=stage.input)
-    return ReadPlanner(request, Catalogue(store=store)).plan(summary)
+    return ReadPlanner.among(request, (), store).plan(summary)

@@ -48,7 +48,6 @@ from pbio_spark.engine.reading.request import ProgramContext, ReadRequest, Selec
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.lineage import WHOLE, load_versions
 from pbio_spark.wire import ITEM_HEAD
 
@@ -218,7 +217,7 @@ def compiled(stage: Stage, form: Format, formats: FormatStore) -> StageStep:
         encoder = format_to_encoder(stage.output, schema, null_value=BLANK, wrap=True)
     is_plain = any(function.native is None and not function.is_sampled for function in stage.functions)
     described = load_versions(stage.lineage, formats).describe([form]) if stage.lineage and form != stage.input else ()
-    planner = ReadPlanner(stage.request(schema), Catalogue([form, stage.input, *described], formats))
+    planner = ReadPlanner.among(stage.request(schema), [form, stage.input, *described], formats)
     route = planner.resolve(form)
     if isinstance(route, Rejection):
         raise reject_events(route)

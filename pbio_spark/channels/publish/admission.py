@@ -38,7 +38,6 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions
 from pbio_spark.versioning.rows.choice import Ambiguity
 from pbio_spark.versioning.schema_names import find_alias
@@ -154,7 +153,7 @@ class Admission:
             if form.record != own.record:
                 with suppress(PbioError):  # it has no columns, so no reader reads it as a whole
                     whole = ReadRequest(Selection(record_to_arrow(form.record), ids=(form.id,)))
-                    plan = ReadPlanner(whole, Catalogue(forms, self.formats)).plan(InputSummary([form]))
+                    plan = ReadPlanner.among(whole, forms, self.formats).plan(InputSummary([form]))
                     plans.append(TrialRead(plan, ()))
         self._plans[key] = plans
         return plans
@@ -167,9 +166,9 @@ class Admission:
             for other in others:
                 if paths := versions.list_redefined(version, other, None, Certainty.ESTABLISHED):
                     raise ambiguity_to_error(channel, versions, Ambiguity(tuple(paths), version, other), _LINK)
-        catalogue = Catalogue([form, version, *versions.describe([form])], self.formats)
+        known = [form, version, *versions.describe([form])]
         wanted = find_alias(version, with_history(form, self.formats.get))
-        route = ReadPlanner(ReadRequest.of_type(wanted, policy=WHOLE), catalogue).resolve(form)
+        route = ReadPlanner.among(ReadRequest.of_type(wanted, policy=WHOLE), known, self.formats).resolve(form)
         if isinstance(route, Rejection):
             raise _rejected(route, form, version, channel)
         if not versions.reaches_all(form):
@@ -194,7 +193,7 @@ class Admission:
 
 def plan_as(version: Format, versions: ChannelVersions, forms: Sequence[Format], store: FormatStore) -> ReadPlan:
     """How the subscribers of a version read events of some formats, without those of which no value arrives."""
-    planner = ReadPlanner(ReadRequest.of_type(version, on_reject="drop"), Catalogue(store=store))
+    planner = ReadPlanner.among(ReadRequest.of_type(version, on_reject="drop"), (), store)
     return planner.plan(InputSummary(forms, versions.describe(forms), channel=version))
 
 

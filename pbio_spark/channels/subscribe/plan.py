@@ -31,7 +31,7 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.spellings import has_class_defaults, with_reader_defaults
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.catalogue import Catalogue, append_histories
+from pbio_spark.versioning.catalogue import append_histories
 from pbio_spark.versioning.lineage import load_versions, stored_format
 from pbio_spark.versioning.names.lookup import resolve_label
 from pbio_spark.versioning.names.reader_types import ReaderType
@@ -154,7 +154,7 @@ class SubscriberPlanner:
         own = channel_format(self.channel, self._formats)
         any_type = ReadRequest(reader_types=tuple(map(self._reader_type, self.types)), has_threshold=self._takes_rest)
         described = self._describe(form)
-        route = ReadPlanner(any_type, Catalogue([*self._own_formats, *described], self._formats)).resolve(form, own)
+        route = ReadPlanner.among(any_type, [*self._own_formats, *described], self._formats).resolve(form, own)
         if isinstance(route, Rejection):
             if self._takes_rest:
                 return self._new_planner(form.record, None).plan(InputSummary([form])), None
@@ -186,13 +186,12 @@ class SubscriberPlanner:
         if wanted is not None:
             request = replace(request, reader_types=(wanted,), filter=self._options.filter, strict=self._options.strict)
             request = replace(request, has_class_defaults=self._has_class_defaults)
-        return ReadPlanner(request, Catalogue(self._own_formats, self._formats))
+        return ReadPlanner.among(request, self._own_formats, self._formats)
 
     def _unfilled(self, type_: str, own: Format, form: Format) -> frozenset[str] | Rejection:
         """The fields of a type that events of a format leave null; or why they do not reach the type."""
-        planner = ReadPlanner(
-            ReadRequest.of_type(self._reader_type(type_), on_reject="drop"), Catalogue(self._own_formats, self._formats)
-        )
+        request = ReadRequest.of_type(self._reader_type(type_), on_reject="drop")
+        planner = ReadPlanner.among(request, self._own_formats, self._formats)
         converter = planner.plan(InputSummary([form], self._describe(form), channel=own)).converters[form.id]
         return converter if isinstance(converter, Rejection) else converter.unfilled
 

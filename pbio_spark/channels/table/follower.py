@@ -33,7 +33,7 @@ from pbio_spark.channels.table.kept_types import (
     report_dropped,
     without_types,
 )
-from pbio_spark.channels.table.log import ChannelLog
+from pbio_spark.channels.table.log import ChannelLog, space_to_catalogue
 from pbio_spark.channels.table.tasks import ChannelTasks, read_events
 from pbio_spark.channels.table.unbound_offsets import read_types
 from pbio_spark.engine.pushdown.pruning import Pushdown
@@ -43,7 +43,6 @@ from pbio_spark.tables.base import UNREAD, Follower, Offset, Task, TriggerLimits
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.reader_types import ReaderTypes
 from pbio_spark.tables.stored_schema.tracker import SchemaTracker
-from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.columns.restart import paths_to_json
 
 LONGEST_PAUSE = 0.5
@@ -127,7 +126,7 @@ class ChannelFollower(Follower):
             options = replace(self._options, format_bodies=(*bodies, *schema.formats))
             return ChannelTasks(log, options, replace(self._request, pins=schema.pins))
         formats = [channel_format(info, log.space.formats) for info in log.infos.values()] if self._types.names else []
-        catalogue = Catalogue((*self._options.format_bodies, *formats), log.space.formats)
+        catalogue = space_to_catalogue(log.space, self._options, formats)
         fixed = self._types.fix(kept.reader_formats, catalogue, lambda: self._types.look_up(catalogue, formats))
         self._fixed = {name: form.id.hex() for name, form in fixed.items()}
         for name, form in fixed.items():

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Literal
@@ -28,6 +28,7 @@ from pbio_spark.channels.subscribe.early_start import check_start
 from pbio_spark.channels.table.backlog import StreamLag
 from pbio_spark.formats import Format
 from pbio_spark.tables.options.options import Options
+from pbio_spark.versioning.catalogue import Catalogue
 
 SHOWN = 10
 """The most names of channels that an error lists."""
@@ -49,7 +50,7 @@ class ChannelLog(LogFollower):
             types: by the ID of a channel, the version of its type from which the query has its columns.
             reader: the name under which sources know this reader; None for a new one.
         """
-        # Under `strict=true`, the space's doubts about a query's modulator stay warnings, as in release 1.4.0.
+        # A query's `strict=true` does not cover the space's doubts about its modulator, and must not begin to.
         self.space = ChannelSpace.open(root, strict="all" if options.strict == "all" else None)
         self.eager: EagerStream | None = None
         self._options = options
@@ -147,3 +148,8 @@ def channels_hint(names: Collection[str]) -> str:
     shown = ", ".join(sorted(names)[:SHOWN])
     more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
     return f"the channels are {shown}{more}" if names else "the space does not have channels yet"
+
+
+def space_to_catalogue(space: ChannelSpace, options: Options, formats: Iterable[Format] = ()) -> Catalogue:
+    """Return the catalogue of a read of channels: the formats that the options give, some more, and the space's."""
+    return Catalogue((*options.format_bodies, *formats), space.formats)

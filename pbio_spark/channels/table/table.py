@@ -16,7 +16,7 @@ from pbio_spark.channels import EVENT_TYPE, OF_BATCHES, EventRange, Position, do
 from pbio_spark.channels.table.columns import ChannelColumns
 from pbio_spark.channels.table.follower import ChannelFollower
 from pbio_spark.channels.table.kept_types import find_input_types
-from pbio_spark.channels.table.log import ChannelLog, channels_hint, read_formats
+from pbio_spark.channels.table.log import ChannelLog, channels_hint, read_formats, space_to_catalogue
 from pbio_spark.channels.table.tasks import ChannelTasks, read_events
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.request import ReadRequest
@@ -29,7 +29,6 @@ from pbio_spark.tables.query.request import options_to_request
 from pbio_spark.tables.query.schema import infer_schema, tag_columns, with_special_columns
 from pbio_spark.tables.stored_schema.tracker import SchemaTracker, refuse_given_columns, stream_hints
 from pbio_spark.tables.task_sizes import gains_by_threads
-from pbio_spark.versioning.catalogue import Catalogue
 
 _log = logging.getLogger("pbio_spark.source")
 
@@ -81,7 +80,7 @@ class ChannelTable:
                     channels_hint([info.name for info in space.channels()]),
                 ),
             )
-        catalogue = Catalogue((*options.format_bodies, *formats), space.formats)
+        catalogue = space_to_catalogue(space, options, formats)
         self._types = replace(self._types, inferred=self._types.look_up(catalogue, formats))
         if options.reader_format:
             is_plain = not any(map(is_label, options.reader_format))

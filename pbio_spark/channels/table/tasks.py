@@ -25,7 +25,7 @@ from pbio_spark.channels import (
     stored_format,
 )
 from pbio_spark.channels.table.columns import ChannelColumns, ColumnConflict
-from pbio_spark.channels.table.log import ChannelLog
+from pbio_spark.channels.table.log import ChannelLog, space_to_catalogue
 from pbio_spark.engine.columns import BlockFilter
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.counters import COUNTERS
@@ -40,7 +40,6 @@ from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import options_to_stream_pushdown
 from pbio_spark.tables.query.schema import announce, new_format
 from pbio_spark.tables.task_sizes import count_tasks, distribute
-from pbio_spark.versioning.catalogue import Catalogue
 
 _log = logging.getLogger("pbio_spark.source")
 
@@ -92,7 +91,7 @@ class ChannelTasks:
         self._bound_types: set[str] = set()
         self._columns = ChannelColumns((), log.space.formats)
         self._conflicts: list[ColumnConflict] = []
-        self._planner = ReadPlanner(request, Catalogue(options.format_bodies, log.space.formats))
+        self._planner = ReadPlanner(request, space_to_catalogue(log.space, options))
         self._footers = Footers(log.space.folder, logging.INFO)
         self._described: set[tuple[int, str]] = set()
         self._announced: set[str] = set()
@@ -196,9 +195,8 @@ class ChannelTasks:
         self._conflicts = list(columns.find_conflicts(self.bound))
         bound_request = columns.bind_request(request, self.bound)
         if bound_request is not request:
-            self._planner = ReadPlanner(
-                bound_request, Catalogue((*self._options.format_bodies, *columns.known.formats), store)
-            )
+            catalogue = space_to_catalogue(self._log.space, self._options, columns.known.formats)
+            self._planner = ReadPlanner(bound_request, catalogue)
             self._described.clear()
 
     def _describe(self, ranges: Sequence[EventRange]) -> dict[str, list[Format]]:

@@ -41,7 +41,6 @@ from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore, MemoryStore
-from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions, stored_format
 from pbio_spark.versioning.names.spaces import doubt_evolution
 from pbio_spark.versioning.schema_names import find_alias
@@ -134,7 +133,7 @@ class Evolution:
     def _resolve(
         self, source: Format, target: Format, known: Iterable[Format], policy: Policy = PAPER
     ) -> RecordRoute | Rejection:
-        planner = ReadPlanner(ReadRequest.of_type(target, policy=policy), Catalogue(known, self._trial))
+        planner = ReadPlanner.among(ReadRequest.of_type(target, policy=policy), known, self._trial)
         return planner.resolve(source, target)
 
     def _check_step(self, versions: ChannelVersions, old: Format, new: Format, *, has_events: bool) -> None:

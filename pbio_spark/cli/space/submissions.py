@@ -27,7 +27,6 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import check_written_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.merge import merge
-from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.wire import Item, ItemKind
 
 
@@ -103,7 +102,7 @@ def _store_route(form: Format, known: Sequence[Format], channel: Channel) -> boo
     own, store = channel.format, channel.space.formats
     for version in (own, *(stored_format(key, store) for key in reversed(channel.info.earlier))):
         request = ReadRequest(reader_types=(version,), policy=WHOLE)
-        route = ReadPlanner(request, Catalogue([version, *known], store)).resolve(form)
+        route = ReadPlanner.among(request, [version, *known], store).resolve(form)
         if not isinstance(route, Rejection):
             passed = {key for hop in route.hops for key in (hop.source, hop.target)}
             for prior in known:

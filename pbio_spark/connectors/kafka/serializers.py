@@ -48,7 +48,6 @@ from pbio_spark.formats.open_store import to_store
 from pbio_spark.formats.spellings import RecordType, is_label, is_spelling, type_to_format, type_to_reader_type
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.storage.settings import with_storage_options
-from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.names.lookup import resolve_label
 from pbio_spark.versioning.names.spaces import doubt_in_store
 from pbio_spark.wire import DATA_ITEM, ITEM_HEAD, decode, encode
@@ -195,10 +194,8 @@ class PbioDeserializer:
     def _reader(self, form: Format, type_: Record) -> _TypedReader:
         reader = self._readers.get(form.id)
         if reader is None:
-            planner = ReadPlanner(
-                ReadRequest.of_type(next(iter(self._own_formats), type_), strict=None),
-                Catalogue(self._own_formats, self._formats),
-            )
+            request = ReadRequest.of_type(next(iter(self._own_formats), type_), strict=None)
+            planner = ReadPlanner.among(request, self._own_formats, self._formats)
             plan = planner.plan(
                 InputSummary([form], self._find_steps(form, type_), units=self._units, earlier=self._first)
             )

@@ -20,7 +20,7 @@ a *channel* are read as that channel's type unless the reader names another, so 
 >>> old = pbio.Format.of(pbio.parse_record({"Load": {"load": "float64"}}))
 >>> new = pbio.Format.of(pbio.parse_record({"Load": {"user": "float64", "system": "float64"}}))
 >>> new = pbio.evolve(old, new, "{ old.load = new.user + new.system; }")
->>> planner = ReadPlanner(ReadRequest.of_type(old.record), Catalogue([old]))
+>>> planner = ReadPlanner.among(ReadRequest.of_type(old.record), [old])
 >>> planner.resolve(new).reached == old.record
 True
 >>> list(planner.plan(InputSummary([old, new])).converters) == [old.id, new.id]
@@ -73,6 +73,7 @@ from pbio_spark.engine.reading.walking.sweep import LEAST_SWEPT, sweep_kernel
 from pbio_spark.engine.reading.walking.walk import walk_kernel
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
+from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.catalogue import Catalogue, order_versions
 from pbio_spark.versioning.names.reader_types import ReaderType
 
@@ -128,6 +129,11 @@ class ReadPlanner:
         self._told: set[str] = set()
         self._reported = set() if reported is None else reported
         self._subjects: set[tuple[str, tuple[str, ...]]] = set()
+
+    @classmethod
+    def among(cls, request: ReadRequest, formats: Iterable[Format], store: FormatStore | None = None) -> ReadPlanner:
+        """Return a planner with a catalogue of its own, which begins with some formats and a store."""
+        return cls(request, Catalogue(formats, store))
 
     def plan(self, summary: InputSummary) -> ReadPlan:
         """The plan of reading some records, compiled and checked.

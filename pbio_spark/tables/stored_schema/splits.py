@@ -1,4 +1,4 @@
-"""Finds the formats whose values leave a stored column for a new one. `reading.doubts.splits` has the rule.
+"""Finds the formats whose values leave a stored column for a new one. `versioning.columns.splits` has the rule.
 
 Only the run that adds the column reports a split.
 """
@@ -12,7 +12,6 @@ from itertools import takewhile
 
 from morph.effects import Effects
 from morph.evolution.missing_steps import MissingStep, MissingSteps
-from morph.history import History
 from morph.planning.format_plan import FormatPlan
 from morph.planning.new_fields import find_new_fields
 from morph.transforms import Key
@@ -50,7 +49,7 @@ def find_splits(
         own = [pin.column for pin in added if pin.key == key]
         older_columns = takewhile(own[0].__ne__, finder.owners)
         for split in finder.find(key, older_columns):
-            lost = _list_newly_lost(split, finder.missing.history, met)
+            lost = _list_newly_lost(split, finder, met)
             gained = [column for column in own if not _is_only_place(column, finder.effects(split.step.target))]
             if lost and gained and split.step not in reported:
                 reported.add(split.step)
@@ -82,8 +81,9 @@ def _sort_by_arrival(formats: Sequence[Format]) -> list[Format]:
     return list(dict.fromkeys(older for form in with_histories(formats) for older in oldest_first(form)))
 
 
-def _list_newly_lost(split: ColumnSplit, history: History, met: Mapping[Key, Effects]) -> list[Path]:
+def _list_newly_lost(split: ColumnSplit, finder: SplitFinder, met: Mapping[Key, Effects]) -> list[Path]:
     """The lost columns, without those that the sender's versions have left null in earlier runs."""
+    history = finder.missing.history
     source, target = map(history.version_of, split.step)
     if source.name != target.name and met.keys().isdisjoint(target.keys):  # Two kinds of record begin side by side.
         return []

@@ -86,20 +86,21 @@ class ReadQuery:
         """What a reader writes to mean the version of a format: `name@N` if that draws no doubt, or else the ID."""
         label = self.label(key)
         with suppress(PbioError):
-            found = find_format(label, self._catalogue, self.formats).id.hex()
+            found = find_format(label, self.catalogue, self.formats).id.hex()
             is_same = self._numbered.labels[found] == self._numbered.labels.get(key)
-            if is_same and not find_name_doubts(label, self._catalogue, self.formats, self.files):
+            if is_same and not find_name_doubts(label, self.catalogue, self.formats, self.files):
                 return label
         return key
 
     @cached_property
-    def _catalogue(self) -> Catalogue:
+    def catalogue(self) -> Catalogue:
+        """The formats of the plan and of the query, with the store."""
         return Catalogue((*self.plan.formats, *self.formats), self.plan.store)
 
     @cached_property
     def _numbered(self) -> History:
         """The history in which `readerFormat` looks numbers up. Unlike that of the routes, it has the whole store."""
-        return self._catalogue.history_of_names()[0]
+        return self.catalogue.history_of_names()[0]
 
 
 def list_columns(columns: Iterable[pa.Field]) -> Iterator[Path]:

@@ -21,7 +21,6 @@ from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.planning.entry_hints import find_missing_steps, rank_versions
 from pbio_spark.engine.reading.planning.own_transforms import select_named
-from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.columns.splits import SplitFinder, list_names, list_sources
 
 
@@ -58,9 +57,8 @@ def _list_empty(query: ReadQuery, wanted: Record, key: Key) -> list[Path]:
 def _make_finder(query: ReadQuery, wanted: Key, name: str) -> SplitFinder:
     request = query.request
     types = dict(request.reader.types)
-    catalogue = Catalogue((*query.plan.formats, *query.formats), query.plan.store)
     more = (*request.described, *request.read)
-    declared = catalogue.history_of_routes(more, select_named(request.transforms), types.values())
+    declared = query.catalogue.history_of_routes(more, select_named(request.transforms), types.values())
     versions = rank_versions(declared, request.reader, wanted, name)
     effects = cache(partial(_find_effects, query, types[wanted]))
     owners: dict[Path, Key] = {}

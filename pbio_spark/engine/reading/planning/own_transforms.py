@@ -24,11 +24,10 @@ from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.request import ReadRequest, StepDoubt
 from pbio_spark.formats import Format
-from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.suspects import suspects_to_doubts
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.versioning.catalogue import Catalogue
-from pbio_spark.versioning.names.lookup import check_lasting, find_alike, find_format, has_format
+from pbio_spark.versioning.catalogue import Catalogue, link_formats
+from pbio_spark.versioning.names.lookup import check_lasting, find_alike, find_among, find_format, has_format
 from pbio_spark.versioning.names.record_types import record_to_known
 
 log = logging.getLogger("pbio_spark.source")
@@ -113,10 +112,10 @@ def _warn_of_unlinked(
 
 def list_linked_names(transforms: Iterable[TransformText], formats: Iterable[Format]) -> Iterator[set[str]]:
     """The names of the records at the ends of each transform."""
-    catalogue = Catalogue(formats)
+    formats = tuple(formats)
     for text in transforms:
         with suppress(PbioError):  # `bind_transforms` reports it
-            yield {find_format(end, catalogue).name for end in (text.source, text.target)}
+            yield {find_among(end, formats).format.name for end in (text.source, text.target)}
 
 
 def _find_ends(
@@ -152,7 +151,7 @@ def _find_ends(
 
 def _identify(form: Format, known: Sequence[Format]) -> object:
     """Its type, and which of the stored versions of that type it is."""
-    history = formats_to_history(tuple({other.id: other for other in known}.values()))
+    history = link_formats(known)
     return record_to_meaning(form.record), history.version_of(form.id.hex()).key if form in known else None
 
 

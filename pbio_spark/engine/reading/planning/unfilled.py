@@ -43,9 +43,9 @@ from pbio_spark.engine.reading.request import ReadRequest, Selection
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.formats_to_graph import formats_to_history, versions
+from pbio_spark.formats.formats_to_graph import versions
 from pbio_spark.formats.merge import merge
-from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.catalogue import Catalogue, link_formats
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -237,7 +237,7 @@ class Unfilled:
         if not request.transforms:
             return
         known = {form.id.hex(): form for form in (*self.catalogue.formats, *request.described, *formats)}
-        history = formats_to_history(tuple(known.values()), request.transforms)
+        history = link_formats(known.values(), request.transforms)
         routes = (find_route(plan, form) for plan, form in pairs)
         hops = {hop for route in routes if not isinstance(route, Rejection) for hop in route.hops}
         used = {hop.invert() if hop.is_derived else hop for hop in hops}

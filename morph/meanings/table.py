@@ -74,9 +74,9 @@ class Certainty(IntEnum):
     POSSIBLE = auto()
     """The steps change only some values, or cannot be analysed."""
     SHOWN = auto()
-    """The table shows it, and release 1.5.0 missed it."""
+    """The table shows it, and the guess in `frozen` misses it."""
     ESTABLISHED = auto()
-    """Release 1.5.0 saw it too."""
+    """The guess in `frozen` sees it too. That guess never changes, so no upgrade refuses more jobs."""
 
 
 UNREFUTED = (Equivalence.SAME, Equivalence.INTERRUPTED, Equivalence.REBUILT)

@@ -13,7 +13,7 @@ import re
 from decimal import Context, Decimal
 from typing import TypeAlias
 
-from ecode.types import CHAR, STRING, Array, Default, Field, Pointer, Struct
+from ecode.types import CHAR, STRING, Array, Default, Field, Struct, without_pointers
 
 Stored: TypeAlias = bool | int | float | bytes | None
 """A string and an array of characters are bytes."""
@@ -27,9 +27,7 @@ def stored_default(field: Field, default: Default = None) -> Stored:
     default = field.notes.default if default is None else default
     if default is None:
         return None
-    type_ = field.type
-    while isinstance(type_, Pointer):
-        type_ = type_.target
+    type_ = without_pointers(field.type)
     if decimal := _DECIMAL.fullmatch(field.notes.logical or ""):
         digits = _to_digits(default, int(decimal[1]))
         if digits is not None and isinstance(type_, Array):

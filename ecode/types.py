@@ -263,7 +263,7 @@ class Struct(_Caching):
     @cached_property
     def controls(self) -> frozenset[str]:
         """The names of the fields that hold array extents."""
-        return frozenset(dim for field in self.fields for dim in _controls(field.type))
+        return frozenset(dim for field in self.fields for dim in dimensions(field.type) if isinstance(dim, str))
 
     def __str__(self) -> str:
         return f"{_in_one_line(self.name)} {{\n" + "".join(f"  {f}\n" for f in self.fields) + "}"
@@ -271,13 +271,6 @@ class Struct(_Caching):
 
 def _in_one_line(name: str) -> str:
     return name.replace("\n", "\\n")
-
-
-def _controls(type_: Type) -> Iterator[str]:
-    while isinstance(type_, Array | Pointer):
-        if isinstance(type_, Array):
-            yield from (dim for dim in type_.dims if isinstance(dim, str))
-        type_ = type_.element if isinstance(type_, Array) else type_.target
 
 
 @dataclass(frozen=True, slots=True)
@@ -354,12 +347,47 @@ def static_count(array: Array) -> int:
     return math.prod(dim for dim in array.dims if isinstance(dim, int))
 
 
-def references(type_: Type) -> Iterator[str]:
-    """The names of the structures that a type mentions."""
+def without_pointers(type_: Type) -> Type:
+    """Return the type behind the outermost pointers of a type. Pointers inside an array stay.
+
+    >>> print(without_pointers(Pointer(Array(Pointer(INT32), (2,)))))
+    (*int32)[2]
+    """
+    while isinstance(type_, Pointer):
+        type_ = type_.target
+    return type_
+
+
+def core_type(type_: Type) -> Basic | Ref:
+    """Return the basic type or the structure that lies inside all pointers and arrays of a type.
+
+    >>> print(core_type(Pointer(Array(Pointer(INT32), (2,)))))
+    int32
+    """
     while isinstance(type_, Array | Pointer):
         type_ = type_.element if isinstance(type_, Array) else type_.target
-    if isinstance(type_, Ref):
-        yield type_.name
+    return type_
+
+
+def dimensions(type_: Type) -> tuple[int | str, ...]:
+    """Return the dimensions of all arrays in a type, outermost first. Arrays behind pointers count too.
+
+    >>> dimensions(Array(Pointer(Array(INT32, ("n", 3))), (2,)))
+    (2, 'n', 3)
+    """
+    dims: list[int | str] = []
+    while isinstance(type_, Array | Pointer):
+        if isinstance(type_, Array):
+            dims.extend(type_.dims)
+        type_ = type_.element if isinstance(type_, Array) else type_.target
+    return tuple(dims)
+
+
+def references(type_: Type) -> Iterator[str]:
+    """The names of the structures that a type mentions."""
+    core = core_type(type_)
+    if isinstance(core, Ref):
+        yield core.name
 
 
 def referring_to(type_: Type, name: str) -> Type:

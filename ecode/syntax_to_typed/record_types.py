@@ -7,7 +7,7 @@ from ecode.limits import PARTS_PER_BYTE, Limits
 from ecode.semantics.layout import C_LAYOUT, MEMORY_LAYOUT, in_place
 from ecode.support.suggest import did_you_mean
 from ecode.syntax_to_typed.context import Context
-from ecode.types import Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, Type, references
+from ecode.types import Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, Type, dimensions, references
 
 
 def add_record(context: Context, param: str, record: Record) -> Ref:
@@ -72,18 +72,14 @@ def _check_struct(param: str, struct: Struct, by_name: dict[str, Struct]) -> Non
             if name not in by_name:
                 hint = did_you_mean(name, by_name) or "add it to the structures of the record type"
                 raise ParameterError(f"{where} refers to the structure {name!r}, which the record type lacks", hint)
-        type_: Type = field.type
-        while isinstance(type_, Array | Pointer):
-            if isinstance(type_, Array):
-                for dim in type_.dims:
-                    if isinstance(dim, int) and dim < 0:
-                        raise ParameterError(f"{where} has a negative extent")
-                    if isinstance(dim, str) and not _is_size(struct.find(dim)):
-                        raise ParameterError(
-                            f"{where} has the extent {dim!r}, which is not an integer field beside it",
-                            f"add Field({dim!r}, INT32) to {struct.name}, or give its field of this name that type",
-                        )
-            type_ = type_.element if isinstance(type_, Array) else type_.target
+        for dim in dimensions(field.type):
+            if isinstance(dim, int) and dim < 0:
+                raise ParameterError(f"{where} has a negative extent")
+            if isinstance(dim, str) and not _is_size(struct.find(dim)):
+                raise ParameterError(
+                    f"{where} has the extent {dim!r}, which is not an integer field beside it",
+                    f"add Field({dim!r}, INT32) to {struct.name}, or give its field of this name that type",
+                )
 
 
 def _is_size(field: Field | None) -> bool:

@@ -11,7 +11,7 @@ import math
 from dataclasses import dataclass
 from functools import lru_cache
 
-from ecode.types import CHAR, Array, Basic, Field, Kind, Pointer, Ref, Type
+from ecode.types import CHAR, Basic, Field, Kind, Ref, Type, core_type, dimensions
 from morph.policy import CONVERTIBLE, Conversions
 from morph.units import units_differ
 
@@ -76,14 +76,9 @@ def shape(type_: Type) -> TypeShape:
     >>> shape(Array(Pointer(Ref("point")), ("n", 2)))
     TypeShape(dims=(None, 2), core='point')
     """
-    dims: tuple[int | None, ...] = ()
-    while isinstance(type_, Array | Pointer):
-        if isinstance(type_, Array):
-            dims += tuple(dim if isinstance(dim, int) else None for dim in type_.dims)
-            type_ = type_.element
-        else:
-            type_ = type_.target
-    return TypeShape(dims, type_.name if isinstance(type_, Ref) else type_)
+    dims = tuple(dim if isinstance(dim, int) else None for dim in dimensions(type_))
+    core = core_type(type_)
+    return TypeShape(dims, core.name if isinstance(core, Ref) else core)
 
 
 def extents_fit(source: tuple[int | None, ...], wanted: tuple[int | None, ...]) -> bool:

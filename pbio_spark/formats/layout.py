@@ -15,7 +15,7 @@ import re
 from collections.abc import Container, Iterable, Mapping
 
 from ecode.semantics.layout import align
-from ecode.types import STRING, Array, Field, Pointer, Record, Ref, Struct, Type
+from ecode.types import STRING, Field, Record, Ref, Struct, Type, core_type
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.opt_info import notes_to_opt_info, renamed
 from pbio_spark.formats.body.slots import innermost_first, slot_alignment, slot_size
@@ -149,8 +149,7 @@ def _element_size(type_: Type, lengths: Mapping[str, int], pointer_size: int) ->
 
     FFS steps by this size through an array of strings that a pointer leads to.
     """
-    while isinstance(type_, Array | Pointer):
-        type_ = type_.element if isinstance(type_, Array) else type_.target
-    if isinstance(type_, Ref):
-        return lengths.get(type_.name, 0)
-    return pointer_size if type_ == STRING else type_.size
+    core = core_type(type_)
+    if isinstance(core, Ref):
+        return lengths.get(core.name, 0)
+    return pointer_size if core == STRING else core.size

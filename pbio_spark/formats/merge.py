@@ -21,7 +21,23 @@ from itertools import count
 from typing import TypeAlias, TypeVar
 
 from ecode.support.remedies import Remedies, Remedy
-from ecode.types import CHAR, INT64, STRING, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Struct, Type
+from ecode.types import (
+    CHAR,
+    INT64,
+    STRING,
+    Array,
+    Basic,
+    Field,
+    Kind,
+    Notes,
+    Pointer,
+    Record,
+    Ref,
+    Struct,
+    Type,
+    dimensions,
+    without_pointers,
+)
 from morph.comparison.convertible import DECIMAL, shape
 from morph.twins import without_nulls
 from morph.type_names import name_type
@@ -327,15 +343,13 @@ def _wider_decimal(old: Field, new: Field, path: str) -> Field | None:
 
 def _elements(type_: Type) -> Type | None:
     """The type of an array's elements, also of an array that a pointer leads to; None if it is not an array."""
-    while isinstance(type_, Pointer):
-        type_ = type_.target
+    type_ = without_pointers(type_)
     return type_.element if isinstance(type_, Array) else None
 
 
 def _bare(type_: Type) -> Type:
     """A number or an array of numbers without the pointers that make it nullable."""
-    while isinstance(type_, Pointer):
-        type_ = type_.target
+    type_ = without_pointers(type_)
     if isinstance(type_, Array) and isinstance(type_.element, Pointer):
         match _bare(type_.element):
             case Array(element, dims):
@@ -365,15 +379,12 @@ def _check_counts(fields: Iterable[Field], path: str) -> None:
     """Refuses a count that is a float in the union."""
     by_name: Mapping[str, Type] = {field.name: field.type for field in fields}
     for field in fields:
-        type_ = field.type
-        while isinstance(type_, Array | Pointer):
-            for dim in type_.dims if isinstance(type_, Array) else ():
-                count = by_name[dim] if isinstance(dim, str) else None
-                if count is not None and not (isinstance(count, Basic) and count.kind in (Kind.INTEGER, Kind.UNSIGNED)):
-                    raise _conflict(
-                        f"the count {shorten(str(dim))} is not an integer in all versions", f"{path}.{field.name}"
-                    )
-            type_ = type_.element if isinstance(type_, Array) else type_.target
+        for dim in dimensions(field.type):
+            count = by_name[dim] if isinstance(dim, str) else None
+            if count is not None and not (isinstance(count, Basic) and count.kind in (Kind.INTEGER, Kind.UNSIGNED)):
+                raise _conflict(
+                    f"the count {shorten(str(dim))} is not an integer in all versions", f"{path}.{field.name}"
+                )
 
 
 def _type_conflict(old: Field, new: Field, path: str) -> PbioError:

@@ -9,7 +9,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import accumulate
 from typing import Any
@@ -17,7 +16,7 @@ from typing import Any
 from hypothesis import strategies as st
 
 from ecode.semantics.arithmetic import limits
-from ecode.types import Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, Type, references
+from ecode.types import Array, Basic, Field, Kind, Pointer, Record, Ref, Struct, Type, dimensions, references
 from pbio_spark.formats import Format, StructLayout
 from pbio_spark.formats.body.layouts import layouts_to_body
 from pbio_spark.formats.body.type_string import SIZES
@@ -156,7 +155,7 @@ class _Values:
     def struct(self, name: str, depth: int, into: dict[str, Any] | None = None) -> dict[str, Any]:
         found = {} if into is None else into
         fields = self.form.record.struct(name).fields
-        counts = {dim for field in fields for dim in _dims(field.type) if isinstance(dim, str)}
+        counts = {dim for field in fields for dim in dimensions(field.type) if isinstance(dim, str)}
         found.update(dict.fromkeys(field.name for field in fields))
         for field in sorted(fields, key=lambda field: field.name not in counts):
             found[field.name] = (
@@ -210,13 +209,6 @@ class _Values:
             else:
                 into.append(self.value(type_.element, owner, depth, shares))
         return into
-
-
-def _dims(type_: Type) -> Iterator[int | str]:
-    while isinstance(type_, Array | Pointer):
-        if isinstance(type_, Array):
-            yield from type_.dims
-        type_ = type_.element if isinstance(type_, Array) else type_.target
 
 
 def basic_values(type_: Basic) -> st.SearchStrategy[Any]:

@@ -19,7 +19,7 @@ from typing import Any, Final, TypeAlias
 
 import pyarrow as pa
 
-from ecode.types import UINT64, Array, Pointer, Type
+from ecode.types import UINT64, Array, Type, without_pointers
 from pbio_spark.base.errors import PbioError, step_to_text
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import How, SchemaColumn, record_to_columns
@@ -109,7 +109,7 @@ def _to_shown(column: SchemaColumn, uint64: Change | None) -> Change | None:
             return bytes
         case How.TEXT if _is_run(column.type):
             return lambda value: bytes(value).partition(b"\0")[0].decode()
-        case How.DECIMAL if _target(column.type) == UINT64:
+        case How.DECIMAL if without_pointers(column.type) == UINT64:
             return uint64
         case How.DECIMAL:
             scale = column.arrow.scale
@@ -124,15 +124,9 @@ def _to_shown(column: SchemaColumn, uint64: Change | None) -> Change | None:
     return None
 
 
-def _target(type_: Type) -> Type:
-    while isinstance(type_, Pointer):
-        type_ = type_.target
-    return type_
-
-
 def _is_run(type_: Type) -> bool:
     """Whether text is stored as chars, in its structure or after its count, and not as a string."""
-    return isinstance(_target(type_), Array)
+    return isinstance(without_pointers(type_), Array)
 
 
 def _number(value: Any) -> int:

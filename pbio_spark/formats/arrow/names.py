@@ -12,7 +12,7 @@ from itertools import count
 from typing import NamedTuple, TypeAlias
 
 from ecode.support.remedies import Remedies, Remedy
-from ecode.types import Array, Field, Pointer, Record, Ref, Struct, Type, flat, references
+from ecode.types import Array, Field, Record, Ref, Struct, Type, flat, references, without_pointers
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.formats.arrow.schema import check_expansion, shown
 
@@ -126,9 +126,7 @@ def record_to_counts(record: Record) -> dict[str, tuple[tuple[str, int], ...]]:
 
 def dims_of(type_: Type) -> tuple[int | str, ...]:
     """The dimensions of an array, in place or not."""
-    whole = flat(type_)
-    while isinstance(whole, Pointer):
-        whole = whole.target
+    whole = without_pointers(flat(type_))
     return whole.dims if isinstance(whole, Array) else ()
 
 

@@ -24,7 +24,23 @@ from typing import Final, Literal, TypeAlias
 import pyarrow as pa
 
 from ecode.support.remedies import Remedy
-from ecode.types import CHAR, INT32, INT64, STRING, UINT64, Array, Basic, Field, Kind, Notes, Pointer, Record, Ref, Type
+from ecode.types import (
+    CHAR,
+    INT32,
+    INT64,
+    STRING,
+    UINT64,
+    Array,
+    Basic,
+    Field,
+    Kind,
+    Notes,
+    Pointer,
+    Record,
+    Ref,
+    Type,
+    without_pointers,
+)
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats.arrow.metadata import notes_to_metadata
 from pbio_spark.formats.body.type_string import shorten
@@ -226,9 +242,7 @@ class _Presenter:
                 field=path[:200],
                 hint=Remedy("name the fields that you want with {schema}"),
             )
-        target = type_
-        while isinstance(target, Pointer):
-            target = target.target
+        target = without_pointers(type_)
         shape: _Shape | None
         match target:
             case Basic():

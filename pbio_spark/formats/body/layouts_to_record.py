@@ -10,7 +10,7 @@ from itertools import islice, pairwise
 from typing import Never
 
 from ecode.support.suggest import did_you_mean
-from ecode.types import Array, Basic, Kind, Pointer, Record, Ref, Struct, Type, references
+from ecode.types import Basic, Kind, Record, Ref, Struct, Type, dimensions, references
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.layouts import Layouts
 from pbio_spark.formats.body.opt_info import opt_info_to_fields
@@ -61,23 +61,13 @@ def _struct(layout: StructLayout, lengths: Mapping[str, int]) -> Struct:
 
 def _check_controls(layout: StructLayout, name: str, type_: Type, types: Mapping[str, Type]) -> None:
     """Checks that every dimension that is a name is a single integer of the same structure."""
-    while isinstance(type_, Array | Pointer):
-        if isinstance(type_, Array):
-            for dim in type_.dims:
-                control = types.get(dim) if isinstance(dim, str) else None
-                if isinstance(dim, str) and not (
-                    isinstance(control, Basic) and control.kind in (Kind.INTEGER, Kind.UNSIGNED)
-                ):
-                    hint = did_you_mean(dim[:80], islice(types, 100)) if control is None else f"it is {control}"
-                    _bad(
-                        f"the dimension {shorten(dim)} is not an integer field of the same structure",
-                        layout,
-                        name,
-                        hint,
-                    )
-            type_ = type_.element
-        else:
-            type_ = type_.target
+    for dim in dimensions(type_):
+        if not isinstance(dim, str):
+            continue
+        control = types.get(dim)
+        if not (isinstance(control, Basic) and control.kind in (Kind.INTEGER, Kind.UNSIGNED)):
+            hint = did_you_mean(dim[:80], islice(types, 100)) if control is None else f"it is {control}"
+            _bad(f"the dimension {shorten(dim)} is not an integer field of the same structure", layout, name, hint)
 
 
 def _check_places(layout: StructLayout, struct: Struct, lengths: Mapping[str, int], pointer_size: int) -> None:

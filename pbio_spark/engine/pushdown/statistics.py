@@ -13,7 +13,8 @@ import numpy as np
 import numpy.typing as npt
 
 from ecode.types import Kind
-from pbio_spark.engine.pushdown.predicates import AllOf, Condition, Path, Predicate, all_of, compared
+from morph.units import Path
+from pbio_spark.engine.pushdown.predicates import AllOf, Condition, Predicate, all_of, compared
 
 if TYPE_CHECKING:
     from ecode.analysis.bounds import Bound

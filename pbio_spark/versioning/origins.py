@@ -1,13 +1,21 @@
-"""`CopyOrigin`: the versions from which the plain records of a folder were copied.
+"""Notes in a folder from which versions its columns were copied, and reads that note again.
 
-A copy is often stored as the plain type of its columns, which does not say whether `load` is a fraction or a
-percentage. So each of its files begins with a comment that names the version of each column, and holds their history.
-Readers skip comments, so that changes no ID, name or number. Only a later write reads it.
+A job that copies rows often stores them as *plain records*: a type that is made of the columns alone, without the
+history of their source. Such a type does not say whether `load` is the fraction of version 1 or the percentage of
+version 2, so a later write could add the one to the other.
 
->>> form = Format.of({"node": {"load": "float64"}})
->>> origin = CopyOrigin("record", {"load": form})
->>> comment_to_origin(origin.to_comment()) == origin
+Therefore each file of such a copy begins with a comment, its *origin*. It names the version of each column, and holds
+the formats of their history. A later write to the folder reads it, and compares its own columns with it. Readers skip
+comments, so an origin changes no ID, name or number.
+
+Here the column `load` of the records called `record` was copied from a `node`:
+
+>>> node = Format.of({"node": {"load": "float64"}})
+>>> comment = CopyOrigin("record", {"load": node}).to_comment()
+>>> comment_to_origin(comment).columns["load"] == node
 True
+>>> print(comment_to_origin(b"any other comment"))
+None
 """
 
 from __future__ import annotations
@@ -27,11 +35,12 @@ PREFIX = b"pbio.origin "
 
 @dataclass(frozen=True, slots=True)
 class CopyOrigin:
-    """
+    """The versions from which the columns of a folder's plain records were copied.
+
     Attributes:
-        name: of the plain records.
-        columns: for each of their columns whose version is known, a format of it.
-        history: these formats, and their relatives.
+        name: The record name of the plain records.
+        columns: A format of the version that each column was copied from. Columns of unknown origin are left out.
+        history: The formats that share a history with those of `columns`.
     """
 
     name: str
@@ -39,36 +48,46 @@ class CopyOrigin:
     history: tuple[Format, ...] = field(default=(), compare=False)
 
     def adding(self, other: CopyOrigin | None) -> CopyOrigin:
-        """With the columns of a later copy that are new."""
+        """Return this origin with the new columns of a later copy. A column that both have keeps its first version."""
         if other is None or other.columns.keys() <= self.columns.keys():
             return self
         history = tuple(dict.fromkeys((*self.history, *other.history)))
         return CopyOrigin(self.name, {**other.columns, **self.columns}, history)
 
     def to_comment(self) -> bytes:
-        versions: dict[str, list[str]] = {}
+        """Return the comment that stores this origin at the beginning of a file."""
+        columns_by_id: dict[str, list[str]] = {}
         for column, form in self.columns.items():
-            versions.setdefault(form.id.hex(), []).append(column)
+            columns_by_id.setdefault(form.id.hex(), []).append(column)
         history = pack_formats((*self.columns.values(), *self.history))
-        return PREFIX + msgspec.json.encode(ORIGIN.marked({"name": self.name, "columns": versions, "history": history}))
+        fields = ORIGIN.marked({"name": self.name, "columns": columns_by_id, "history": history})
+        return PREFIX + msgspec.json.encode(fields)
 
 
 class _StoredOrigin(msgspec.Struct):
+    """The JSON of a comment. `columns` lists the columns for each format ID, and `history` holds the packed formats."""
+
     name: str
     columns: dict[str, list[str]]
     history: str
 
 
 def comment_to_origin(comment: bytes) -> CopyOrigin | None:
-    """None for any other comment, and for a damaged one. Raises LaterVersionError."""
+    """Return the origin that a file's comment stores, or None if it is another comment or a damaged one.
+
+    Raises LaterVersionError if a later release has stored the origin in a form that this one does not know.
+    """
     if not comment.startswith(PREFIX):
         return None
     try:
         fields = msgspec.json.decode(comment.removeprefix(PREFIX), type=dict[str, object])
-        ORIGIN.version_of(fields)
+        ORIGIN.version_of(fields)  # raises for a later form, which must not pass for a damaged one
         stored = msgspec.convert(fields, _StoredOrigin)
-        by_key = {form.id.hex(): form for form in unpack_formats(stored.history)}
-        columns = {column: by_key[key] for key, names in stored.columns.items() for column in names}
+        formats_by_id = {form.id.hex(): form for form in unpack_formats(stored.history)}
+        columns = {}
+        for format_id, names in stored.columns.items():
+            for column in names:
+                columns[column] = formats_by_id[format_id]
     except (ValueError, KeyError, TypeError):
         return None
-    return CopyOrigin(stored.name, columns, tuple(by_key.values()))
+    return CopyOrigin(stored.name, columns, tuple(formats_by_id.values()))

@@ -1,10 +1,13 @@
-"""`choose_version`: the version that some rows are. Writes to folders and to channels both ask here.
+"""Chooses the version of some rows that are written without a format. Writes to folders and to channels both ask here.
 
-It starts with all versions, and applies a tuple of rules. Each rule leaves out versions or puts the better ones first.
-The versions that remain must agree in meaning, or else the answer is an ambiguity: nothing here chooses between two
-meanings, except what the writer itself has said.
+`choose_version` starts with all versions, and applies a tuple of rules. Each rule leaves out versions, or puts the
+better ones first. The first rules look at the rows: their fields, their units, and their *version tags*, the metadata
+by which a read notes the version of each column. The later rules look at what the writer has said.
 
-The examples use this history. Version 2 turns `load` into a percentage, and version 3 adds `host`:
+The versions that remain must agree on what each field means, or else the answer holds an `Ambiguity`. Nothing here
+guesses between two meanings: only the version that the writer has meant can decide.
+
+The examples of this module use one history. Version 2 turns `load` into a percentage, and version 3 adds `host`:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> from pbio_spark.versioning.known import KnownVersions
@@ -12,14 +15,23 @@ The examples use this history. Version 2 turns `load` into a percentage, and ver
 >>> v2 = evolve(v1, v1, changes={"load": "load / 100.0"})
 >>> v3 = evolve(v2, {"node": {"load": "float64", "host": "string"}}, changes={})
 >>> versions = VersionList((v1, v2, v3), KnownVersions([v3]).list_redefined)
->>> load, host = ("load",), ("host",)
->>> choose_version(RowEvidence((load, host)), versions).versions == (v3,)
+
+A field is given by its *path*, the tuple of names that leads to it. A table of `load` and `host` is version 3:
+
+>>> load = ("load",)
+>>> choose_version(RowEvidence((load, ("host",))), versions).versions == (v3,)
 True
+
+A table of `load` alone may hold fractions or percentages, unless a version tag says which:
+
 >>> choose_version(RowEvidence((load,)), versions).ambiguity == Ambiguity((load,), v1, v2)
 True
 >>> choice = choose_version(RowEvidence((load,), tags=((load, v2),)), versions)
 >>> choice.versions == (v2,), choice.reason
 (True, 'nothing_contradicts')
+
+A change of meaning has a `Certainty`. It is `POSSIBLE` if the program between two versions changes only some values or
+cannot be analysed, and else `SHOWN` or, firmer still, `ESTABLISHED`. Only an established one makes a choice ambiguous.
 """
 
 from __future__ import annotations
@@ -27,7 +39,6 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
-from itertools import product
 from typing import NamedTuple
 
 from ecode.types import Basic, Kind, Record
@@ -39,12 +50,13 @@ from pbio_spark.versioning.rows.evidence import RowEvidence, list_columns
 
 
 class VersionList(NamedTuple):
-    """The versions that rows may be.
+    """The versions among which `choose_version` chooses.
 
     Attributes:
-        formats: one for each version; the first wins a tie.
-        list_redefined: `KnownVersions.list_redefined` of their history.
-        extensions: those that only add columns to another version, and take no number.
+        formats: One format for each version. The first wins a tie.
+        list_redefined: A function that lists those of some fields that mean different things in two formats, with at
+            least the given certainty.
+        extensions: The formats that a write has made by only adding columns to a version, without declaring a change.
     """
 
     formats: tuple[Format, ...]
@@ -57,10 +69,10 @@ class Preferred:
     """What a writer has said about its rows, apart from the rows themselves.
 
     Attributes:
-        likely: the versions for which its program may have been written.
-        meant: the version that its program has used, which decides between two meanings.
-        takes_fullest: whether a table with further columns is the version that it fills most, as on a channel. In a
-            folder, all versions that it fills must agree.
+        likely: The versions for which the writer's program may have been written.
+        meant: The version that the writer's program has used. It decides between two meanings.
+        takes_fullest: True if a table is the version with the most columns among those that it fills, as on a channel.
+            In a folder it is the version with just its columns, and without one, all that it fills must agree.
     """
 
     likely: Collection[Format] = ()
@@ -69,7 +81,7 @@ class Preferred:
 
 
 class Ambiguity(NamedTuple):
-    """Some fields have one meaning in the first version, and another in the second."""
+    """The fields at `paths` have one meaning in the version `first`, and another in `second`."""
 
     paths: tuple[Path, ...]
     first: Format
@@ -78,16 +90,18 @@ class Ambiguity(NamedTuple):
 
     @property
     def is_established(self) -> bool:
+        """Return True if the change of meaning has the highest certainty."""
         return self.certainty is Certainty.ESTABLISHED
 
 
 class VersionChoice(NamedTuple):
-    """
+    """The answer of `choose_version`.
+
     Attributes:
-        versions: those that the rows can be, the best first; none if no version matches.
-        fitting: the versions that the rows alone allow, whatever the writer prefers.
-        reason: the name of the last rule that left out a version.
-        ambiguity: None if `versions` agree in meaning.
+        versions: The versions that the rows can be, the best first. It is empty if no version fits.
+        fitting: The versions that the rows alone allow, whatever the writer prefers.
+        reason: The name of the last rule that left out a version, or "meant" if `Preferred.meant` has decided.
+        ambiguity: Two of `versions` that disagree on the meaning of a field, or None if all agree.
     """
 
     versions: tuple[Format, ...]
@@ -97,6 +111,8 @@ class VersionChoice(NamedTuple):
 
 
 class _Question(NamedTuple):
+    """The arguments of `choose_version`, which each rule gets. `paths` are those of `rows`, as a set."""
+
     rows: RowEvidence
     paths: frozenset[Path]
     versions: VersionList
@@ -104,72 +120,110 @@ class _Question(NamedTuple):
 
 
 Rule = Callable[[Sequence[Format], _Question], Sequence[Format]]
+"""A rule takes the versions that are left, and returns those that it keeps, the best first."""
 
 
 def fields_fit(formats: Sequence[Format], question: _Question) -> Sequence[Format]:
-    """A table has all fields of its version, so a table of `load` is not version 3. The dict `{"load": 1}` may be."""
+    """Keep the versions whose fields fit those of the rows.
+
+    A table must have all fields of its version, so a table of `load` is not version 3. For a dict it is the other way
+    round: the version must have all its keys, so `{"load": 1}` may be version 3.
+    """
     if question.rows.is_partial:
         return [form for form in formats if question.paths <= record_to_fields(form.record).keys()]
     return [form for form in formats if list_columns(form.record) <= question.paths]
 
 
 def nothing_contradicts(formats: Sequence[Format], question: _Question) -> Sequence[Format]:
-    """A column in km is no version in metres, and `load` that was read as version 2 is not version 1."""
-    rows, versions = question.rows, question.versions
-    allowed = (form for form in formats if not rows.has_other_unit(form.record))
-    return [form for form in allowed if find_tag_conflict(rows, versions, form, Certainty.SHOWN) is None]
+    """Keep the versions that no unit and no version tag of a table contradicts.
+
+    A column in km is no version in metres, and a `load` that was read as version 2 is not version 1.
+    """
+
+    def is_contradicted(form: Format) -> bool:
+        if question.rows.has_other_unit(form.record):
+            return True
+        return find_tag_conflict(question.rows, question.versions, form, Certainty.SHOWN) is not None
+
+    return [form for form in formats if not is_contradicted(form)]
 
 
 def names_decide(formats: Sequence[Format], question: _Question) -> Sequence[Format]:
-    """A table of `load` and `host` is version 3, although it also fills the others.
+    """Keep the versions that have just the columns of a table, if there are any; or the fullest, if the writer says so.
 
-    An extension alone does not decide, since a job may add a column to any version.
+    A table of `load` and `host` is version 3, although it also fills the others.
     """
     if question.preferred.takes_fullest:
         max_columns = max((_count_columns(form.record) for form in formats), default=0)
         return [form for form in formats if _count_columns(form.record) == max_columns]
     exact = [form for form in formats if list_columns(form.record) == question.paths]
-    return formats if all(form in question.versions.extensions for form in exact) else exact
+    # An extension alone does not decide, since a job may add the same column to any version.
+    is_decided = any(form not in question.versions.extensions for form in exact)
+    return exact if is_decided else formats
 
 
 def units_decide(formats: Sequence[Format], question: _Question) -> Sequence[Format]:
-    """A dataclass in metres is a version in metres, if there is one. Otherwise its values are converted."""
-    if not question.rows.units:
+    """Keep the versions that have the units of a dataclass and that it fills completely, if there are any.
+
+    A dataclass in metres is a version in metres. If there is none, all versions stay, and its values are converted.
+    """
+    units = question.rows.units
+    if not units:
         return formats
-    complete = (form for form in formats if is_complete(question.paths, form))
-    return [form for form in complete if _has_units(form.record, question.rows.units)] or formats
+    matching = [form for form in formats if is_complete(question.paths, form) and _has_units(form.record, units)]
+    return matching or formats
 
 
 def preferred_decides(formats: Sequence[Format], question: _Question) -> Sequence[Format]:
-    """A handle that names version 1 means it by `load`, although version 2 fits too."""
+    """Keep the versions for which the writer's program may have been written, if any of them are left.
+
+    A publisher that opened its channel as version 1 means that version by `load`, although version 2 fits too.
+    """
     return [form for form in formats if form in question.preferred.likely] or formats
 
 
 def complete_rows_decide(formats: Sequence[Format], question: _Question) -> Sequence[Format]:
-    """A dict is rather a version of which it leaves out no number that must be there."""
+    """Keep the versions of which a dict leaves out no required number, if there are any."""
     return [form for form in formats if is_complete(question.paths, form)] or formats
 
 
 def filled_fields_decide(formats: Sequence[Format], question: _Question) -> Sequence[Format]:
-    """If `upgrade` or a default fills `host`, a dict without it is rather version 2, so that it gets that value."""
+    """Put first the versions with the fewest fields that a default or an `upgrade` fills, if a dict lacks any of these.
+
+    Suppose that version 3 gives `host` a value in the rows of earlier versions. A dict without `host` is then better
+    stored as version 2, where it gets that value, than as version 3, where it would have none.
+    """
     filled = _list_filled(question.versions.formats)
     if filled <= question.paths:
         return formats
-    return sorted(formats, key=lambda form: len(filled & record_to_fields(form.record).keys()))
+
+    def count_filled(form: Format) -> int:
+        return len(filled & record_to_fields(form.record).keys())
+
+    return sorted(formats, key=count_filled)
 
 
+# Tables have the first rules of each pair, and rows that may leave out fields, such as dicts, have the second.
 _TABLE_RULES: tuple[Rule, ...] = (fields_fit, nothing_contradicts, names_decide)
 _ROW_RULES: tuple[Rule, ...] = (fields_fit, units_decide)
+
 _TABLE_PREFERENCES: tuple[Rule, ...] = (preferred_decides,)
 _ROW_PREFERENCES: tuple[Rule, ...] = (preferred_decides, complete_rows_decide, filled_fields_decide)
+
 _NO_PREFERENCE = Preferred()
 
 
 def choose_version(rows: RowEvidence, versions: VersionList, preferred: Preferred = _NO_PREFERENCE) -> VersionChoice:
-    """The versions that some rows can be. Where the rules leave a tie, the order of `versions` stays."""
+    """Return the versions that some rows can be. Where the rules leave a tie, the order of `versions` stays.
+
+    An ambiguity raises no error here. The caller must look for one before it takes the first version.
+    """
     question = _Question(rows, frozenset(rows.paths), versions, preferred)
-    fitting, reason = _apply(_ROW_RULES if rows.is_partial else _TABLE_RULES, versions.formats, question, "")
-    best, reason = _apply(_ROW_PREFERENCES if rows.is_partial else _TABLE_PREFERENCES, fitting, question, reason)
+    rules = _ROW_RULES if rows.is_partial else _TABLE_RULES
+    preferences = _ROW_PREFERENCES if rows.is_partial else _TABLE_PREFERENCES
+    fitting, reason = _apply(rules, versions.formats, question, "")
+    best, reason = _apply(preferences, fitting, question, reason)
+    # A tagged column says itself what it means, so only the others can be ambiguous.
     ambiguity = find_ambiguity(rows.untagged, versions, best)
     if ambiguity is not None and preferred.meant in best:
         return VersionChoice((preferred.meant,), fitting, "meant")
@@ -179,6 +233,7 @@ def choose_version(rows: RowEvidence, versions: VersionList, preferred: Preferre
 def _apply(
     rules: Iterable[Rule], formats: Sequence[Format], question: _Question, reason: str
 ) -> tuple[tuple[Format, ...], str]:
+    """Apply rules in turn. Return what is left, and the name of the last rule that left out any, or else `reason`."""
     for rule in rules:
         remaining = rule(formats, question)
         if len(remaining) < len(formats):
@@ -193,12 +248,20 @@ def find_ambiguity(
     formats: Sequence[Format],
     certainty: Certainty = Certainty.ESTABLISHED,
 ) -> Ambiguity | None:
-    """Two of some formats that disagree on some fields. Each field is compared with the first format that has it.
+    """Return the first two of `formats` that disagree on the meaning of a field, or None if all agree.
 
-    Only an established ambiguity has a say in the choice of a version. Any other is a new doubt.
+    Not all pairs are compared: for each field, the first format that has it is compared with the later ones.
+
+    Args:
+        paths: The fields to compare.
+        versions: The source of the function that compares two formats.
+        formats: The formats to compare, the best first.
+        certainty: The least certainty that counts. Callers lower it to warn of a choice that they have made.
     """
     for place, first in enumerate(formats):
-        for second in formats[place + 1 :] if paths else ():
+        if not paths:
+            break
+        for second in formats[place + 1 :]:
             if redefined := versions.list_redefined(first, second, paths, certainty):
                 return Ambiguity(tuple(redefined), first, second, certainty)
         paths = [path for path in paths if path not in record_to_fields(first.record)]
@@ -208,28 +271,34 @@ def find_ambiguity(
 def find_tag_conflict(
     rows: RowEvidence, versions: VersionList, form: Format, least: Certainty = Certainty.POSSIBLE
 ) -> Ambiguity | None:
-    """Columns that mean something else in a format than in the version that they were read as, which comes first.
+    """Return the tagged columns that mean something else in `form` than in the version that they were read as.
 
-    The most certain conflict is the one that counts.
+    In the result, `first` is the version of the tag, and `second` is `form`. Of several conflicts the most certain is
+    returned, and None if there is none of at least the certainty `least`.
     """
     tags = dict(rows.tags)
-    changed = {}
+    changed_by_tag = {}
     for tag in dict.fromkeys(tags.values()):
         paths = [path for path in record_to_leaves(tag.record) if tags.get(path[:1]) == tag]
-        changed[tag] = versions.list_redefined(tag, form, paths, least)
-    for certainty, tag in product(reversed(Certainty), changed):
-        if redefined := versions.list_redefined(tag, form, changed[tag], certainty):
-            return Ambiguity(tuple(redefined), tag, form, certainty)
+        changed_by_tag[tag] = versions.list_redefined(tag, form, paths, least)
+    for certainty in reversed(Certainty):  # the most certain first
+        for tag, changed in changed_by_tag.items():
+            if redefined := versions.list_redefined(tag, form, changed, certainty):
+                return Ambiguity(tuple(redefined), tag, form, certainty)
     return None
 
 
 def is_complete(paths: Collection[Path], form: Format) -> bool:
-    """Whether a row has all outermost numbers of a format that cannot be null."""
+    """Return True if a row with the fields `paths` has each outermost number of `form` that cannot be null.
+
+    Strings, arrays, structures and the counts of arrays may be missing.
+    """
     return _list_required(form.record).issubset(paths)
 
 
 @lru_cache(maxsize=256)
 def _list_required(record: Record) -> frozenset[Path]:
+    """List the outermost numbers of a record that are visible, cannot be null, and are not the count of an array."""
     top = record.structs[0]
     numbers = (field for field in top.fields if isinstance(field.type, Basic) and field.type.kind is not Kind.STRING)
     names = {field.name for field in numbers if not (field.notes.hidden or is_nullable(field))}
@@ -237,20 +306,28 @@ def _list_required(record: Record) -> frozenset[Path]:
 
 
 def _count_columns(record: Record) -> int:
-    """Without counts, which follow from their arrays."""
-    return len(list_columns(record) - {(name,) for name in record.structs[0].controls})
+    """Count the columns of a record and their nested fields, without the outermost counts of arrays."""
+    counts = {(name,) for name in record.structs[0].controls}
+    return len(list_columns(record) - counts)
 
 
 def _has_units(record: Record, units: Iterable[tuple[Path, str]]) -> bool:
+    """Return True if `record` has each of some fields, with the given unit."""
     fields = record_to_fields(record)
     return all(path in fields and units_match(fields[path].notes.units, unit) for path, unit in units)
 
 
 @lru_cache(maxsize=64)
 def _list_filled(formats: tuple[Format, ...]) -> frozenset[Path]:
-    """The fields that a default or an upgrade fills for the rows of earlier versions. The oldest one comes last."""
+    """List the fields that a default or an `upgrade` fills in the rows of earlier versions.
+
+    Args:
+        formats: The versions, the latest first. The oldest is skipped, since no rows are earlier.
+    """
     filled = set[Path]()
     for form in formats[:-1]:
-        filled.update(path for path, field in record_to_fields(form.record).items() if field.notes.default is not None)
-        filled.update(tuple(name.split(".")) for step in form.transforms for name, _ in step.upgrade)
+        fields = record_to_fields(form.record)
+        filled.update(path for path, field in fields.items() if field.notes.default is not None)
+        for step in form.transforms:
+            filled.update(tuple(name.split(".")) for name, _ in step.upgrade)
     return frozenset(filled)

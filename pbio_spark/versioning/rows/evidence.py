@@ -1,9 +1,21 @@
-"""`RowEvidence`: what rows say about their version. It is hashable, so a choice can be cached by it.
+"""Collects what some rows say about their own version, before a write chooses one for them.
+
+Rows that are written without a format can tell three things: the names of their fields, the units that they state, and
+their *version tags*. A version tag is metadata that a read puts on a column, and names the version that it was read as.
+Writes to folders and to channels gather these in a `RowEvidence`, and `choose_version` compares it with each version.
+
+A *path* is the tuple of names that leads to a field, such as `("gps", "alt")`. This table has one column, in km, so it
+cannot be a version that has `length` in metres:
 
 >>> import pyarrow as pa
 >>> columns = pa.schema([pa.field("length", pa.float64(), metadata={"units": "km"})])
->>> record_to_evidence(columns_to_record(columns, "trip"))
+>>> evidence = record_to_evidence(columns_to_record(columns, "trip"))
+>>> evidence
 RowEvidence(paths=(('length',),), units=((('length',), 'km'),), tags=(), is_partial=False)
+>>> evidence.has_other_unit(Format.of({"trip": {"length": {"type": "float64", "units": "m"}}}).record)
+True
+
+For the other side of that comparison, `read_as` and `list_columns` say which columns a table of a version has.
 """
 
 from __future__ import annotations
@@ -22,13 +34,14 @@ from pbio_spark.formats.arrow.written import columns_to_record
 
 @dataclass(frozen=True, slots=True)
 class RowEvidence:
-    """
+    """What some rows say about their version. It is hashable, so a choice can be cached by it.
+
     Attributes:
-        paths: of the columns or keys, and of their parts.
-        units: those that the rows state, by path.
-        tags: for each outermost column with a version tag, a format of the version that it was read as.
-        is_partial: whether fields may be left out, as in a dict, a dataclass or an XML event. A table has all fields
-            of its version, and may have more.
+        paths: The paths of a table's columns or of a dict's keys, and of the fields nested in them.
+        units: Each path for which the rows state a unit, with that unit.
+        tags: Each outermost column that has a version tag, with a format of the version that it was read as.
+        is_partial: True if the rows may leave out fields, as a dict, a dataclass or an XML event may. A table has all
+            fields of its version, and may have more.
     """
 
     paths: tuple[Path, ...]
@@ -38,23 +51,34 @@ class RowEvidence:
 
     @property
     def untagged(self) -> list[Path]:
+        """List the paths whose outermost column has no version tag."""
         tagged = dict(self.tags)
         return [path for path in self.paths if path[:1] not in tagged]
 
     def has_other_unit(self, record: Record) -> bool:
-        """Whether the rows state another unit than a field of a type does."""
+        """Return True if the rows and `record` state different units for a field. Both must state one."""
         return Units(self.units).conflict(record) is not None
 
 
 def record_to_evidence(columns: Record, tags: Mapping[Path, Format] | None = None) -> RowEvidence:
-    """The evidence of a table, from the record type of its columns."""
+    """Return the evidence of a table.
+
+    Args:
+        columns: The record type that is made of the table's columns.
+        tags: A format of the version that each tagged column was read as.
+    """
     units = NO_UNITS.stated_by(columns).wanted
-    return RowEvidence(tuple(record_to_fields(columns)), units, tuple((tags or {}).items()))
+    paths = tuple(record_to_fields(columns))
+    return RowEvidence(paths, units, tuple((tags or {}).items()))
 
 
 @lru_cache(maxsize=1 << 10)
 def read_as(record: Record) -> Record | None:
-    """The type of the columns that a read gives; None if options decide them, as for a recursive type."""
+    """Return the record type of the columns that a read of `record` gives.
+
+    It can differ from `record`: an enumeration, for example, is read as a string. Return None if the options of the
+    read decide the columns, as they do for a recursive type.
+    """
     try:
         return columns_to_record(record_to_arrow(record), record.name)
     except PbioError:
@@ -62,5 +86,8 @@ def read_as(record: Record) -> Record | None:
 
 
 def list_columns(record: Record) -> KeysView[Path]:
-    """The paths of the columns that a read of a type gives, with their parts."""
+    """List the paths of the columns that a read of `record` gives, and of the fields nested in them.
+
+    If options decide the columns, list the fields of `record` itself.
+    """
     return record_to_fields(read_as(record) or record).keys()

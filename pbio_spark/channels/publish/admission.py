@@ -19,14 +19,14 @@ from morph.explain import FIELDS_SHOWN
 from morph.meanings.table import Certainty
 from morph.type_names import name_type
 from morph.units import field_at
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.grouping import column_of
 from pbio_spark.channels.rejections import reject_events
-from pbio_spark.channels.types import WHOLE, channel_format
-from pbio_spark.channels.versions import ChannelVersions, load_versions
+from pbio_spark.channels.types import channel_format
 from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
@@ -39,6 +39,7 @@ from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions
 from pbio_spark.versioning.rows.choice import Ambiguity
 from pbio_spark.versioning.schema_names import find_alias
 
@@ -106,7 +107,9 @@ class Admission:
     def _report(self, misfit: PbioError | None, channel: str) -> None:
         if misfit is not None and self._strict != "silent":
             hint = "correct the value; or evolve the channel to a type that holds it"
-            doubt = misfit_to_doubt(misfit, misfit.code, "an event does not fit the channel's type", hint)
+            doubt = misfit_to_doubt(
+                misfit, DoubtKind.EVENT_BEYOND_TYPE, "an event does not fit the channel's type", hint
+            )
             report_doubt(doubt, self._strict, place=f"channel {channel}", reported=self._reported)
 
     def admit_evolved(self, events: Iterable[Prepared], channels: Mapping[int, ChannelInfo]) -> None:

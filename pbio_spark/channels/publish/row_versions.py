@@ -23,12 +23,12 @@ from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy, recall_hint
 from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.row_errors import at_row
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.admission import ambiguity_to_error
-from pbio_spark.channels.versions import ChannelVersions
 from pbio_spark.engine.columns import Encoded, RowWriter
 from pbio_spark.engine.values.objects import as_mapping, of_ctypes
 from pbio_spark.engine.values.units import class_to_units
@@ -37,6 +37,7 @@ from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import Trust, find_common_tag, find_trust, without_plain_tags
 from pbio_spark.formats.arrow.written import columns_to_record
+from pbio_spark.versioning.lineage import ChannelVersions
 from pbio_spark.versioning.rows.choice import (
     Ambiguity,
     Preferred,
@@ -238,7 +239,9 @@ class RowVersions:
             error = self._refuse(ambiguity)
             column = ".".join(ambiguity.paths[0])
             outcome = f"They are stored as {self._versions.label(versions[0])}"
-            doubt = Doubt("PBIO_AMBIGUOUS_VERSION", error.reason, recall_hint(error) or "", column, outcome=outcome)
+            doubt = Doubt(
+                DoubtKind.EVENTS_MAY_FIT_TWO_VERSIONS, error.reason, recall_hint(error) or "", column, outcome=outcome
+            )
             self._report(doubt, self._channel)
 
     def _decide(self, versions: Sequence[Format], paths: Collection[Path]) -> Format:

@@ -14,6 +14,7 @@ from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedy
 from morph import PAPER, Policy, Rejection
 from morph.meanings.table import Certainty
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import Keep
@@ -22,7 +23,6 @@ from pbio_spark.channels.derive.check import check_derivation
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.state import ChannelInfo, State
-from pbio_spark.channels.numbers import doubt_evolution
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.publish.admission import plan_as, some
 from pbio_spark.channels.rejections import reject_events
@@ -30,9 +30,9 @@ from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.follower import LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.channels.subscribe.reading import EventRange, FileRange
-from pbio_spark.channels.types import WHOLE, AnyType, channel_format, stored_format, successor_format
+from pbio_spark.channels.types import AnyType, channel_format, successor_format
 from pbio_spark.channels.upkeep.value_checks import may_refuse_values
-from pbio_spark.channels.versions import ChannelVersions, find_version, load_versions
+from pbio_spark.channels.versions import find_version
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.planner import ReadPlanner
 from pbio_spark.engine.reading.planning.column_paths import is_below
@@ -42,6 +42,8 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore, MemoryStore
 from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions, stored_format
+from pbio_spark.versioning.names.spaces import doubt_evolution
 from pbio_spark.versioning.schema_names import find_alias
 
 _OF_VALUES = ("PBIO_REJECTED", "PBIO_TRAP", "PBIO_VALUE_BEYOND_TYPE", "PBIO_UNEXPECTED_NULL", "PBIO_INCOMPATIBLE_TYPE")
@@ -160,7 +162,7 @@ class Evolution:
             if not _list_refuted(versions, new).issuperset(lost):
                 raise self._refusal(reason, hint)
             outcome = "Subscribers of the new version get null there"
-            self._report(Doubt("PBIO_CANNOT_EVOLVE", reason, hint, outcome=outcome), self._info.name)
+            self._report(Doubt(DoubtKind.STEP_WITHOUT_INVERSE, reason, hint, outcome=outcome), self._info.name)
 
     def _check_derivations(self, info: ChannelInfo, state: State, versions: ChannelVersions) -> None:
         """Code goes on seeing the version that it was written for; the new events must fill what it reads."""
@@ -220,7 +222,9 @@ class Evolution:
                 raise self._unserved(piece, error) from error
             if misfit is not None and doubt is None:
                 hint = "keep the field's type; or give an `upgrade` that replaces such values; or let the events expire"
-                doubt = misfit_to_doubt(misfit, "PBIO_CANNOT_EVOLVE", "a kept event does not fit the new type", hint)
+                doubt = misfit_to_doubt(
+                    misfit, DoubtKind.KEPT_EVENT_BEYOND_TYPE, "a kept event does not fit the new type", hint
+                )
         self._report(doubt, self._info.name)
 
     def _unserved(self, piece: EventRange, error: PbioError) -> PbioError:

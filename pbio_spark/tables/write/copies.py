@@ -17,6 +17,7 @@ import pyarrow as pa
 from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import record_to_leaves
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats import Format
@@ -30,6 +31,7 @@ from pbio_spark.tables.write.target import WriteTarget
 from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.origins import CopyOrigin, comment_to_origin
+from pbio_spark.versioning.renaming import rename_history
 from pbio_spark.versioning.rows.tags import ColumnTags, TagConflict
 from pbio_spark.wire import ItemKind, Scanner
 
@@ -72,7 +74,7 @@ def join_origin(
         return None
     known = KnownVersions(link_aliases((*origin.history, *origin.columns.values(), *tags.known.formats)))
     root = min(map(known.locate, origin.columns.values()), key=lambda version: len(version.ancestors))
-    renamed = known.rename(origin.name, root)
+    renamed = rename_history(known, origin.name, root)
     if not renamed.keys() >= {form.id for form in (*origin.columns.values(), *tags.formats.values())}:
         return None
     if conflict is None and not any(carries_transforms(form) and form in target.described for form in renamed.values()):
@@ -126,12 +128,10 @@ def find_unknown_origin(tags: ColumnTags, form: Format, target: WriteTarget) -> 
                     Remedy("if that is {}, confirm it once with {writeFormat}={}", versions[1], confirmed),
                 )
                 is_established = certainty is Certainty.ESTABLISHED
-                return Doubt(
-                    "PBIO_AMBIGUOUS_VERSION",
-                    reason,
-                    hint,
-                    column,
-                    versions,
-                    error_from="true" if is_established else "all",
+                kind = (
+                    DoubtKind.STORED_ROWS_OF_UNKNOWN_VERSION
+                    if is_established
+                    else DoubtKind.SUSPECTED_STORED_ROWS_OF_UNKNOWN_VERSION
                 )
+                return Doubt(kind, reason, hint, column, versions)
     return None

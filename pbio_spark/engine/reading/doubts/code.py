@@ -9,6 +9,7 @@ from morph import Rejection
 from morph.evolution.entries import parse_rules
 from morph.suspects.find import check_text, check_units
 from morph.units import record_to_fields
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.formats import Format
@@ -52,7 +53,7 @@ def find_idle_entries(plan: ReadPlan, formats: Sequence[Format], catalogue: Cata
         meant = [entry for entry in entries if _is_meant_for(entry, name, known, differing)] if differing else []
         if not meant:
             continue
-        history, _ = catalogue.find_history((*formats, *request.described), request.transforms)
+        history, _ = catalogue.history_of_names((*formats, *request.described), request.transforms)
         first, *others = (history.version_of(form.id.hex()) for form in layouts)
         if set(others) <= set(history.find_family([first])):
             continue
@@ -61,7 +62,7 @@ def find_idle_entries(plan: ReadPlan, formats: Sequence[Format], catalogue: Cata
                 f"the entry of transforms for {entry.format_name!r} is not used, and nothing links the layouts of "
                 f"{name!r}, so these are null in some rows: {', '.join(differing[:_FIELDS_SHOWN])}"
             )
-            yield Doubt("PBIO_UNUSED_TRANSFORM", reason, _suggest(entry, layouts, differing), error_from="never")
+            yield Doubt(DoubtKind.IDLE_ENTRY, reason, _suggest(entry, layouts, differing))
 
 
 def _is_meant_for(entry: TransformText, name: str, known: Collection[str], differing: Collection[str]) -> bool:

@@ -73,6 +73,7 @@ class TypeShape:
 def shape(type_: Type) -> TypeShape:
     """The shape of a type.
 
+    >>> from ecode.types import Array, Pointer
     >>> shape(Array(Pointer(Ref("point")), ("n", 2)))
     TypeShape(dims=(None, 2), core='point')
     """
@@ -123,7 +124,7 @@ def field_fits(source: Field, wanted: Field, conversions: Conversions = CONVERTI
     an array of at least its size. Logical types must be equal, except for decimals, and so must units if both have
     them. Enumerations match by the names of their values, whatever numbers two versions give them.
 
-    >>> from ecode.types import FLOAT64, INT32, STRING
+    >>> from ecode.types import FLOAT64, INT32, STRING, Array
     >>> field_fits(Field("v", INT32), Field("v", FLOAT64)), field_fits(Field("v", FLOAT64), Field("v", INT32))
     (True, False)
     >>> field_fits(Field("v", Array(CHAR, (16,))), Field("v", STRING))

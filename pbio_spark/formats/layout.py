@@ -1,6 +1,6 @@
 """From a record type to a format: the layout that a C compiler for a named machine would give it.
 
->>> from ecode.types import FLOAT64, INT32, Field, record
+>>> from ecode.types import FLOAT64, INT32, Array, Field, record
 >>> reading = record("reading", [Field("n", INT32), Field("v", Array(FLOAT64, ("n",)))])
 >>> print(record_to_format(reading, "be32"))
 reading (be32, ID 0200001c72e68ea666e3c931)

@@ -1,7 +1,21 @@
-"""What the columns of a stream mean, and the doubts of a restart that changes it, over files and channels alike.
+"""Finds the columns of a stream that would mean something else after a restart.
 
-Each kind of stream stores the meanings in its offsets in its own way, and reads them into `StreamMeanings`. A restart
-compares that record with the one of the new run, and with the version tags that Spark has inferred.
+A restarted stream chooses its columns anew, and may by then know a later version of its records. If that version has
+turned `load` from a fraction into a percentage, the sink would get both in one column. So streams over files and over
+channels store in their offsets which version and unit each column has. They read that into a `StreamMeanings`, and ask
+here at a restart. The answers are `Doubt`s: warnings that the option `strict` can turn into errors.
+
+The rule: a column is doubted if its unit changes, or if the *steps* between its old and its new version, the stored
+programs that convert one to the other, change its meaning. A column that only moves to another version is not:
+
+>>> from pbio_spark.formats.evolve import evolve
+>>> v1 = Format.of({"node": {"id": "int32", "load": "float64"}})
+>>> v2 = evolve(v1, v1, changes={"load": "load / 100.0"})
+>>> columns = [("id",), ("load",)]
+>>> [doubt.reason for doubt in find_changes(StreamMeanings.of([v1]), StreamMeanings.of([v2]), columns, [v2])]
+["the column 'load' has meant the field of node@1 in this stream; that of node@2 has another scale or meaning"]
+
+A column is given by its *path*, the tuple of names that leads to it.
 """
 
 from __future__ import annotations
@@ -25,7 +39,12 @@ from pbio_spark.versioning.known import KnownVersions
 
 
 class Redefinition(NamedTuple):
-    """A column that means one thing in the format `old`, and another in `new`. `labels` are their versions."""
+    """A column that means one thing in the format `old`, and another in `new`.
+
+    Attributes:
+        labels: The versions of `old` and of `new`, as `name@N`.
+        is_established: True if the change of meaning has the highest certainty. Any other is only suspected.
+    """
 
     path: Path
     old: Format
@@ -34,11 +53,16 @@ class Redefinition(NamedTuple):
     is_established: bool
 
     def doubt_tag(self, kind: DoubtKind, hint: str) -> Doubt:
-        """Spark infers columns without the checkpoint, so their tags may name `new` while the rows keep `old`."""
+        """Return the doubt about a column whose values keep the meaning of `old`, while its metadata names `new`.
+
+        Spark infers the columns of a stream without its checkpoint. So the *version tag* in a column's metadata, which
+        a write may believe, can name a later version than the one that the checkpoint keeps.
+        """
         column = ".".join(self.path)
+        kept_label, tagged_label = self.labels
         reason = (
-            f"the column {column!r} keeps the meaning of {self.labels[0]} in this stream, but its metadata names "
-            f"another version, {self.labels[1]}, which a write may believe"
+            f"the column {column!r} keeps the meaning of {kept_label} in this stream, but its metadata names "
+            f"another version, {tagged_label}, which a write may believe"
         )
         return Doubt(kind, reason, hint, column, self.labels)
 
@@ -48,7 +72,8 @@ class StreamMeanings:
     """What the columns of a stream mean at one offset.
 
     Attributes:
-        versions: for each column, a format of its version.
+        versions: For each column, a format of the version whose field it shows.
+        units: The units of the columns that have one.
     """
 
     versions: Mapping[Path, Format]
@@ -58,29 +83,48 @@ class StreamMeanings:
     def of(
         formats: Iterable[Format] = (), bound: Mapping[str, Format] | None = None, units: Units = NO_UNITS
     ) -> StreamMeanings:
-        """Each column means the field of the format that it is `bound` to, or else of the first format that has it."""
+        """Return the meanings in which each column shows the field of the first of `formats` that has it.
+
+        Args:
+            bound: The formats to which some outermost columns are bound, by their names. These outrank `formats`.
+        """
         versions: dict[Path, Format] = {}
         for format_ in formats:
             for path in record_to_leaves(format_.record):
                 versions.setdefault(path, format_)
         bound = bound or {}
         for format_ in dict.fromkeys(bound.values()):
-            versions |= {path: format_ for path in record_to_leaves(format_.record) if bound.get(path[0]) == format_}
+            for path in record_to_leaves(format_.record):
+                if bound.get(path[0]) == format_:
+                    versions[path] = format_
         return StreamMeanings(versions, units)
 
     def compare(self, later: StreamMeanings, known: Sequence[Format]) -> Iterator[Redefinition]:
-        """Give the columns that mean something else in the later record. `known` has the steps between the two."""
-        among = cache(lambda *formats: KnownVersions((*known, *formats)))
+        """Yield the columns that mean something else in `later`. One that `later` lacks has not changed.
+
+        Only the versions are compared, and not the attribute `units`.
+
+        Args:
+            known: The formats that carry the steps between the old and the new versions.
+        """
+
+        @cache  # Many columns have the same two formats.
+        def know_also(old: Format, new: Format) -> KnownVersions:
+            return KnownVersions((*known, old, new))
+
         for path, old in self.versions.items():
             new = later.versions.get(path, old)
-            if new != old and among(old, new).list_redefined(new, old, [path]):
-                labels = among(old, new).history.labels
-                is_established = bool(among(old, new).list_redefined(new, old, [path], Certainty.ESTABLISHED))
+            if new == old:
+                continue
+            versions = know_also(old, new)
+            if versions.list_redefined(new, old, [path]):
+                labels = versions.history.labels
+                is_established = bool(versions.list_redefined(new, old, [path], Certainty.ESTABLISHED))
                 yield Redefinition(path, old, new, (labels[old.id.hex()], labels[new.id.hex()]), is_established)
 
 
 def paths_to_json(values: Iterable[tuple[Path, str]]) -> list[list[str]]:
-    """How an offset holds a value for each column, such as its unit.
+    """Return the JSON in which an offset holds a value for each column, such as its unit.
 
     >>> paths_to_json([(("gps", "alt"), "m")])
     [['gps', 'alt', 'm']]
@@ -89,44 +133,62 @@ def paths_to_json(values: Iterable[tuple[Path, str]]) -> list[list[str]]:
 
 
 def json_to_paths(stored: object) -> tuple[tuple[Path, str], ...]:
-    """The inverse of `paths_to_json`. Raises ValueError."""
+    """Return the columns and values that `paths_to_json` has stored. Raises ValueError for any other JSON."""
     return tuple((tuple(path), value) for *path, value in msgspec.convert(stored, list[list[str]]))
 
 
 def find_changes(
     before: StreamMeanings, after: StreamMeanings, columns: Iterable[Path], known: Sequence[Format]
 ) -> Iterator[Doubt]:
-    """The columns to which a run gives another unit or scale than the run before it."""
-    old_units, new_units = dict(before.units.wanted), dict(after.units.wanted)
+    """Yield a doubt for each column to which a run gives another unit or meaning than the run before it.
+
+    Changes of unit come first. A column that has both changes gets only the doubt about its unit.
+
+    Args:
+        before: The meanings that the earlier run has stored.
+        after: The meanings of the new run.
+        columns: The columns that the new run reads. The versions of other columns are not compared.
+        known: The formats that carry the steps between the old and the new versions.
+    """
+    old_units = dict(before.units.wanted)
+    new_units = dict(after.units.wanted)
     converted = [path for path, unit in new_units.items() if units_differ(old_units.get(path), unit)]
-    read = with_parents(columns)
-    kept = {path: form for path, form in before.versions.items() if fold(path) in read}
-    redefined = {change.path: change for change in StreamMeanings(kept).compare(after, known)}
+    read_paths = with_parents(columns)
+    still_read = StreamMeanings({path: form for path, form in before.versions.items() if fold(path) in read_paths})
+    redefined = {change.path: change for change in still_read.compare(after, known)}
     for path in dict.fromkeys((*converted, *redefined)):
         column = ".".join(path)
         if path in converted:
+            is_established = True
             labels: tuple[str, ...] = ()
             reason = (
                 f"the column {column!r} has been in {old_units[path]!r} in this stream; its schema or readerFormat now "
                 f"changes it to {new_units[path]!r}"
             )
         else:
+            is_established = redefined[path].is_established
             labels = redefined[path].labels
             reason = (
                 f"the column {column!r} has meant the field of {labels[0]} in this stream; that of {labels[1]} has "
                 "another scale or meaning"
             )
-        old = before.versions.get(path)
-        keep = "state it in the schema" if old is None else Remedy("give {readerFormat}={}", old.id.hex())
-        hint = Remedies(
-            Remedy("to keep the meaning, {}", keep),
-            Remedies(f"to change it, {RENEW_TOGETHER}", Remedy("run one batch with {strict}=false"), by="; or "),
-        )
-        is_established = path in converted or redefined[path].is_established
         kind = DoubtKind.MEANING_CHANGED if is_established else DoubtKind.SUSPECTED_MEANING_CHANGED
-        yield Doubt(kind, reason, hint, column, labels)
+        yield Doubt(kind, reason, _suggest_remedies(before.versions.get(path)), column, labels)
+
+
+def _suggest_remedies(old: Format | None) -> str:
+    """Return the hint on how to keep or change a column's meaning. `old` is None if the offset has only its unit."""
+    keep = "state it in the schema" if old is None else Remedy("give {readerFormat}={}", old.id.hex())
+    return Remedies(
+        Remedy("to keep the meaning, {}", keep),
+        Remedies(f"to change it, {RENEW_TOGETHER}", Remedy("run one batch with {strict}=false"), by="; or "),
+    )
 
 
 def with_parents(columns: Iterable[Path]) -> set[Path]:
-    """Some columns and the structures around them, in one case."""
+    """Return the paths of some columns and of the structures around them, in lower case.
+
+    >>> sorted(with_parents([("GPS", "alt")]))
+    [('gps',), ('gps', 'alt')]
+    """
     return {fold(path[: depth + 1]) for path in columns for depth in range(len(path))}

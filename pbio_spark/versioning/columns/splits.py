@@ -1,13 +1,24 @@
-"""Finds *splits*: a sender's values leave a column for another field, and no step says why.
+"""Finds *splits*: a sender's values leave a column for another field, and nothing says why.
 
-A split lies on a missing step between a format and the version that has the column. The target of that step fills the
-column, and its source has another field instead. So with these formats in turn:
+If a sender renames `rh` to `humidity` without declaring it, a reader's column `rh` turns null from then on, in silence.
+A read with a reader's type and a stream with a stored schema therefore ask here about the columns that a format leaves
+null. They report a split as a `Doubt`, a warning whose hint spells out the declaration that would mend it.
+
+A *step* converts the records of one format, its *source*, to another, its *target*. A format can carry it, or the
+reader can give it as an *entry* of the option `transforms`. An entry either names its two formats by `from` and `to`,
+or has only `changes`, which apply wherever their fields fit. A *missing step* is one that nobody has declared between
+two formats that follow each other.
+
+The rule: a split lies on a missing step between a format and the version that has the column. The target of that step
+fills the column, and its source does not, but has another field instead. So with these formats in turn:
 
     {id, rh}
     {id, humidity}          a split: it loses rh, and brings humidity
-    {id, humidity, site}    no further one: its nearest version has left rh null already
+    {id, humidity, site}    no further one: the version before it has left rh null already
 
-`reader_splits` asks this of a reader's type, and `tables.stored_schema.splits` of a stored schema.
+A format that only drops `rh` makes no split, since it brings no field to which the values could have gone.
+
+Formats are given by their *keys*, which are their IDs, and fields by their *paths*, the names that lead to them.
 """
 
 from __future__ import annotations
@@ -35,7 +46,7 @@ _NAMES_SHOWN = 12
 
 
 class ColumnSplit(NamedTuple):
-    """The columns that are `lost` on a step, and the fields of its source that may have their values."""
+    """The columns that are `lost` on a missing step, and the fields of its source that may have their values."""
 
     step: MissingStep
     lost: Sequence[Path]
@@ -44,13 +55,15 @@ class ColumnSplit(NamedTuple):
 
 @dataclass(frozen=True)
 class SplitFinder:
-    """
+    """Finds the splits of one reader's columns, and words their doubts.
+
     Attributes:
-        missing: the steps that neither the formats nor entries with `from` and `to` declare.
-        history: with the links of the other entries too. These join any two formats, but explain only their fields.
-        effects: how the fields of a format fill each column that they do not leave null.
-        owners: for each column, a format of the version whose field it shows.
-        texts: the option `transforms`.
+        missing: The steps that neither the formats nor the entries with `from` and `to` declare.
+        history: The versions, linked by the entries without `from` and `to` as well. Such an entry joins any two
+            formats that it fits, but explains only the fields that it names.
+        effects: A function that says how a format fills each column. The columns that it leaves null are absent.
+        owners: For each column, a format of the version whose field it shows.
+        texts: The entries of the option `transforms`.
     """
 
     missing: MissingSteps
@@ -60,97 +73,131 @@ class SplitFinder:
     texts: Sequence[TransformText]
 
     def find(self, key: Key, columns: Iterable[Path]) -> Iterator[ColumnSplit]:
-        """The splits that keep a format from filling some columns; the one nearest to these comes first."""
-        empty = [column for column in columns if column in self.owners and column not in self.effects(key)]
-        for step in reversed(self.missing.between(key, *(self.owners[column] for column in empty))):
-            lost = [column for column in empty if self._is_lost(column, step, key)]
+        """Yield the splits that keep the format `key` from filling some of `columns`.
+
+        The split that is nearest to the versions of the columns comes first, and the one nearest to the format last.
+        """
+        null_columns = [column for column in columns if column in self.owners and column not in self.effects(key)]
+        owners = [self.owners[column] for column in null_columns]
+        for step in reversed(self.missing.between(key, *owners)):
+            lost = [column for column in null_columns if self._is_lost(column, step, key)]
             kept = record_to_leaves(self._record(step.target)).keys() - self._list_fields(step.target, lost)
             brought = [field for field in record_to_leaves(self._record(step.source)) if field not in kept]
             if lost and brought:
                 yield ColumnSplit(step, lost, brought)
 
     def to_doubt(self, split: ColumnSplit, brought: str, outcome: str = "") -> Doubt:
+        """Return the doubt about a split. Its hint has the entries that would declare the missing steps.
+
+        Args:
+            brought: The words for what the format brings instead, such as "the field 'humidity'".
+            outcome: A sentence that says what happens if the doubt stays a warning.
+        """
         source = split.step.source
         reason = (
             f"records of the format {self._record(source).name} ({source}) leave {list_names('column', split.lost)} "
             f"null and bring {brought}, and no step explains that"
         )
-        entries = [self._suggest(split.step), *self._suggest_ties(split.step)]
+        entries = [self._suggest(split.step), *self._suggest_further(split.step)]
         hint = entries_to_hint(entries, "link them", has_entries=bool(self.texts))
         return Doubt(DoubtKind.SPLIT_COLUMN, reason, hint, ".".join(split.lost[0]), outcome=outcome)
 
     def _is_lost(self, column: Path, step: MissingStep, key: Key) -> bool:
-        """Whether it is for want of this step that a format leaves a column null."""
-        if column not in self.effects(step.target):
+        """Return True if the format `key` leaves a column null because `step` is missing, and for no other reason."""
+        if column not in self.effects(step.target):  # It is null before this step already.
             return False
         if column not in self.effects(step.source):
-            return not self._has_rule(column, step)
-        # The source fills the column only by name, so a declared rename of that field does not reach the column.
-        history = self.missing.history
-        if route := history.find_routes(key).get(history.version_of(step.source)):
-            with suppress(MorphError):  # a route that needs the program reports it
-                effects = history.graph.effects(route)
+            return not self._is_explained(column, step)
+        # Both ends fill the column, but the source does so only by name. If the format has renamed that field by a
+        # declared step, its values reach the source, and only the missing step keeps them from the column.
+        declared = self.missing.history
+        route = declared.find_routes(key).get(declared.version_of(step.source))
+        if route:
+            with suppress(MorphError):  # A read that needs the faulty program reports it.
+                effects = declared.graph.effects(route)
                 return any(effect_at(effects, field).sources for field in self._list_fields(step.source, [column]))
         return False
 
-    def _has_rule(self, column: Path, step: MissingStep) -> bool:
-        """Whether an entry without `from` and `to` says what has become of the field that filled a column."""
+    def _is_explained(self, column: Path, step: MissingStep) -> bool:
+        """Return True if an entry without `from` and `to` says what has become of the field that filled a column."""
+        # An entry may name the field itself, or a structure around it.
         lost = {prefix for field in self._list_fields(step.target, [column]) for prefix in list_prefixes(field)}
-        present = record_to_fields(self._record(step.source)).keys()
+        source_fields = record_to_fields(self._record(step.source)).keys()
         for rule in self._parse_rules(step):
-            leads_down = rule.path in lost and present >= set(rule.reads)
-            leads_up = rule.path in present and not lost.isdisjoint(rule.reads)
-            if leads_down or leads_up:
+            fills_lost_field = rule.path in lost and source_fields >= set(rule.reads)
+            reads_lost_field = rule.path in source_fields and not lost.isdisjoint(rule.reads)
+            if fills_lost_field or reads_lost_field:
                 return True
         return False
 
     def _parse_rules(self, step: MissingStep) -> Iterator[EntryRule]:
-        name = self._record(step.source).name
-        texts = (text for text in self.texts if not text.target and text.format_name in ("", name))
-        entries = [(tuple((text.changes or {}).items()), ()) for text in texts]
-        return parse_rules(entries, list(map(self._record, step)))
+        """Parse the `changes` of the entries without `to` that apply to a step's source. Each field gets a rule."""
+        record_name = self._record(step.source).name
+        texts = (text for text in self.texts if not text.target and text.format_name in ("", record_name))
+        no_upgrades = ()
+        entries = [(tuple((text.changes or {}).items()), no_upgrades) for text in texts]
+        return parse_rules(entries, [self._record(step.source), self._record(step.target)])
 
-    def _suggest_ties(self, split_step: MissingStep) -> Iterator[SuggestedEntry]:
-        """The entries that lead on to the versions of the columns, and fill these as today.
+    def _suggest_further(self, split_step: MissingStep) -> Iterator[SuggestedEntry]:
+        """Yield the further entries that keep the other columns filled once the step of a split is declared.
 
         Formats without a step fill each other's columns by name, but not once an entry names one of them. So after
         `{a}` and `{a, n}`, the entry for `{b, n}` needs a second one, from `{a, n}` to `{a}`.
         """
         owners = (self.owners[column] for column in self.effects(split_step.target) if column in self.owners)
         for step in self.missing.between(split_step.source, *owners):
-            source, target = map(self.history.version_of, step)
+            source = self.history.version_of(step.source)
+            target = self.history.version_of(step.target)
             if step != split_step and target not in self.history.find_family([source]):
                 entry = self._suggest(step)
+                # This entry must fill the columns as they are filled today, so it guesses no rename.
                 yield entry._replace(linked=entry.unrelated)
 
     def _suggest(self, step: MissingStep) -> SuggestedEntry:
-        new, old = map(self._record, step)
+        """Return the entry that would declare a step: once with its changed fields `linked`, and once `unrelated`."""
+        new = self._record(step.source)
+        old = self._record(step.target)
         lost = [column for column in self.effects(step.target) if column not in self.effects(step.source)]
         return suggest_entry(step, old, new, self._find_known_changes(step), self._list_fields(step.target, lost))
 
     def _find_known_changes(self, step: MissingStep) -> dict[str, str | None]:
-        """What the steps of other versions, and entries without `from` and `to`, say of the fields of a step."""
-        new, old = (record_to_fields(self._record(key)).keys() for key in step)
-        rules = (rule for rule in self._parse_rules(step) if rule.path in old - new and new >= set(rule.reads))
-        changes = {".".join(rule.path): rule.text for rule in rules}
-        for column, before in self.effects(step.target).items():
-            after = self.effects(step.source).get(column)
-            if isinstance(before, Copy) and isinstance(after, Copy) and before.source != after.source:
-                changes[".".join(before.source)] = ".".join(after.source)
+        """Return the `changes` of a step that need no guess, as expressions by the fields of its target."""
+        new_fields = record_to_fields(self._record(step.source)).keys()
+        old_fields = record_to_fields(self._record(step.target)).keys()
+        dropped_fields = old_fields - new_fields
+        changes = {}
+        # Entries without `from` and `to` may say how the source fills a field that it has dropped.
+        for rule in self._parse_rules(step):
+            if rule.path in dropped_fields and new_fields >= set(rule.reads):
+                changes[".".join(rule.path)] = rule.text
+        # If the two formats copy different fields to one column, other steps have shown that to be a rename.
+        for column, old_effect in self.effects(step.target).items():
+            new_effect = self.effects(step.source).get(column)
+            if isinstance(old_effect, Copy) and isinstance(new_effect, Copy) and old_effect.source != new_effect.source:
+                changes[".".join(old_effect.source)] = ".".join(new_effect.source)
         return changes
 
     def _list_fields(self, key: Key, columns: Iterable[Path]) -> list[Path]:
+        """List the fields from which the format `key` fills some columns."""
         return list_sources(self.effects(key), columns)
 
     def _record(self, key: Key) -> Record:
+        """Return the record type of the format `key`."""
         return self.missing.history.graph.known(key)
 
 
 def list_sources(effects: Effects, columns: Iterable[Path]) -> list[Path]:
-    """The fields that fill some columns."""
+    """List the fields that fill some columns, each once. `effects` must say how each of these columns is filled."""
     return list(dict.fromkeys(field for column in columns for field in sorted(effects[column].sources)))
 
 
 def list_names(noun: str, paths: Collection[Path]) -> str:
+    """Return the words that name some columns or fields in a message. A long list ends in "and more".
+
+    >>> list_names("column", [("rh",), ("gps", "alt")])
+    "the columns 'rh', 'gps.alt'"
+    """
     names = ", ".join(repr(".".join(path)) for path in list(paths)[:_NAMES_SHOWN])
-    return f"the {noun}{'s' * (len(paths) > 1)} {names}{' and more' * (len(paths) > _NAMES_SHOWN)}"
+    plural = "s" if len(paths) > 1 else ""
+    more = " and more" if len(paths) > _NAMES_SHOWN else ""
+    return f"the {noun}{plural} {names}{more}"

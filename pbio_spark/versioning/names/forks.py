@@ -1,12 +1,18 @@
-"""Finds the write that changes what a number such as `trip@2` means.
+"""Finds the write that changes what a version number such as `trip@2` means.
 
-A number counts the steps from the oldest known version, so it lasts only while a history grows at its end. It moves
-when the history gets a predecessor, and it is shared when a version gets a second successor:
+A *step* is a stored program that converts a version to the one before it, its *parent*. A number counts the steps from
+the oldest known version, so it lasts only while a history grows at its end. Jobs name versions by these numbers. So
+whoever adds a format to a folder, a store or a channel asks here, and gets a `Doubt`: a warning that the option
+`strict` can turn into an error.
+
+The rule: an addition is doubted if it puts a version before a known one, which moves numbers, or if it gives a version
+a second successor, so that two types share a number. Here `trip@1` is in km, and `trip@2` in metres:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> km, m, ft = ({"trip": {"length": {"type": "float64", "units": unit}}} for unit in ("km", "m", "ft"))
 >>> metres = evolve(km, m, changes={})
->>> doubt_fork([metres], [evolve(metres, ft, changes={})])
+>>> print(doubt_fork([metres], [evolve(metres, ft, changes={})]))
+None
 >>> doubt_fork([metres], [evolve(km, ft, changes={})]).reason
 'the new version is a second successor of trip@1, so trip@2 can mean two types'
 >>> doubt_fork([metres], [evolve(ft, km, changes={})]).reason
@@ -31,27 +37,34 @@ _ACCEPT = Remedy("once all jobs name types or IDs, accept it by this one call wi
 
 
 def doubt_fork(stored: Iterable[Format], added: Iterable[Format]) -> Doubt | None:
-    """The doubt about adding some formats to those of a folder, a store or a channel."""
+    """Return the doubt about adding formats to the `stored` ones, or None if all numbers keep their meaning."""
     before = KnownVersions(stored)
-    after = KnownVersions((*before.formats, *added))
-    if len(after.formats) == len(before.formats) or not (before.formats and after.has_steps):
+    after = before.adding(*added)
+    adds_nothing = len(after.formats) == len(before.formats)
+    # Building a history takes time, and without earlier formats or without steps no number can move.
+    if adds_nothing or not before.formats or not after.has_steps:
         return None
     return _doubt_predecessor(before.history, after.history) or _doubt_successor(before.history, after.history)
 
 
 def doubt_new_format(format_: Format, store: FormatStore) -> Doubt | None:
-    """The doubt about a format that is about to enter a store, such as that of a space."""
-    carrier = next(filter(carries_transforms, (format_, *format_.history)), None)
-    if carrier is None or store.get(carrier.id) is not None:
+    """Return the doubt about putting a format into a store, such as the one that the channels of a space share.
+
+    The whole store is read only if the format brings a step that the store lacks.
+    """
+    newest_with_step = next(filter(carries_transforms, (format_, *format_.history)), None)
+    if newest_with_step is None or store.get(newest_with_step.id) is not None:
         return None
     return doubt_fork(store, [format_])
 
 
 def _doubt_predecessor(before: History, after: History) -> Doubt | None:
+    """Return the doubt about the first version that gets another number, or that is no longer the oldest."""
     for version, number in before.fixed_numbers.items():
-        moved = after.version_of(version.key)
-        is_no_longer_root = bool(moved.parents) and not version.parents
-        if is_no_longer_root or after.fixed_numbers.get(moved, number) != number:
+        version_after = after.version_of(version.key)
+        is_no_longer_oldest = bool(version_after.parents) and not version.parents
+        # A number that is no longer fixed has not moved. If it is shared now, `_doubt_successor` finds that.
+        if is_no_longer_oldest or after.fixed_numbers.get(version_after, number) != number:
             label = before.label(version)
             reason = f"the new history puts a version before {label}, so its number or `oldest` means another type"
             hint = Remedies(
@@ -62,9 +75,10 @@ def _doubt_predecessor(before: History, after: History) -> Doubt | None:
 
 
 def _doubt_successor(before: History, after: History) -> Doubt | None:
-    added = [version for version in after.versions if before.labels.keys().isdisjoint(version.keys)]
+    """Return the doubt about the first version whose parent gets another successor."""
+    new_versions = [version for version in after.versions if before.labels.keys().isdisjoint(version.keys)]
     for version in before.versions:
-        if version.parents and any(_are_branches(after.version_of(version.key), other) for other in added):
+        if version.parents and any(_are_branches(after.version_of(version.key), new) for new in new_versions):
             parent = before.label(version.parents[0].stem)
             label = before.label(version)
             reason = f"the new version is a second successor of {parent}, so {label} can mean two types"
@@ -74,7 +88,11 @@ def _doubt_successor(before: History, after: History) -> Doubt | None:
 
 
 def _are_branches(version: Version, other: Version) -> bool:
-    """Whether two versions compete for one number. Extensions take none, and each record name counts for itself."""
+    """Return True if two versions compete for one number: they share a parent, and neither descends from the other.
+
+    Each record name is numbered by itself. An *extension*, which a write has made by adding fields to its `base`
+    without a step, takes no number. As a parent it counts as its `stem`, the numbered version that it extends.
+    """
     if version.name != other.name or version.base or other.base:
         return False
     is_one_chain = version in other.ancestors or other in version.ancestors

@@ -1,7 +1,14 @@
-"""`ColumnTags`: whether the version tags of some columns conflict with the version in which they would be stored.
+"""Finds the columns that a write would store in a version in which they mean something else.
 
-The columns bring the history of their source. If it and the target's history have a version in common, the steps
-between them say whether a name has changed its meaning. Here percentages meet a target of fractions:
+A read gives each column a *version tag*: metadata that names the version which it was read as. The columns also carry
+the history of their source, which is its formats and the *steps*, the stored programs that convert one version to
+another. Writes to folders and to channels ask here before they store such columns in their *target*.
+
+The rule: if steps link a column's tag to the target's version, and they change the meaning of that field or its unit
+differs, the two conflict. If no steps link them, the histories are compared as if their records had one name, since a
+copy may be stored under another. Where that links nothing either, there is no conflict.
+
+Here percentages meet a target of fractions:
 
 >>> from pbio_spark.formats.arrow.tags import with_tags
 >>> from pbio_spark.formats.evolve import evolve
@@ -10,6 +17,9 @@ between them say whether a name has changed its meaning. Here percentages meet a
 >>> tags = ColumnTags(with_tags(pa.schema({"load": pa.float64()}), {"load": percent}))
 >>> tags.find_conflict(fraction, [fraction]).reason
 "the column 'load' was read as node@2, and has another meaning in node@1"
+
+The caller decides what follows. It may convert the column, refuse the write, or report a `Doubt`, which is a warning
+that the option `strict` can turn into an error.
 """
 
 from __future__ import annotations
@@ -31,7 +41,7 @@ from pbio_spark.formats.arrow.tags import Trust, find_trust, has_own_name, list_
 from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.renaming import rename_history
-from pbio_spark.versioning.rows.choice import VersionList, find_tag_conflict
+from pbio_spark.versioning.rows.choice import Ambiguity, VersionList, find_tag_conflict
 from pbio_spark.versioning.rows.evidence import RowEvidence
 from pbio_spark.versioning.schema_names import are_one_name
 
@@ -41,7 +51,7 @@ LOST_CORRECTION = Doubt(
     "target would convert them",
     Remedy("make the version again with evolve and the right changes, and give the result as {writeFormat} or format="),
 )
-
+"""The doubt about storing the history of rows whose reader has replaced one of its steps."""
 
 NAME_ONE_VERSION = (
     "if the values are as they were read, name the same version in the read and in the write; or, if the job has "
@@ -54,12 +64,14 @@ class TagConflict(NamedTuple):
     """A column was read as a version in which it means something else than in the target.
 
     Attributes:
-        tag: a format of the version that it was read as.
-        read_as, stored_as: the two versions, as `name@N`.
-        trust: whether its values can have changed since the read.
-        is_certain: False if the column was computed beside others of that version, if the histories have different
-            record names, so that only their fields link them, or if the change of meaning is only possible.
-        change: how certain it is that the two versions differ.
+        path: The names that lead to the column, or to the nested field that conflicts.
+        tag: A format of the version that the column was read as.
+        read_as: The version of `tag`, as `name@N`.
+        stored_as: The version of the target, as `name@N`.
+        trust: The degree to which the column's values are known to be unchanged since the read.
+        is_certain: False if the column has no tag and only stands beside tagged ones, if the two histories have
+            different record names, or if the change of meaning is only possible.
+        change: The certainty that the field differs between the two versions.
     """
 
     path: Path
@@ -72,25 +84,28 @@ class TagConflict(NamedTuple):
 
     @property
     def column(self) -> str:
+        """Return the name of the column as messages show it, such as `gps.alt`."""
         return ".".join(self.path)
 
     @property
     def reason(self) -> str:
+        """Return the sentence that states the conflict, or its possibility if it is not certain."""
         if self.is_certain:
             return f"the column {self.column!r} was read as {self.read_as}, and has another meaning in {self.stored_as}"
         return f"the rows were read as {self.read_as}, and {self.column!r} may have another meaning in {self.stored_as}"
 
     def to_doubt(self, hint: str) -> Doubt:
+        """Return the doubt about storing the column unconverted. Its kind depends on `change`, not on `is_certain`."""
         is_established = self.change is Certainty.ESTABLISHED
         kind = DoubtKind.TAG_CONFLICT if is_established else DoubtKind.SUSPECTED_TAG_CONFLICT
         return Doubt(kind, self.reason, hint, self.column, (self.read_as, self.stored_as))
 
     def doubt_conversion(self, if_untouched: str, target_option: str) -> Doubt:
-        """The doubt about converting the column by its tag, although the job may have converted it already.
+        """Return the doubt about converting the column by its tag, although the job may have converted it already.
 
         Args:
-            if_untouched: the remedy for values that are as they were read.
-            target_option: the option that names the target's version.
+            if_untouched: The remedy for values that are as they were read.
+            target_option: The option that names the target's version, with its value.
         """
         in_spark = f"withMetadata({self.path[0]!r}, {{'comment': ''}})"  # Spark 4.0 optimises empty metadata away.
         hint = Remedies(
@@ -105,32 +120,63 @@ class TagConflict(NamedTuple):
         return replace(self.to_doubt(hint), kind=DoubtKind.CONVERTED_BY_TAG, outcome="Its values are converted")
 
 
+class _JoinedHistory(NamedTuple):
+    """The histories of some columns and of a target as one. If their records were renamed, so are all these formats.
+
+    Attributes:
+        known: The versions of both histories.
+        meanings: A format of the version that each column means.
+        target: The format in which the columns would be stored.
+    """
+
+    known: KnownVersions
+    meanings: Mapping[Path, Format]
+    target: Format
+
+    def select_linked(self) -> dict[Path, Format]:
+        """Return the `meanings` of those columns whose version is the target's, or is linked to it by steps."""
+        relatives = self.known.history.find_family([self.known.locate(self.target)])
+        return {path: tag for path, tag in self.meanings.items() if self.known.locate(tag) in relatives}
+
+
 class ColumnTags:
     """The versions that the columns of a schema were read as.
 
+    Args:
+        schema: The columns, with their metadata.
+        described: The formats that tags may name, apart from those that the columns carry.
+
     Attributes:
-        formats: by the path of a column, a format of its version. A column that was renamed has none.
-        known: their histories.
+        formats: A format of the version of each tagged column, by the path `(name,)`. A tag does not count if the
+            column was renamed after the read, or if its format is unknown or lacks that field.
+        known: The histories of these formats.
     """
 
     def __init__(self, schema: pa.Schema, described: Iterable[Format] = ()) -> None:
-        """`described` are further formats that the tags may name."""
         self._schema = schema
-        keys = list_tags(filter(has_own_name, schema))
-        known = KnownVersions((*described, *list_carried(schema)) if keys else ())
-        tagged = ((path, known.by_id.get(bytes.fromhex(key))) for path, key in keys)
-        self.formats = {path: form for path, form in tagged if form and path in record_to_fields(form.record)}
+        tagged_ids = list_tags(filter(has_own_name, schema))
+        # Without tags, nothing needs the histories, so they are not unpacked.
+        known = KnownVersions((*described, *list_carried(schema)) if tagged_ids else ())
+        self.formats: dict[Path, Format] = {}
+        for path, format_id in tagged_ids:
+            form = known.by_id.get(bytes.fromhex(format_id))
+            if form and path in record_to_fields(form.record):
+                self.formats[path] = form
         self.known = known.select_relatives(self.formats.values())
 
     @cached_property
     def version(self) -> Format | None:
-        """A format of the version that all tags name, if they agree."""
+        """Return a format of the version that all tags name, or None if there are no tags or they disagree."""
         formats = list(dict.fromkeys(self.formats.values()))
-        return formats[0] if len(set(map(self.known.locate, formats))) == 1 else None
+        versions = set(map(self.known.locate, formats))
+        return formats[0] if len(versions) == 1 else None
 
     @cached_property
     def meanings(self) -> dict[Path, Format]:
-        """`formats`, and then the untagged columns that are fields of `version`. They may have been computed in it."""
+        """Return `formats`, followed by the untagged columns that are fields of the version which all tags name.
+
+        A column loses its tag when a job computes it anew, but it may well keep the meaning of the columns beside it.
+        """
         if self.version is None:
             return self.formats
         fields = record_to_fields(self.version.record)
@@ -139,67 +185,98 @@ class ColumnTags:
 
     @property
     def are_untouched(self) -> bool:
+        """Return True if all tagged columns are known to hold the values that were read."""
         return all(find_trust(self._schema.field(name)) is Trust.UNTOUCHED for (name,) in self.formats)
 
     @property
     def are_believed(self) -> bool:
+        """Return True if all tagged columns are known or presumed to hold the values that were read."""
         return all(find_trust(self._schema.field(name)).is_believed for (name,) in self.formats)
 
     def is_related(self, form: Format, described: Iterable[Format]) -> bool:
-        """Whether steps lead from each tag to one of some formats."""
-        known, tags, target = self._meet(form, described)
-        family = known.history.find_family([known.locate(target)])
-        return all(known.locate(tag) in family for tag in tags.values())
+        """Return True if steps link each tag to the format `form`, given the other formats of its target."""
+        joined = self._join_histories(form, KnownVersions((*described, form)))
+        return joined.select_linked().keys() == joined.meanings.keys()
 
     def find_conflict(
         self, form: Format, described: Iterable[Format], columns: Collection[str] | None = None
     ) -> TagConflict | None:
-        """A column, of all or of some, that would change its meaning as a field of one of some formats."""
-        described = tuple(described)
+        """Return the most certain conflict of a column with its field in `form`, or None if there is none.
+
+        Args:
+            form: The format in which the columns would be stored.
+            described: The other formats of the target, which may carry its steps.
+            columns: The names of the columns to compare, or None for all.
+        """
         if not self.formats or set(self.formats.values()) == {form}:
             return None
-        known, tags, target = self._meet(form, described)
-        family = known.history.find_family([known.locate(target)])
-        compared = (pair for pair in tags.items() if columns is None or pair[0][0] in columns)
-        related = [(path, tag) for path, tag in compared if known.locate(tag) in family]
-        versions = VersionList((), known.list_redefined)
-        tagged = RowEvidence((), tags=tuple(pair for pair in related if pair[0] in self.formats))
-        computed = RowEvidence((), tags=tuple(pair for pair in related if pair[0] not in self.formats))
-        conflicts = (find_tag_conflict(rows, versions, target) for rows in (tagged, computed))
-        conflict = max(filter(None, conflicts), key=lambda found: found.certainty, default=None)
+        of_target = KnownVersions((*described, form))
+        conflict = self._compare(self._join_histories(form, of_target), columns)
         if conflict is None:
             return None
         path = conflict.paths[0]
-        tag = self.meanings[path[:1]]
-        held = KnownVersions((*described, form))
-        names = {one.name for one in held.select_relatives([form]).formats}
-        has_same_name = any(are_one_name(own.name, name) for own in self.known.formats for name in names)
-        is_certain = has_same_name and path[:1] in self.formats and conflict.certainty > Certainty.POSSIBLE
-        if form.id in self.known.by_id:  # the target may not know the beginning of its own history
-            held = self.known
+        tag = self.meanings[path[:1]]  # The tag in `conflict` may be a renamed copy.
+        has_same_name = self._shares_name(of_target.select_relatives([form]))
+        is_tagged = path[:1] in self.formats
+        is_certain = has_same_name and is_tagged and conflict.certainty > Certainty.POSSIBLE
+        # The target may lack the beginning of its own history, so the columns' history numbers `form` if it can.
+        numbering = self.known if form.id in self.known.by_id else of_target
         trust = find_trust(self._schema.field(path[0]))
-        return TagConflict(path, tag, self.known.label(tag), held.label(form), trust, is_certain, conflict.certainty)
+        read_as = self.known.label(tag)
+        return TagConflict(path, tag, read_as, numbering.label(form), trust, is_certain, conflict.certainty)
 
     def find_difference(self, other: ColumnTags) -> TagConflict | None:
-        """A column that other rows have with another meaning."""
-        return self.find_conflict_with({name: form for (name,), form in other.formats.items()}, other.known.formats)
+        """Return the conflict of a column that the rows of `other` have with another meaning, or None."""
+        other_meanings = {name: form for (name,), form in other.formats.items()}
+        return self.find_conflict_with(other_meanings, other.known.formats)
 
     def find_conflict_with(self, meanings: Mapping[str, Format], described: Sequence[Format]) -> TagConflict | None:
-        """A column that means something else in the format which a mapping has for its name."""
+        """Return the first conflict with a target whose columns may each have another version, or None.
+
+        Args:
+            meanings: A format of the version of each of the target's columns, by its name.
+            described: The formats of their histories.
+        """
         for form in dict.fromkeys(meanings.values()):
             columns = [name for name, other in meanings.items() if other == form]
             if conflict := self.find_conflict(form, described, columns):
                 return conflict
         return None
 
-    def _meet(self, form: Format, described: Iterable[Format]) -> tuple[KnownVersions, Mapping[Path, Format], Format]:
-        """Both histories as one, with the tags and the format in it. Unless steps link them, they get one name."""
-        held = KnownVersions((*described, form)).select_relatives([form])
-        known = KnownVersions(link_aliases((*held.formats, *self.known.formats)))
+    def _join_histories(self, form: Format, of_target: KnownVersions) -> _JoinedHistory:
+        """Return the columns' history and that of the target's format `form` as one."""
+        relatives = of_target.select_relatives([form])
+        # A channel and a folder give one schema different record names, which `link_aliases` joins by a step.
+        known = KnownVersions(link_aliases((*relatives.formats, *self.known.formats)))
         family = known.history.find_family([known.locate(form)])
         if any(known.locate(tag) in family for tag in self.formats.values()):
-            return known, self.meanings, form
-        if not (renamed := rename_history(known, form.name)):
-            return known, self.meanings, form
-        tags = {path: renamed[tag.id] for path, tag in self.meanings.items()}
-        return KnownVersions(renamed.values()), tags, renamed[form.id]
+            return _JoinedHistory(known, self.meanings, form)
+        # The target may be a copy under another record name. With one name, equal types become one version.
+        renamed = rename_history(known, form.name)
+        if not renamed:
+            return _JoinedHistory(known, self.meanings, form)
+        meanings = {path: renamed[tag.id] for path, tag in self.meanings.items()}
+        return _JoinedHistory(KnownVersions(renamed.values()), meanings, renamed[form.id])
+
+    def _compare(self, joined: _JoinedHistory, columns: Collection[str] | None) -> Ambiguity | None:
+        """Return the most certain change of meaning in all or some columns. In a tie, a tagged column wins."""
+        tagged = []
+        computed = []
+        for path, tag in joined.select_linked().items():
+            if columns is not None and path[0] not in columns:
+                continue
+            if path in self.formats:
+                tagged.append((path, tag))
+            else:
+                computed.append((path, tag))
+        versions = VersionList((), joined.known.list_redefined)
+        conflicts = []
+        for tags in (tagged, computed):
+            if conflict := find_tag_conflict(RowEvidence((), tags=tuple(tags)), versions, joined.target):
+                conflicts.append(conflict)
+        return max(conflicts, key=lambda conflict: conflict.certainty, default=None)
+
+    def _shares_name(self, other: KnownVersions) -> bool:
+        """Return True if a record in the columns' history has the name of one in another history."""
+        names = {form.name for form in other.formats}
+        return any(are_one_name(form.name, name) for form in self.known.formats for name in names)

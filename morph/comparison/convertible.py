@@ -11,7 +11,7 @@ import math
 from dataclasses import dataclass
 from functools import lru_cache
 
-from ecode.types import CHAR, Array, Basic, Field, Kind, Pointer, Ref, Type
+from ecode.types import CHAR, Basic, Field, Kind, Ref, Type, core_type, dimensions
 from morph.policy import CONVERTIBLE, Conversions
 from morph.units import units_differ
 
@@ -73,17 +73,13 @@ class TypeShape:
 def shape(type_: Type) -> TypeShape:
     """The shape of a type.
 
+    >>> from ecode.types import Array, Pointer
     >>> shape(Array(Pointer(Ref("point")), ("n", 2)))
     TypeShape(dims=(None, 2), core='point')
     """
-    dims: tuple[int | None, ...] = ()
-    while isinstance(type_, Array | Pointer):
-        if isinstance(type_, Array):
-            dims += tuple(dim if isinstance(dim, int) else None for dim in type_.dims)
-            type_ = type_.element
-        else:
-            type_ = type_.target
-    return TypeShape(dims, type_.name if isinstance(type_, Ref) else type_)
+    dims = tuple(dim if isinstance(dim, int) else None for dim in dimensions(type_))
+    core = core_type(type_)
+    return TypeShape(dims, core.name if isinstance(core, Ref) else core)
 
 
 def extents_fit(source: tuple[int | None, ...], wanted: tuple[int | None, ...]) -> bool:
@@ -128,7 +124,7 @@ def field_fits(source: Field, wanted: Field, conversions: Conversions = CONVERTI
     an array of at least its size. Logical types must be equal, except for decimals, and so must units if both have
     them. Enumerations match by the names of their values, whatever numbers two versions give them.
 
-    >>> from ecode.types import FLOAT64, INT32, STRING
+    >>> from ecode.types import FLOAT64, INT32, STRING, Array
     >>> field_fits(Field("v", INT32), Field("v", FLOAT64)), field_fits(Field("v", FLOAT64), Field("v", INT32))
     (True, False)
     >>> field_fits(Field("v", Array(CHAR, (16,))), Field("v", STRING))

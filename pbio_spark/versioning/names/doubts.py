@@ -186,8 +186,10 @@ def _doubt_cut_history(
                     f"{name} means another version once older files expire, or did before they came, since the history "
                     f"of some files begins at {history.label(start)}"
                 )
-                complete = "if it has always meant the first of these, give a {formatStore} that has the whole history"
-                hint = Remedies(suggest_ids(key, history), Remedy(complete), by="; or, ")
+                complete = Remedy(
+                    "if it has always meant the first of these, give a {formatStore} that has the whole history"
+                )
+                hint = Remedies(suggest_ids(key, history), complete, by="; or, ")
                 labels = history.label(named), history.label(start)
                 return [Doubt(DoubtKind.CUT_HISTORY, reason, hint, versions=labels)]
     return []
@@ -226,8 +228,12 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
         "names or meanings, perhaps as a copy that brought its history along"
     )
     as_written = copied_label if copied in history.fixed_numbers else written[copied].id.hex()
-    choices = "for the rows as they were written, give {readerFormat}={}; for {}, give {readerFormat}={}"
-    hint = Remedy(choices, as_written, first_label, key)
+    hint = Remedy(
+        "for the rows as they were written, give {readerFormat}={}; for {}, give {readerFormat}={}",
+        as_written,
+        first_label,
+        key,
+    )
     if not has_same_names or _is_established(history, route):
         kind = DoubtKind.FIRST_VERSION_WITHOUT_RECORDS
     else:

@@ -25,7 +25,7 @@ from contextlib import suppress
 from morph import MorphError
 from morph.effects import unwritten_paths
 from pbio_spark.formats import Format
-from pbio_spark.formats.formats_to_graph import formats_to_history
+from pbio_spark.versioning.catalogue import link_formats
 
 
 def is_renamed(form: Format, names: Collection[str], known: Sequence[Format]) -> bool:
@@ -36,8 +36,7 @@ def is_renamed(form: Format, names: Collection[str], known: Sequence[Format]) ->
         names: The record names that the reader wants.
         known: The other formats that the reader has met, with the ancestors of `form`.
     """
-    formats_by_id = {other.id: other for other in (*known, form)}
-    history = formats_to_history(tuple(formats_by_id.values()))
+    history = link_formats((*known, form))
     version = history.version_of(form.id.hex())
     if form.is_called(names):
         return False

@@ -40,9 +40,10 @@ from pbio_spark.tables.query.request import options_to_catalogue, options_to_req
 from pbio_spark.tables.query.schema import check_names, infer_schema, is_wanted, several_formats, tag_columns
 from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.placement import Placement
+from pbio_spark.tables.write.request import resolve_write
 from pbio_spark.tables.write.rules import place_rows
-from pbio_spark.tables.write.target import WriteMode, WriteTarget
 from pbio_spark.tables.write.write_format import find_label
+from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 
 if TYPE_CHECKING:
     from pyspark.sql import Column
@@ -142,7 +143,7 @@ def to_pbio(data: Column | str, schema: StructType | str, options: Mapping[str, 
     target = WriteTarget(
         WriteMode.STORE, described=tuple(store or ()), takes_twins=False, keeps_formats=store is not None
     )
-    placement = place_rows(parsed, arrow, target)
+    placement = place_rows(resolve_write(parsed, arrow, target))
     placement.warn("to_pbio")
     if store is None or not find_label(parsed):  # tasks store no formats, so the first one is the only one
         placement = Placement(

@@ -13,9 +13,10 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import options_to_catalogue
-from pbio_spark.tables.write.target import WriteMode, files_there, read_target
+from pbio_spark.tables.write.target import files_there, read_target
 from pbio_spark.tables.write.write_format import find_exact_format, find_label
 from pbio_spark.versioning.names.lookup import find_format
+from pbio_spark.versioning.rows.target import WriteMode
 
 
 class TargetTypes:
@@ -43,7 +44,7 @@ class TargetTypes:
         options = self._options
         label = find_label(options)
         if options.write_format is not None and label is None:
-            return [find_exact_format(options, self._path, ())]
+            return [find_exact_format(options, self._path)]
         if not (label or options.transforms or self._is_append):
             return []
         target = read_target(WriteMode.REPLACE_ALL, self._path, files_there(self._path), options, pa.schema([]))

@@ -1,14 +1,26 @@
-"""`Candidates`: the columns of a write among the versions of a folder.
+"""`Candidates` compares the columns of a write with some versions, and makes them one of these versions.
 
-`choose_version` says which versions they can be. This class adds what only a folder does: it casts the columns to a
-version, or makes them an extension of it.
+A *version* is a record type at one place in a history, such as `trip@2`. A *tag* is the metadata by which a read notes
+the version of a column. `choose_version` says which versions some columns can be. This class adds what only a folder
+does: it casts the columns to a version, or makes them an *extension* of it, which has further or wider fields and takes
+no number. The result is a *placement*.
+
+Here a version has a 64-bit `n`. A 32-bit column is cast to that, and the further column `tip` makes an extension:
+
+>>> first = Format.of({"trip": {"n": "int64"}})
+>>> schema = pa.schema({"n": pa.int32(), "tip": pa.float64()})
+>>> columns = Candidates(schema, "trip", KnownVersions.of_format(first), check_encodable=lambda form, schema: None)
+>>> placement = columns.place_in(columns.list_fitting())
+>>> placement.model == first, placement.schema.types
+(True, [DataType(int64), DataType(double)])
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, KeysView, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, KeysView, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from typing import NamedTuple, TypeAlias
 
 import pyarrow as pa
 
@@ -18,58 +30,79 @@ from morph.twins import count_nullable, without_nulls
 from morph.units import NO_UNITS, Path, record_to_fields
 from morph.versions import Version
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.columns import format_to_encode_plan
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import VOID, record_to_arrow
 from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.arrow.written import columns_to_record, plain_schema
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import extends, find_wider, merge
-from pbio_spark.tables.write.casts import cast_column, cast_schema
+from pbio_spark.tables.write.casts import cast_schema, close_gaps
 from pbio_spark.tables.write.placement import Placement, has_type
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.rows.choice import (
-    Ambiguity,
-    VersionList,
-    choose_version,
-    find_ambiguity,
-    find_tag_conflict,
-)
+from pbio_spark.versioning.rows.choice import Ambiguity, VersionList, choose_version, find_ambiguity, find_tag_conflict
 from pbio_spark.versioning.rows.evidence import list_columns, read_as, record_to_evidence
+
+EncodingCheck: TypeAlias = Callable[[Format, pa.Schema], object]
+"""A function that raises PbioError if some columns cannot be encoded in a format."""
+
+
+class _Nearness(NamedTuple):
+    """How near a version is to some columns. The greatest wins, and an earlier part counts before all later ones."""
+
+    column_count: int
+    holds_all_values: bool
+    is_named_by_all_tags: bool
+    has_type_of_columns: bool
+    unit_count: int
+    is_earliest_of_that_type: bool
+    ancestor_count: int
 
 
 class Candidates:
-    """
+    """The columns of a write, as records of one name, among some known versions.
+
     Args:
-        by_tag: by the IDs that columns may be tagged with, the formats that these stand for among the known ones.
+        by_tag: for each ID that a tag may have, the known format that it stands for. Other tags do not count.
 
     Attributes:
         record: the type that the columns have by themselves.
-        tags: for the outermost columns that have one, its format.
-        versions: of the records' name. Beside a history, unlinked types are none: readers join them to it.
+        paths: of the columns and their parts.
+        tags: for the outermost columns that have a tag, its format; `tagged_versions` has its version.
+        versions: those with the name of the records. If steps link any of them, the unlinked types are left out,
+            since readers join these to the history.
     """
 
-    def __init__(self, schema: pa.Schema, name: str, known: KnownVersions, by_tag: Mapping[bytes, Format]) -> None:
-        self.schema, self.known, self._history = schema, known, known.history
+    def __init__(
+        self,
+        schema: pa.Schema,
+        name: str,
+        known: KnownVersions,
+        check_encodable: EncodingCheck,
+        by_tag: Mapping[bytes, Format] | None = None,
+    ) -> None:
+        self.schema = schema
+        self.known = known
+        self._history = known.history
+        self._check_encodable = check_encodable
         self.record = columns_to_record(schema, name)
         self.paths = record_to_fields(self.record).keys()
         self._units = NO_UNITS.stated_by(self.record)
-        tagged = ((path, by_tag.get(bytes.fromhex(key))) for path, key in list_tags(schema))
+        tagged = ((path, (by_tag or {}).get(bytes.fromhex(key))) for path, key in list_tags(schema))
         self.tags = {path: form for path, form in tagged if form and path in record_to_fields(form.record)}
-        self.tagged_versions = {path: self._history.version_of(form.id.hex()) for path, form in self.tags.items()}
+        self.tagged_versions = {path: known.locate(form) for path, form in self.tags.items()}
         named = [version for version in self._history.versions if version.name == self.record.name]
         self.versions = [version for version in named if version in self._history.linked] or named
         self._evidence = record_to_evidence(self.record, self.tags)
         extensions = [self._format_of(version) for version in self.versions if version.base is not None]
         self._choices = VersionList(tuple(map(self._format_of, self.versions)), known.list_redefined, extensions)
 
-    def list_fitting(self) -> list[Version]:
-        """The versions that `choose_version` leaves."""
-        return list(map(self.known.locate, choose_version(self._evidence, self._choices).fitting))
+    def with_schema(self, schema: pa.Schema) -> Candidates:
+        """Return other columns among the same versions. Their tags do not count."""
+        return Candidates(schema, self.record.name, self.known, self._check_encodable)
 
-    def list_paths(self, version: Version) -> KeysView[Path]:
-        """The columns of a version, with their parts."""
-        return list_columns(self._record_of(version))
+    def among(self, known: KnownVersions, name: str) -> Candidates:
+        """Return the same columns as records of a name among other versions. Their tags do not count."""
+        return Candidates(self.schema, name, known, self._check_encodable)
 
     def _format_of(self, version: Version) -> Format:
         return self.known.formats_of(version)[0]
@@ -77,135 +110,149 @@ class Candidates:
     def _record_of(self, version: Version) -> Record:
         return self._history.graph.known(version.key)
 
+    # Comparing names
+
+    def list_paths(self, version: Version) -> KeysView[Path]:
+        """List the columns that a read of a version gives, with their parts."""
+        return list_columns(self._record_of(version))
+
     def has_names(self, version: Version) -> bool:
+        """Return True if the columns are exactly the fields of a version."""
         return self.list_paths(version) == self.paths
 
+    def has_fields(self, version: Version) -> bool:
+        """Return True if the columns include all fields of a version."""
+        return self.list_paths(version) <= self.paths
+
     def is_related(self, version: Version) -> bool:
-        """Whether most of the columns are fields of a version, or the reverse."""
+        """Return True if most columns are fields of a version, or most of its fields are columns."""
         paths = self.list_paths(version)
         return 2 * len(paths & self.paths) > min(len(paths), len(self.paths))
 
     def list_exact(self, versions: Iterable[Version]) -> list[Version]:
-        """Those with the columns' names. Extensions alone do not count: a job may add a column to any version."""
+        """List the versions with exactly the columns' names. Extensions alone do not count: any version may get one."""
         exact = list(filter(self.has_names, versions))
         return exact if any(version.base is None for version in exact) else []
 
+    # Comparing meanings, types and units
+
+    @property
+    def tagged_stems(self) -> set[Version]:
+        """The versions that the tags name. An extension counts as the version that it extends."""
+        return {version.stem for version in self.tagged_versions.values()}
+
+    def list_fitting(self) -> list[Version]:
+        """List the versions whose fields the columns have, and that no unit or tag contradicts."""
+        return list(map(self.known.locate, choose_version(self._evidence, self._choices).fitting))
+
     def find_tag_conflict(self, version: Version) -> Ambiguity | None:
-        """Columns that were read as a version in which they mean something else."""
+        """Return the columns that were read with another meaning than they have in a version."""
         return find_tag_conflict(self._evidence, self._choices, self._format_of(version))
 
     def find_ambiguity(
         self, versions: Iterable[Version], certainty: Certainty = Certainty.ESTABLISHED
     ) -> Ambiguity | None:
-        """Untagged columns on whose meaning some versions disagree, apart from those that a unit contradicts."""
+        """Return untagged columns on whose meaning some versions disagree. One that a unit rules out has no say."""
         formats = (self._format_of(version) for version in dict.fromkeys(versions))
         allowed = [form for form in formats if not self._evidence.has_other_unit(form.record)]
         return find_ambiguity(self._evidence.untagged, self._choices, allowed, certainty)
 
     def has_types(self, version: Version) -> bool:
-        """Whether the columns that are fields of a version have the types that a read of it gives."""
+        """Return True if the fields of a version are columns of just the types that a read gives, and no wider."""
         read = read_as(self._record_of(version))
         if read is None or not extends(self.record, read):
             return False
         return self.list_paths(version).isdisjoint(find_wider(self.record, read))
 
     def list_unstated(self, version: Version) -> set[tuple[Path, str]]:
-        """The units of a version that its columns lack."""
+        """List the units that a version has for columns which state none."""
         stated = dict(self._units.wanted)
         units = NO_UNITS.stated_by(version.shape).wanted
         return {(path, unit) for path, unit in units if path in self.paths and path not in stated}
 
+    # Making the columns a version
+
     def close_gaps(self, gaps: Mapping[str, pa.Array], versions: Sequence[Version]) -> pa.Schema:
+        """Restore the types of columns that pandas has made floats for a null. The last version is asked first."""
         return close_gaps(self.schema, gaps, map(self._record_of, reversed(versions)))
 
     def widen_to(self, version: Version) -> Candidates | None:
-        """The columns with numbers at least as wide as a version's, if they then have all its fields.
-
-        Decimals must stay as they are, since expressions see their stored numbers.
-        """
+        """Return the columns with numbers at least as wide as a version's, or None if they still cannot fill it."""
         record = self._record_of(version)
         if extends(self.record, record):
             return self
-        if self.list_paths(version) <= self.paths:
-            with suppress(PbioError):  # their types do not go together
-                columns = Candidates(self._cast(merge([record, self.record])), self.record.name, self.known, {})
-                own, wide = record_to_fields(self.record), record_to_fields(columns.record)
-                if all(own[path].notes.logical in (VOID, wide[path].notes.logical) for path in own.keys() & wide):
-                    return columns if extends(columns.record, record) else None
+        if not self.has_fields(version):
+            return None
+        with suppress(PbioError):  # Their types do not go together.
+            widened = self.with_schema(self._cast(merge([record, self.record])))
+            before = record_to_fields(self.record)
+            after = record_to_fields(widened.record)
+            # A decimal must stay as it is, since the expressions of a step see its stored number.
+            shared = before.keys() & after
+            keeps_logical_types = all(
+                before[path].notes.logical in (VOID, after[path].notes.logical) for path in shared
+            )
+            if keeps_logical_types and extends(widened.record, record):
+                return widened
         return None
 
     def place_as(self, version: Version) -> Placement:
-        """The columns, cast to a version."""
-        twins = self.known.formats_of(version)
-        model = next((form for form in self.tags.values() if form in twins), twins[-1])
-        record = min((twin.record for twin in (model, *twins)), key=count_nullable)
+        """Cast the columns to a version, even if that narrows them. A value that does not fit fails later."""
+        formats = self.known.formats_of(version)
+        model = next((form for form in self.tags.values() if form in formats), formats[-1])
+        # A write begins without room for nulls, and adds it when it meets one.
+        record = min((form.record for form in (model, *formats)), key=count_nullable)
         family = set(self._history.find_family([version]))
         relatives = tuple(form for form in self.known.formats if self.known.version_of(form) in family)
         return Placement(self._cast(record), version.name, record, model, relatives)
 
     def place_in(self, versions: Collection[Version]) -> Placement | None:
-        """The columns as the nearest of some versions that agree on their meaning, or as an extension of it."""
-        numbered = set[Path]().union(
-            *(self.list_paths(version) for version in self.versions if self._is_declared(version))
-        )
-        # A reader would fill the field of another version by the steps, and not from the column.
-        extensible = [version for version in versions if numbered.isdisjoint(self.paths - self.list_paths(version))]
+        """Make the columns the nearest of some versions of one meaning, or an extension of it. Nothing is narrowed."""
+        declared = [version for version in self.versions if version.base is None and version in self._history.linked]
+        declared_paths = {path for version in declared for path in self.list_paths(version)}
+        # A further column must not be a field of another version: readers would fill that by the steps instead.
+        extensible = [
+            version for version in versions if declared_paths.isdisjoint(self.paths - self.list_paths(version))
+        ]
         for version in sorted(extensible, key=self._rank, reverse=True):
-            with suppress(PbioError):  # their types do not go together
+            with suppress(PbioError):  # Their types do not go together.
                 return self._extend(version)
         return None
 
-    def _is_declared(self, version: Version) -> bool:
-        return version.base is None and version in self._history.linked
-
-    def _rank(self, version: Version) -> tuple[int, ...]:
-        is_own_type, read = has_type(self.record, self._record_of(version)), read_as(self._record_of(version))
-        return (
-            len(self.list_paths(version)),
-            is_own_type or (read is not None and extends(read, self.record)),
-            {*self.tagged_versions.values()} == {version},
-            is_own_type,
-            len(NO_UNITS.stated_by(version.shape).wanted),
-            version is self._history.find_version(self.record),
-            len(version.ancestors),
+    def _rank(self, version: Version) -> _Nearness:
+        has_type_of_columns = has_type(self.record, self._record_of(version))
+        read = read_as(self._record_of(version))
+        return _Nearness(
+            column_count=len(self.list_paths(version)),
+            holds_all_values=has_type_of_columns or (read is not None and extends(read, self.record)),
+            is_named_by_all_tags={*self.tagged_versions.values()} == {version},
+            has_type_of_columns=has_type_of_columns,
+            unit_count=len(NO_UNITS.stated_by(version.shape).wanted),
+            is_earliest_of_that_type=version is self._history.find_version(self.record),
+            ancestor_count=len(version.ancestors),
         )
 
     def _extend(self, version: Version) -> Placement:
-        """Raises PBIO_CANNOT_MERGE, and what `format_to_encode_plan` raises."""
+        """Place the columns in a version, which grows by those that are new, are wider, or state a new unit.
+
+        Raises PBIO_CANNOT_MERGE, and what `check_encodable` raises.
+        """
         placement = self.place_as(version)
-        assert placement.record is not None
-        read = read_as(placement.record) or placement.record
-        record, new_units = placement.record, {*self._units.wanted} - {*NO_UNITS.stated_by(read).wanted}
-        if wider := {path[0] for path in (*find_wider(self.record, read), *dict(new_units))}:
-            columns = pa.schema(column for column in self.schema if column.name in wider)
+        record = placement.record
+        assert record is not None
+        read = read_as(record) or record
+        new_units = {*self._units.wanted} - {*NO_UNITS.stated_by(read).wanted}
+        if grown := {path[0] for path in (*find_wider(self.record, read), *dict(new_units))}:
+            columns = pa.schema(column for column in self.schema if column.name in grown)
             record = merge([without_nulls(record), columns_to_record(columns, version.name)])
         placement = replace(placement, schema=self._cast(record), record=record)
         if placement.widen() is not placement:
-            format_to_encode_plan(record_to_format(record), placement.schema)
+            # The fields have other types than the columns, so the encoder may refuse them.
+            self._check_encodable(record_to_format(record), placement.schema)
         return placement
 
     def _cast(self, record: Record) -> pa.Schema:
+        """Return the columns in the types that a read of a record type gives, as far as they can be cast."""
         if has_type(self.record, record) or read_as(record) is None:
             return self.schema
         return cast_schema(plain_schema(self.schema), record_to_arrow(record))
-
-
-def close_gaps(schema: pa.Schema, gaps: Mapping[str, pa.Array], records: Iterable[Record]) -> pa.Schema:
-    """Columns that are floats only for their gaps take the first type of their fields that holds their values."""
-    if not gaps:
-        return schema
-    fields = [field for record in filter(read_as, records) for field in record_to_arrow(record) if field.name in gaps]
-
-    def retype(column: pa.Field) -> pa.Field:
-        types = [field.type for field in fields if field.name == column.name]
-        if not types or any(map(pa.types.is_floating, types)):
-            return column
-        values = gaps[column.name]
-        if values.null_count == len(values):
-            return column.with_type(types[0])
-        for type_ in (*types, pa.int64()) if all(map(pa.types.is_integer, types)) else ():
-            with suppress(PbioError):  # a fraction, or too large
-                return column.with_type(cast_column(values, column.with_type(type_)).type)
-        return column
-
-    return pa.schema(map(retype, schema))

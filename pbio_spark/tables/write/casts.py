@@ -1,4 +1,7 @@
-"""Columns -> the types of the version that they are written as, without loss.
+"""Gives the columns of a write the types of the version that they are written as, without changing any value.
+
+`cast_schema` chooses the types once: numbers and untyped nulls take the type of the field with their name. `cast_rows`
+then casts each batch, and refuses a value that the new type cannot hold exactly, such as 1.5 for an integer:
 
 >>> rows = pa.record_batch({"n": [1.0, None], "note": [None, None]})
 >>> cast_rows(rows, cast_schema(rows.schema, pa.schema([("n", pa.int8()), ("note", pa.string())]))).to_pydict()
@@ -7,43 +10,78 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 
 import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
+from ecode.types import Record
 from pbio_spark.base.errors import PbioError, path_to_text
+from pbio_spark.formats.arrow.schema import record_to_arrow
+from pbio_spark.versioning.rows.evidence import read_as
 
 
 def cast_schema(columns: Iterable[pa.Field], wanted: Iterable[pa.Field]) -> pa.Schema:
-    """Numbers and untyped nulls, at any depth, take the types of their namesakes. The encoder judges other values."""
+    """Give numbers and untyped nulls, at any depth, the types of their namesakes. Other columns keep their types."""
     types = {field.name: field.type for field in wanted}
     return pa.schema(field.with_type(_cast_type(field.type, types.get(field.name, field.type))) for field in columns)
 
 
 def _cast_type(own: pa.DataType, wanted: pa.DataType) -> pa.DataType:
-    is_ = pa.types
-    if is_.is_struct(own) and is_.is_struct(wanted):
+    if pa.types.is_struct(own) and pa.types.is_struct(wanted):
         return pa.struct(cast_schema(own, wanted))
-    if is_.is_map(own) and is_.is_map(wanted):
+    if pa.types.is_map(own) and pa.types.is_map(wanted):
         return pa.map_(*cast_schema((own.key_field, own.item_field), (wanted.key_field, wanted.item_field)))
-    if is_.is_list(own) and is_.is_list(wanted):
+    if pa.types.is_list(own) and pa.types.is_list(wanted):
         return pa.list_(own.value_field.with_type(_cast_type(own.value_type, wanted.value_type)))
-    are_numbers = all(
-        is_.is_integer(type_) or is_.is_floating(type_) or is_.is_decimal(type_) for type_ in (own, wanted)
-    )
-    return wanted if are_numbers or is_.is_null(own) else own
+    are_numbers = _is_number(own) and _is_number(wanted)
+    return wanted if are_numbers or pa.types.is_null(own) else own
+
+
+def _is_number(type_: pa.DataType) -> bool:
+    return bool(pa.types.is_integer(type_) or pa.types.is_floating(type_) or pa.types.is_decimal(type_))
+
+
+def close_gaps(schema: pa.Schema, gaps: Mapping[str, pa.Array], records: Iterable[Record]) -> pa.Schema:
+    """Restore the types of the columns that pandas has made floats only because they have a *gap*, a null.
+
+    Args:
+        gaps: the values of the columns to which that may have happened.
+        records: the types whose fields the columns may be. The first field that holds all values counts.
+    """
+    if not gaps:
+        return schema
+    fields = [field for record in filter(read_as, records) for field in record_to_arrow(record) if field.name in gaps]
+    columns = []
+    for column in schema:
+        types = [field.type for field in fields if field.name == column.name]
+        columns.append(_restore_type(column, gaps[column.name], types) if types else column)
+    return pa.schema(columns)
+
+
+def _restore_type(column: pa.Field, values: pa.Array, types: Sequence[pa.DataType]) -> pa.Field:
+    """Return a column in the first of some types that holds its values. It stays as it is if any of them is a float."""
+    if any(map(pa.types.is_floating, types)):
+        return column
+    if values.null_count == len(values):
+        return column.with_type(types[0])
+    if all(map(pa.types.is_integer, types)):
+        for type_ in (*types, pa.int64()):
+            with suppress(PbioError):  # A value is a fraction, or too large.
+                return column.with_type(_cast_column(values, column.with_type(type_)).type)
+    return column
 
 
 def cast_rows(rows: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
-    """Raises PBIO_BAD_VALUE for a value that its new type lacks."""
+    """Cast a batch to the types of a schema. Raises PBIO_BAD_VALUE for a value that its new type lacks."""
     if rows.schema.types == schema.types:
         return rows
-    return pa.RecordBatch.from_arrays(list(map(cast_column, rows.columns, schema)), schema=schema)
+    return pa.RecordBatch.from_arrays(list(map(_cast_column, rows.columns, schema)), schema=schema)
 
 
-def cast_column(column: pa.Array, field: pa.Field) -> pa.Array:
-    """Raises PBIO_BAD_VALUE."""
+def _cast_column(column: pa.Array, field: pa.Field) -> pa.Array:
+    """Cast one column. Raises PBIO_BAD_VALUE."""
     try:
         return _cast(column, field.type)
     except pa.ArrowException as error:
@@ -55,7 +93,7 @@ def cast_column(column: pa.Array, field: pa.Field) -> pa.Array:
 
 
 def _cast(values: pa.Array, type_: pa.DataType) -> pa.Array:
-    """Arrow's own casts round floats and decimals, so each number must also come back."""
+    """Cast values at any depth, and raise Arrow's error if one would change."""
     import pyarrow.compute as pc
 
     if values.type == type_:
@@ -70,8 +108,10 @@ def _cast(values: pa.Array, type_: pa.DataType) -> pa.Array:
         values = pa.concat_arrays([values])  # without the elements around a slice
         elements = _cast(values.values, type_.field(0).type)
         return pa.Array.from_buffers(type_, len(values), values.buffers()[:2], children=[elements])
+    # Arrow casts integers only to a decimal with room for all values of their type, so they go through such a one.
     is_whole_to_decimal = pa.types.is_integer(values.type) and pa.types.is_decimal(type_)
     cast = (values.cast(pa.decimal128(20, 0)) if is_whole_to_decimal else values).cast(type_)
+    # Arrow's own casts round floats and decimals, so each number must also come back.
     is_changed = pc.and_not(pc.not_equal(cast.cast(values.type, safe=False), values), pc.is_nan(values))
     if len(changed := values.filter(is_changed)):
         raise pa.ArrowInvalid(f"it cannot hold {changed[0]}")

@@ -1,137 +1,160 @@
-"""Copies: a folder whose plain records came from a version keeps that meaning when later versions arrive.
+"""Lets a folder of copied rows keep their meaning when later versions of their source arrive.
 
-Say that a daily job exports `node@1`, in which `load` is a fraction. The folder stores it as the plain type `record`,
-and each file notes its `CopyOrigin`. Then the source evolves, and the job brings percentages, tagged `node@2`.
+A copy is often stored as a *plain type*: the names, types and units of its columns, without a history. Each of its
+files then notes an *origin*, the version that each column was read as. A read puts that version into the metadata of
+the column, as its *tag*. A *step* is a program that converts a version to an older one.
+
+For example, a daily job exports `node@1`, in which `load` is a fraction. The folder stores it as the plain type
+`record`, and `find_origin` notes `node@1`. Then the source evolves, and the job brings percentages, tagged `node@2`.
 `join_origin` cuts the source's history at `node@1`, and gives it the folder's name. The new rows become `record@2`,
-with the step to `record@1`, so every reader converts. If no such history serves the stored rows, the write is refused.
+with the step to `record@1`, so every reader converts. If no such history suits the stored rows, the write is refused.
+If they have no origin, `find_unknown_origin` raises the doubt that they may be either version.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from contextlib import suppress
 from itertools import product
-
-import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
-from morph.units import record_to_leaves
+from morph.units import Path, record_to_leaves
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
-from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.storage.files import opened
-from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.write.candidates import Candidates
-from pbio_spark.tables.write.doubts import find_disturbance
+from pbio_spark.tables.write.disturbance import find_disturbance
 from pbio_spark.tables.write.placement import Placement
-from pbio_spark.tables.write.target import WriteTarget
+from pbio_spark.tables.write.tag_checks import find_stored_conflict
+from pbio_spark.tables.write.write_request import WriteRequest
 from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.origins import CopyOrigin, comment_to_origin
+from pbio_spark.versioning.names.ends import is_end
+from pbio_spark.versioning.origins import CopyOrigin
 from pbio_spark.versioning.renaming import rename_history
 from pbio_spark.versioning.rows.tags import ColumnTags, TagConflict
-from pbio_spark.wire import ItemKind, Scanner
-
-_NEWEST = 3
-"""How many of the newest files are asked for the origin, beside the oldest. Each tagged write repeats all of it."""
+from pbio_spark.versioning.rows.target import WriteTarget
 
 
-def read_origin(files: Sequence[ListedFile]) -> CopyOrigin | None:
-    """The origin that the files of a folder note. Raises PBIO_BAD_INDEX for one of a later release."""
-    by_time = sorted(files, key=lambda file: file.modified, reverse=True)
-    for path in dict.fromkeys(file.path for file in (*by_time[:_NEWEST], *by_time[-1:])):
-        try:
-            with suppress(FileNotFoundError), opened(path) as source:
-                scanner = Scanner(source, path)
-                first = next(scanner.items(), None)
-                if first and first.kind is ItemKind.COMMENT and (origin := comment_to_origin(scanner.comment(first))):
-                    return origin
-        except LimitError as error:
-            raise error.at(file=path) from None
-        except PbioError:  # a damaged file says nothing, and its readers report it
-            continue
-    return None
+def find_origin(request: WriteRequest, placement: Placement) -> CopyOrigin | None:
+    """Return what the new files note: the origin of the stored rows, and that of further columns if it is certain."""
+    target = request.target
+    new = _find_new_origin(request, placement)
+    if target.remaining and target.origin is not None and target.origin.name == placement.name:
+        return target.origin.adding(new)
+    return new
 
 
-def tags_to_origin(tags: ColumnTags, name: str, without: Collection[str] = ()) -> CopyOrigin | None:
+def _find_new_origin(request: WriteRequest, placement: Placement) -> CopyOrigin | None:
+    """Return the origin of the rows that are written, from their tags or from the number in `writeFormat`."""
+    tags = request.tags
+    is_numbered = request.label is not None and not is_end(request.label)
+    if not (tags.formats or is_numbered) or placement.exact is not None:
+        return None
+    form = request.to_format(placement)
+    if any(map(carries_transforms, (form, *form.history))):
+        return None  # The steps say what the rows mean.
+    if placement.doubt is not None and placement.doubt.code != "PBIO_HISTORY_LOST":
+        # The stored rows may have another meaning, so the tags speak only for the columns that are new.
+        stored_columns = {field.name for stored in request.target.remaining for field in stored.record.fields}
+        return _tags_to_origin(tags, placement.name, without=stored_columns)
+    if is_numbered:
+        # The writer's number outranks a tag that contradicts it.
+        conflict = find_stored_conflict(request, placement)
+        if not tags.formats or (conflict is not None and conflict.is_certain):
+            return CopyOrigin(placement.name, dict.fromkeys(placement.schema.names, form))
+    return _tags_to_origin(tags, placement.name)
+
+
+def _tags_to_origin(tags: ColumnTags, name: str, without: Collection[str] = ()) -> CopyOrigin | None:
     columns = {column: form for (column,), form in tags.formats.items() if column not in without}
     return CopyOrigin(name, columns, tags.known.formats) if columns else None
 
 
-def join_origin(
-    schema: pa.Schema, tags: ColumnTags, target: WriteTarget, machine: str, conflict: TagConflict | None
-) -> Placement | None:
-    """Tagged columns as a later version of the folder's plain records; None if they cannot be one.
+def join_origin(request: WriteRequest, origin: CopyOrigin, conflict: TagConflict | None) -> Placement | None:
+    """Place tagged rows as a later version of the folder's plain records. Return None if they cannot be one.
 
     Args:
-        conflict: the one that the steps must resolve. Without one, the folder must have a part of that history already.
+        conflict: a column whose tag has another meaning than its origin, which the steps must convert. Without one,
+            the rows join only a folder that has a part of that history already.
     """
-    origin = target.origin
-    if origin is None or tags.version is None:
+    tags = request.tags
+    target = request.target
+    if tags.version is None:
         return None
-    known = KnownVersions(link_aliases((*origin.history, *origin.columns.values(), *tags.known.formats)))
-    root = min(map(known.locate, origin.columns.values()), key=lambda version: len(version.ancestors))
-    renamed = rename_history(known, origin.name, root)
+    source = KnownVersions(link_aliases((*origin.history, *origin.columns.values(), *tags.known.formats)))
+    root = min(map(source.locate, origin.columns.values()), key=lambda version: len(version.ancestors))
+    renamed = rename_history(source, origin.name, root)
     if not renamed.keys() >= {form.id for form in (*origin.columns.values(), *tags.formats.values())}:
-        return None
+        return None  # The rows do not descend from the origin, or the history cannot take another name.
     if conflict is None and not any(carries_transforms(form) and form in target.described for form in renamed.values()):
         return None
-    columns = Candidates(schema, origin.name, KnownVersions((*target.described, *renamed.values())), renamed)
-    version = columns.known.locate(renamed[tags.version.id])
+
+    known = target.described_versions.adding(*renamed.values())
+    columns = Candidates(request.schema, origin.name, known, request.check_encodable, renamed)
+    version = known.locate(renamed[tags.version.id])
     meanings = {column: renamed[form.id] for column, form in origin.columns.items()}
-    if conflict and not columns.known.list_redefined(
-        renamed[conflict.tag.id], meanings[conflict.path[0]], [conflict.path]
-    ):
-        return None  # under one name, the history no longer tells the two versions apart
-    has_computed_doubt = columns.find_ambiguity([version, *map(columns.known.locate, meanings.values())])
-    if has_computed_doubt or not (columns.list_paths(version) <= columns.paths and columns.has_types(version)):
+    if conflict and not known.list_redefined(renamed[conflict.tag.id], meanings[conflict.path[0]], [conflict.path]):
+        return None  # Under one name, the history no longer tells the two versions apart.
+    if columns.find_ambiguity([version, *map(known.locate, meanings.values())]):
+        return None  # A computed column has no tag, and may have either meaning.
+    if not (columns.has_fields(version) and columns.has_types(version)):
         return None
     placement = columns.place_in([version])
-    if placement is None or find_disturbance(placement.to_format("none", machine), target, meanings):
+    if placement is None or find_disturbance(placement.to_format("none", request.machine), target, meanings):
         return None
     return placement
 
 
-def suggest_origin(conflict: TagConflict, origin: CopyOrigin) -> str:
-    source = origin.columns[conflict.path[0]]
-    name = KnownVersions((*origin.history, source)).name(source)
-    return Remedies(
-        Remedy("read the rows with {readerFormat}={}, which the folder holds", name),
-        "write them to a new folder",
-        by=", or ",
-    )
-
-
 def find_unknown_origin(tags: ColumnTags, form: Format, target: WriteTarget) -> Doubt | None:
-    """A column has had two meanings, and neither a unit nor an origin says which one the stored rows have."""
-    settled = target.origin.columns.keys() if target.origin else ()
-    stored = (record_to_leaves(other.record) for other in target.stored if other.name == form.name)
-    unstated = {path for leaves in stored for path in leaves if path[0] not in settled and not leaves[path].notes.units}
+    """Return the doubt if a column has had two meanings, and no unit or origin says which one the stored rows have.
+
+    Args:
+        form: the format in which the new rows are written.
+    """
+    with_origin = target.origin.columns.keys() if target.origin else ()
+    unstated = {
+        path
+        for stored in target.stored
+        if stored.name == form.name
+        for path, field in record_to_leaves(stored.record).items()
+        if path[0] not in with_origin and not field.notes.units
+    }
+    # An established change of meaning is reported before a possible one.
     for certainty, tag in product((Certainty.ESTABLISHED, Certainty.POSSIBLE), dict.fromkeys(tags.formats.values())):
         paths = sorted(path for path in unstated if tags.meanings.get(path[:1]) == tag)
-        earlier = (
-            other for other in tags.known.formats if tags.known.locate(other) in tags.known.locate(tag).ancestors
+        if (found := _find_earlier_meaning(tags.known, tag, paths, certainty)) is None:
+            continue
+        earlier, path = found
+        column = ".".join(path)
+        earlier_label = tags.known.label(earlier)
+        tag_label = tags.known.label(tag)
+        reason = (
+            f"the column {column!r} has one meaning in {earlier_label} and another in {tag_label}, and the "
+            "stored rows do not say which they have"
         )
-        for other in earlier if paths else ():
-            for path in tags.known.list_redefined(tag, other, paths, certainty)[:1]:
-                column, versions = ".".join(path), (tags.known.label(other), tags.known.label(tag))
-                reason = (
-                    f"the column {column!r} has one meaning in {versions[0]} and another in {versions[1]}, and the "
-                    "stored rows do not say which they have"
-                )
-                confirmed = KnownVersions((*target.described, form)).name(form)
-                hint = Remedies(
-                    Remedy("read as the version that they have, such as {readerFormat}={}", tags.known.name(other)),
-                    Remedy("if that is {}, confirm it once with {writeFormat}={}", versions[1], confirmed),
-                )
-                is_established = certainty is Certainty.ESTABLISHED
-                kind = (
-                    DoubtKind.STORED_ROWS_OF_UNKNOWN_VERSION
-                    if is_established
-                    else DoubtKind.SUSPECTED_STORED_ROWS_OF_UNKNOWN_VERSION
-                )
-                return Doubt(kind, reason, hint, column, versions)
+        confirmed = target.described_versions.adding(form).name(form)
+        hint = Remedies(
+            Remedy("read as the version that they have, such as {readerFormat}={}", tags.known.name(earlier)),
+            Remedy("if that is {}, confirm it once with {writeFormat}={}", tag_label, confirmed),
+        )
+        if certainty is Certainty.ESTABLISHED:
+            kind = DoubtKind.STORED_ROWS_OF_UNKNOWN_VERSION
+        else:
+            kind = DoubtKind.SUSPECTED_STORED_ROWS_OF_UNKNOWN_VERSION
+        return Doubt(kind, reason, hint, column, (earlier_label, tag_label))
+    return None
+
+
+def _find_earlier_meaning(
+    known: KnownVersions, tag: Format, paths: Sequence[Path], certainty: Certainty
+) -> tuple[Format, Path] | None:
+    """Return an ancestor of `tag` in which one of some columns has another meaning, and that column."""
+    if not paths:
+        return None
+    ancestors = known.locate(tag).ancestors
+    for earlier in known.formats:
+        if known.locate(earlier) in ancestors and (redefined := known.list_redefined(tag, earlier, paths, certainty)):
+            return earlier, redefined[0]
     return None

@@ -1,40 +1,53 @@
-"""What a write would do to the meaning of its rows and of its target. Each finding is a `Doubt`."""
+"""Finds the doubts that readers may take the rows of a write for another version than the job means.
+
+A *doubt* is a warning with a hint on what settles it; a strict job fails instead. A *step* is a program that converts a
+version to an older one. A *tag* is the metadata by which a read notes the version of a column. The checks are these:
+
+    `ambiguity_to_doubt`    the columns fit two versions in which one of them has different meanings
+    `check_read_back`       the columns have the names of one version, but the meanings of several
+    `check_stored_schema`   the same for a stream that keeps its columns while its source evolves
+    `find_stray`            the rows resemble a stored version, but no step will lead to or from their type
+
+For example, `node@2` turns `load` into a percentage, and adds `host`. A read of both versions without `readerFormat`
+may give `load` as a fraction beside `host`. Written back, these columns have the names of `node@2`, so readers would
+take the fractions for percentages. `check_read_back` refuses them if their tags prove that, and doubts them otherwise.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Sequence
 
 from ecode.support.remedies import Remedies, Remedy
 from morph.effects import Copy
 from morph.meanings.table import Certainty
 from morph.planning.columns import field_to_kind
 from morph.planning.reader import ReaderSpec
-from morph.units import Path, record_to_fields, record_to_leaves
+from morph.units import Path, record_to_fields
 from morph.versions import Version
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
-from pbio_spark.base.errors import PbioError, path_to_text
+from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import are_stored, list_tags
-from pbio_spark.formats.history import prior_ids
-from pbio_spark.formats.merge import extends
-from pbio_spark.formats.spellings import DEFAULT_NAME, with_name
+from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.tables.write.candidates import Candidates
-from pbio_spark.tables.write.target import WriteMode, WriteTarget
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.ends import find_end
-from pbio_spark.versioning.names.numbers import LATEST, OLDEST
 from pbio_spark.versioning.rows.choice import Ambiguity
-from pbio_spark.versioning.rows.evidence import read_as
+from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 
 _READ_AS_ONE = Remedy("read the rows, or create the table, as one version, such as with {readerFormat}=latest")
 
 
 def ambiguity_to_doubt(ambiguity: Ambiguity | None, columns: Candidates, *, is_about_tag: bool = False) -> Doubt | None:
+    """Put an ambiguity into words, with an option for each of its two versions.
+
+    Args:
+        is_about_tag: whether the first version is that of a tag, and not merely one that the columns fit.
+    """
     if ambiguity is None:
         return None
-    column, formats = ".".join(ambiguity.paths[0]), (ambiguity.first, ambiguity.second)
+    column = ".".join(ambiguity.paths[0])
+    formats = (ambiguity.first, ambiguity.second)
     first, second = map(columns.known.label, formats)
     reason = (
         f"the column {column!r} has one meaning in {first} and another in {second}, and readers may fail or take the "
@@ -50,49 +63,54 @@ def ambiguity_to_doubt(ambiguity: Ambiguity | None, columns: Candidates, *, is_a
     return Doubt(kind, reason, Remedy("say which the rows have, with {}", remedies), column, (first, second))
 
 
+def doubt_possible_ambiguity(columns: Candidates, versions: Iterable[Version]) -> Doubt | None:
+    """Return the doubt if a column may have two meanings in some versions, even if that is not established."""
+    return ambiguity_to_doubt(columns.find_ambiguity(versions, Certainty.POSSIBLE), columns)
+
+
 def suggest_version(version: Version, columns: Candidates) -> str:
-    """The option that makes the columns a version, or links them to it."""
+    """Spell the option that makes the columns a version or, if they have other names, links them to it by a step."""
     label = columns.known.history.label(version.stem)
     if columns.has_names(version.stem):
         return Remedy("{writeFormat}={}", label)
-    changes = "{}" if columns.list_paths(version.stem) <= columns.paths else "{...}"
+    changes = "{}" if columns.has_fields(version.stem) else "{...}"
     return Remedy('{transforms}=[{{"to": "{}", "changes": {}}}]', label, changes)
 
 
 def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> Doubt | None:
-    """The columns of a read without `readerFormat` may have the names of one version and the meanings of others.
+    """Return the doubt if a column that is stored in `form` would come back from a read with other values.
 
-    Raises PBIO_CANNOT_MERGE if their tags prove that, unless the history goes with the replaced files.
+    Raises PBIO_CANNOT_MERGE if a tag proves that, unless the history goes with the files that the write replaces.
     """
-    known = KnownVersions((*target.described, form))
+    known = target.described_versions.adding(form)
     if not known.has_steps:
         return None
-    from morph.planning.planner import FormatPlanner  # which a write without steps does not need
-
-    def find_changed(paths: Sequence[Path], reader: ReaderSpec) -> Path | None:
-        sources = FormatPlanner(known.history, reader).plan(form.id.hex()).plan.foreign if paths else {}
-        return next((path for path in paths if path in sources and sources[path].effect != Copy(path)), None)
-
-    tags = {path: key for path, key in list_tags(columns.schema) if bytes.fromhex(key) in known.by_id}
+    # The count of an array follows from the array, so it has no meaning of its own.
     counts = {name for struct in form.record.structs for name in struct.controls}
     fields = {path: field for path, field in record_to_fields(columns.record).items() if path[-1] not in counts}
+
+    # A tagged column must come back as it is to a reader who asks for the version of its tag.
+    tags = {path: key for path, key in list_tags(columns.schema) if bytes.fromhex(key) in known.by_id}
     tagged = [path for path in fields if path[:1] in tags]
-    if path := find_changed(tagged, ReaderSpec(columns=form.record, kept=tuple(tags.items()))):
+    if path := _find_changed(tagged, form, known, ReaderSpec(columns=form.record, kept=tuple(tags.items()))):
+        column = ".".join(path)
         reason = (
-            f"the column {'.'.join(path)!r} has its meaning in {known.history.labels[tags[path[:1]]]}, but together "
+            f"the column {column!r} has its meaning in {known.history.labels[tags[path[:1]]]}, but together "
             "the columns are a version that gives it another"
         )
-        if target.mode not in (WriteMode.APPEND, WriteMode.REPLACE_SOME):
-            reason += ", which it takes if files of that version come again"
-            return Doubt(DoubtKind.MIXED_TAGS, reason, _READ_AS_ONE, ".".join(path))
-        raise PbioError("PBIO_CANNOT_MERGE", reason, format=form.name, field=f"$.{'.'.join(path)}", hint=_READ_AS_ONE)
+        if target.mode in (WriteMode.APPEND, WriteMode.REPLACE_SOME):
+            raise PbioError("PBIO_CANNOT_MERGE", reason, format=form.name, field=f"$.{column}", hint=_READ_AS_ONE)
+        reason += ", which it takes if files of that version come again"
+        return Doubt(DoubtKind.MIXED_TAGS, reason, _READ_AS_ONE, column)
+
+    # A column with neither a tag nor a unit may come from a read of the target that named no version.
     unstated = [path for path, field in fields.items() if path[:1] not in columns.tags and not field.notes.units]
-    if path := find_changed(
-        unstated, ReaderSpec(read=tuple(read.id.hex() for read in target.stored), is_inferring=True)
-    ):
+    plain_reader = ReaderSpec(read=tuple(stored.id.hex() for stored in target.stored), is_inferring=True)
+    if path := _find_changed(unstated, form, known, plain_reader):
         version = known.find_joined(form.id.hex())
-        remedy = suggest_version(version, Candidates(columns.schema, form.name, known, {}))
-        column, label = ".".join(path), known.history.label(version.stem)
+        remedy = suggest_version(version, columns.among(known, form.name))
+        column = ".".join(path)
+        label = known.history.label(version.stem)
         reason = f"the column {column!r} is written as {label}, but has another meaning in a read without readerFormat"
         hint = Remedies(
             Remedy("if its values come from such a read, {}", _READ_AS_ONE),
@@ -102,10 +120,20 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> D
     return None
 
 
-def check_stored(columns: Candidates, target: WriteTarget) -> None:
-    """The columns of a stored schema mix versions, so their names do not tell one.
+def _find_changed(paths: Sequence[Path], form: Format, known: KnownVersions, reader: ReaderSpec) -> Path | None:
+    """Return the first of some columns that a reader does not simply copy from the records of `form`."""
+    if not paths:
+        return None
+    from morph.planning.planner import FormatPlanner  # A write without steps does not need to load it.
 
-    Raises PBIO_CANNOT_MERGE if the target's history has two meanings for one of them.
+    sources = FormatPlanner(known.history, reader).plan(form.id.hex()).plan.foreign
+    return next((path for path in paths if path in sources and sources[path].effect != Copy(path)), None)
+
+
+def check_stored_schema(columns: Candidates, target: WriteTarget) -> None:
+    """Raise PBIO_CANNOT_MERGE if a column that comes from `pbio.schemaLocation` has two meanings in the target.
+
+    Such a stream's columns mix the versions that it has met, so their names do not tell one.
     """
     if not (target.remaining and are_stored(columns.schema)):
         return
@@ -114,150 +142,47 @@ def check_stored(columns: Candidates, target: WriteTarget) -> None:
         raise PbioError("PBIO_CANNOT_MERGE", doubt.reason, file=target.path, hint=hint)
 
 
-def find_disturbance(form: Format, target: WriteTarget, sources: Mapping[str, Format] | None = None) -> str:
-    """How the history of a format would change the meaning of stored rows, of `oldest`, or of a number.
-
-    Args:
-        sources: for columns of the stored plain records, the formats that they were copied from; by default those of
-            the target's origin.
-    """
-    staying = target.described if target.may_stay else target.remaining
-    before, after = KnownVersions(staying), KnownVersions((*staying, form))
-    old, new = before.history, after.history
-    if len(new.versions) == len(old.versions) or not after.has_steps:
-        return ""
-    family = new.find_family([after.locate(form)])
-    root = next(version for version in family if not version.parents)
-    if sources is None:
-        sources = target.origin.columns if target.origin and target.origin.name == form.name else {}
-    origins = {column: _locate_source(source, form.name, after) for column, source in sources.items()}
-    for version in (version for version in old.versions if version.name == form.name):
-        label, joined = old.label(version), after.find_joined(version.key)
-        if version in old.fixed_numbers and new.fixed_numbers.get(joined) != old.fixed_numbers[version]:
-            return f"{label} would mean another version"
-        if version not in old.linked and (joined in family or not old.linked):
-            meant = new.version_of(before.find_joined(version.key).key) if old.linked else root
-            if joined not in family or not _keeps_meaning(version, meant, joined, origins, after):
-                return f"the stored rows of {label} would fit two meanings"
-            stored, wanted = (read_as(new.graph.known(other.key)) for other in (version, joined))
-            if version in old.fixed_numbers and not (stored and wanted and extends(wanted, stored)):
-                return f"{label} would lose or narrow columns"
-    return ""
-
-
-def check_stored_variants(form: Format, target: WriteTarget) -> None:
-    """Stored rows without nulls may have no step of their own, and join the version that stores nulls as they do.
-
-    Raises PBIO_HISTORY_CHANGED if a new format would draw them to a version of another meaning.
-    """
-    before, after = KnownVersions(target.remaining), KnownVersions((*target.remaining, form))
-    for stored in (stored for stored in target.stored if not prior_ids(stored)):
-        for carrier in before.find_carriers(stored)[:1]:
-            for path in after.list_redefined(carrier, stored, record_to_leaves(stored.record), Certainty.SHOWN)[:1]:
-                reason = f"readers would take the stored rows of {before.label(stored)} for the new version"
-                hint = "read the rows as the version that the folder holds, or write them to a new folder"
-                raise PbioError("PBIO_HISTORY_CHANGED", reason, file=target.path, field=path_to_text(path), hint=hint)
-
-
-def _locate_source(source: Format, name: str, known: KnownVersions) -> Version | None:
-    """The version of a copy's source in a history. A source without steps is the earliest version of its type."""
-    if source.id in known.by_id:
-        return known.locate(source)
-    return None if prior_ids(source) else known.history.find_version(with_name(source.record, name))
-
-
-def _keeps_meaning(
-    stored: Version, meant: Version, joined: Version, origins: Mapping[str, Version | None], known: KnownVersions
-) -> bool:
-    """Whether plain records keep their meaning if readers take them as `joined`.
-
-    A column must mean there what it does in its origin. Without one, each version of that type must agree with `meant`.
-    """
-    for path in record_to_leaves(stored.shape):
-        origin = origins.get(path[0])
-        pairs = [(origin, joined)] if origin else [(meant, other) for other in known.history.equals_of(joined)]
-        certainty = (
-            Certainty.SHOWN if origin else Certainty.ESTABLISHED
-        )  # without an origin, no value is known to change
-        if any(known.find_redefined(first, second, [path], certainty) for first, second in pairs):
-            return False
-    return True
-
-
 def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> Doubt | None:
-    """The rows bring a type that the readers of the target's versions, or their next steps, may not be able to follow.
+    """Return the doubt if `form` is a new type that the readers of the target's versions may not be able to follow."""
+    before = target.described_versions
+    after = before.adding(form)
+    version = after.locate(form)
+    if any(other.id in before.by_id for other in after.formats_of(version)):
+        return None  # The target has this version already.
+    if version.base is not None:
+        return _doubt_floats(form, version.base, after.history.label(version.stem))
+    return None if version in after.history.linked else _doubt_unlinked(columns, form, target)
 
-    Records that have neither a name nor a history are frames, whose columns may vary as in Parquet.
-    """
-    before, after = KnownVersions(target.described), KnownVersions((*target.described, form))
-    own = after.history.version_of(form.id.hex())
-    is_new = not any(known.id in before.by_id for known in after.formats_of(own))
-    if own.base is not None and is_new:
-        fields = record_to_fields(form.record)
-        for path, field in record_to_fields(own.base.shape).items():
-            if path in fields and (field_to_kind(field)[0], field_to_kind(fields[path])[0]) == ("whole", "float"):
-                column, label = ".".join(path), after.history.label(own.stem)
-                reason = (
-                    f"the column {column!r} has floats where the stored rows have integers, so a read fails if its "
-                    "type cannot hold a value"
-                )
-                return Doubt(
-                    DoubtKind.FLOATS_FOR_INTEGERS,
-                    reason,
-                    Remedy("to cast it, give {writeFormat}={}", label),
-                    column,
-                    (label,),
-                )
-    if own.base is not None or own in after.history.linked or not is_new:
-        return None
-    related = [
-        version
-        for version in map(columns.known.version_of, reversed(target.stored))
-        if version and columns.is_related(version) and (version.name == form.name or not target.remaining)
-    ]
-    for version in related:
-        if version.name != DEFAULT_NAME or version in columns.known.history.linked:
-            label = columns.known.history.label(version.stem)
-            reason = f"the rows are not {label} but a type of their own, which later versions may leave behind"
-            remedy = Remedy("give {}", suggest_version(version, columns))
-            if len({tagged.stem for tagged in columns.tagged_versions.values()}) > 1:
-                remedy = Remedy("read them as one version, with {readerFormat}={}, and {}", label, remedy)
-            hint = Remedy("to link them, {}", remedy)
-            return Doubt(DoubtKind.STRAY_TYPE, reason, hint, versions=(label,))
+
+def _doubt_floats(form: Format, base: Version, label: str) -> Doubt | None:
+    """Return the doubt if a format extends a version by turning one of its integers into a float."""
+    fields = record_to_fields(form.record)
+    for path, base_field in record_to_fields(base.shape).items():
+        if path in fields and field_to_kind(base_field)[0] == "whole" and field_to_kind(fields[path])[0] == "float":
+            column = ".".join(path)
+            reason = (
+                f"the column {column!r} has floats where the stored rows have integers, so a read fails if its "
+                "type cannot hold a value"
+            )
+            hint = Remedy("to cast it, give {writeFormat}={}", label)
+            return Doubt(DoubtKind.FLOATS_FOR_INTEGERS, reason, hint, column, (label,))
     return None
 
 
-def find_lost_end(form: Format, target: WriteTarget) -> Doubt | None:
-    """`latest` or `oldest` resolves in the target, and no longer would."""
-    keys = [stored.id.hex() for stored in target.stored if stored.name == form.name]
-    if not (keys and target.remaining) or form in target.remaining:
-        return None
-    before, after = KnownVersions(target.remaining).history, KnownVersions((*target.remaining, form)).history
-    for word in (LATEST, OLDEST):
-        with suppress(PbioError):  # it fails already
-            end = find_end(word, before, before, keys)
-            label = before.label(end.stem)
-            try:
-                find_end(word, after, after, [*keys, form.id.hex()])
-            except PbioError:
-                reason = (
-                    f"readerFormat={word} no longer resolves, since nothing orders the type of these rows and {label}"
-                )
-                hint = _suggest_continuing(end, form, target)
-                return Doubt(DoubtKind.END_LOST, reason, hint, versions=(label,))
+def _doubt_unlinked(columns: Candidates, form: Format, target: WriteTarget) -> Doubt | None:
+    """Return the doubt if a type without steps shares most of its fields with a stored version, the newest first."""
+    history = columns.known.history
+    for version in map(columns.known.version_of, reversed(target.stored)):
+        if version is None or not columns.is_related(version):
+            continue
+        if version.name != form.name and target.remaining:
+            continue  # These records stay beside the new ones, as another table.
+        if version.name == DEFAULT_NAME and version not in history.linked:
+            continue  # Records with neither a name nor a history are frames, whose columns may vary as in Parquet.
+        label = history.label(version.stem)
+        reason = f"the rows are not {label} but a type of their own, which later versions may leave behind"
+        remedy = Remedy("give {}", suggest_version(version, columns))
+        if len(columns.tagged_stems) > 1:
+            remedy = Remedy("read them as one version, with {readerFormat}={}, and {}", label, remedy)
+        return Doubt(DoubtKind.STRAY_TYPE, reason, Remedy("to link them, {}", remedy), versions=(label,))
     return None
-
-
-def _suggest_continuing(end: Version, form: Format, target: WriteTarget) -> str:
-    """A step from the stored version copies columns by name, so it is offered only if they mean the same there."""
-    known = KnownVersions((*target.remaining, form))
-    if path := known.find_redefined(known.locate(form), known.history.version_of(end.key), record_to_leaves(end.shape)):
-        return (
-            f"{'.'.join(path)!r} has another meaning in the stored rows, so go on reading and writing the version that "
-            "they came from; or write to a new folder"
-        )
-    return Remedies(
-        "write all columns of that version",
-        Remedy('give {transforms}=[{{"to": "{}", "changes": {{...}}}}]', end.key),
-        by=", or ",
-    )

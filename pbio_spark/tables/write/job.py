@@ -42,7 +42,6 @@ from pbio_spark.tables.files.splits import gather
 from pbio_spark.tables.files.unfinished import read_write
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.write.commit import commit_files
-from pbio_spark.tables.write.copies import read_origin
 from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.file import OutputFile
 from pbio_spark.tables.write.folders import FolderColumns
@@ -54,10 +53,12 @@ from pbio_spark.tables.write.overwrite import (
     replaced_files,
 )
 from pbio_spark.tables.write.own_reads import OwnReads
+from pbio_spark.tables.write.request import resolve_write
 from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.staging import StagedFile
-from pbio_spark.tables.write.target import WriteMode, files_there, read_target, refuse_other_types, several_there
+from pbio_spark.tables.write.target import files_there, read_origin, read_target, refuse_other_types
 from pbio_spark.tables.write.write_format import find_label
+from pbio_spark.versioning.rows.target import WriteMode, several_there
 from pbio_spark.wire.indexes.sidecar import sidecar_path
 from pbio_spark.wire.writer import codec_to_write
 
@@ -92,7 +93,7 @@ class RowOrigin(NamedTuple):
     Attributes:
         earlier: None, unless a stream continues: then any of its files, which stand in for a look at the folder.
         reads: what the query of the rows has listed.
-        gaps: see `place_rows`.
+        gaps: see `resolve_write`.
     """
 
     earlier: Sequence[ListedFile] | None = None
@@ -149,7 +150,7 @@ class WriteJob:
                 `partitionOverwriteMode` is dynamic. With None, the session's setting counts too.
 
         Raises:
-            PbioError: PBIO_CHANNEL_SPACE; what `place_rows` and both of `refuse_other_types` raise;
+            PbioError: PBIO_CHANNEL_SPACE; what `resolve_write`, `place_rows` and both of `refuse_other_types` raise;
                 PBIO_BAD_OPTION and what `format_to_encoder` raises for a schema that cannot be written.
         """
         if options.checksums and options.index != "sidecar":
@@ -175,7 +176,7 @@ class WriteJob:
         target = replace(target, may_stay=is_up_to_session, continues_stream=earlier is not None)
         if (target.remaining or target.may_stay) and (list_tags(self.folders.rest) or find_label(options)):
             target = replace(target, origin=read_origin(files))
-        self.placement = place_rows(options, self.folders.rest, target, gaps)
+        self.placement = place_rows(resolve_write(options, self.folders.rest, target, gaps))
         self._comment = self.placement.origin.to_comment() if self.placement.origin else b""
         self.encoder = self._make_encoder()
         self.format = self.encoder.format

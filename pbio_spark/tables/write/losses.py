@@ -1,6 +1,10 @@
-"""`find_loss`: the doubt about rows that are written as no version, although they or their target had a history.
+"""Finds the doubt that a write drops a history or a unit which its rows or its target had.
 
-Say that `order@2` renames `dollars`. These writes to a new folder store a plain type:
+Rows that are written as no version get their *plain type*: the names, types and units of their columns, without the
+*steps* that convert between versions. That is harmless for a table of its own, such as an aggregate. It is a loss if
+later runs of the job may give a column another name or meaning, or if the rows are still the records of their source.
+
+For example, `order@2` renames `dollars`. These writes to a new folder store a plain type:
 
     the rows                                        read as                 lose
     cust, sum(dollars) AS total                     any version, or none    nothing: no column differs between versions
@@ -30,31 +34,35 @@ from pbio_spark.formats.spellings import DEFAULT_NAME, with_name
 from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.tables.write.doubts import suggest_version
 from pbio_spark.tables.write.placement import with_units
-from pbio_spark.tables.write.target import WriteMode, WriteTarget
+from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 
 
 def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
-    """The history or the unit that the rows had, or that they replace."""
+    """Return the doubt if a plain type lacks the history or a unit of a version that the rows had, or replace."""
     history = columns.known.history
-    held = {history.version_of(form.id.hex()) for form in target.described}
-    stays = target.mode in (WriteMode.APPEND, WriteMode.STORE)
-    removed = set() if stays else held
-    tagged = [version for version in columns.tagged_versions.values() if not (stays and version in held)]
+    held = set(map(columns.known.locate, target.described))
+    target_stays = target.mode in (WriteMode.APPEND, WriteMode.STORE)
+    removed = set() if target_stays else held
+    # A version that the target keeps is not lost, even if these rows are not stored as it.
+    tagged = [version for version in columns.tagged_versions.values() if not (target_stays and version in held)]
     replaced = [version for version in reversed(history.versions) if version in removed and columns.is_related(version)]
     needs_history = need_history(columns.schema) or not removed.isdisjoint(history.linked)
+    # The doubt rather names a version that has exactly the columns' names.
     for version in sorted(dict.fromkeys((*tagged, *replaced)), key=columns.has_names, reverse=True):
-        is_own_table = version not in removed and not _has_fields(columns, version)
+        is_own_table = version not in removed and not columns.has_fields(version)
         lost = []
         if version in history.linked and (needs_history or not is_own_table):
             lost.append("the history")
-        if not (is_own_table and are_fixed(columns.schema)):
-            lost += [
-                f"the unit {unit} of {'.'.join(path)!r}" for path, unit in sorted(columns.list_unstated(version))[:1]
-            ]
+        # If the reader has named its version, each run gives a table of its own the same units.
+        has_steady_units = is_own_table and are_fixed(columns.schema)
+        if not has_steady_units and (unstated := columns.list_unstated(version)):
+            path, unit = min(unstated)
+            lost.append(f"the unit {unit} of {'.'.join(path)!r}")
         if lost:
             label = history.label(version.stem)
             reason = f"the rows are written without {' and '.join(lost)} of {label}"
             return Doubt(DoubtKind.HISTORY_LOST, reason, _suggest_keeping(columns, version, target), versions=(label,))
+    # The columns may say that they had a history, although the job has dropped those that carried it.
     if had_steps(columns.schema) and not columns.tags and needs_history:
         reason = "the rows are written without the history that they were read with, which their columns do not hold"
         hint = Remedies(
@@ -69,16 +77,17 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
 
 
 def find_lost_unit(schema: pa.Schema, stored: Record, target: WriteTarget) -> Doubt | None:
-    """A computed column has the name of one that was read with a unit, and neither it nor the target states a unit.
+    """Return the doubt if a computed column has the name of one that was read with a unit, and nothing states a unit.
 
     Args:
         stored: the type as which the rows are written.
     """
     tagged = dict(list_tags(schema))
     if len(tagged) in (0, len(schema)):
-        return None
+        return None  # Either no column tells what was read, or none was computed.
     records = (stored, *(form.record for form in target.remaining if form.name == stored.name))
     stated = {path for record in records for path, _ in NO_UNITS.stated_by(record).wanted}
+    # Each unit is offered as that of a number, so a column that has become text or a time does not take it.
     numbers = {
         path: Field(path[-1], FLOAT64, Notes(units=unit))
         for path, unit in find_read_units(schema).items()
@@ -104,16 +113,13 @@ def find_lost_unit(schema: pa.Schema, stored: Record, target: WriteTarget) -> Do
     return None
 
 
-def _has_fields(columns: Candidates, version: Version) -> bool:
-    return columns.list_paths(version) <= columns.paths
-
-
 def _suggest_keeping(columns: Candidates, version: Version, target: WriteTarget) -> str:
+    """Say how the rows can keep the history of a version, or be declared a table of their own."""
     history = columns.known.history
     remedy = suggest_version(version, columns)
-    read = {tagged.stem for tagged in columns.tagged_versions.values()}
-    filled = [other for other in read if _has_fields(columns, other)]
-    if len(read) > 1 and filled:
+    read_versions = columns.tagged_stems
+    filled = list(filter(columns.has_fields, read_versions))
+    if len(read_versions) > 1 and filled:
         newest = history.label(max(filled, key=history.age_of))
         return Remedy(
             "the columns are of several versions, so read them as one, such as with {readerFormat}={}", newest
@@ -131,6 +137,7 @@ def _suggest_keeping(columns: Candidates, version: Version, target: WriteTarget)
 
 
 def _suggest_own_type(record: Record, target: WriteTarget) -> str:
+    """Spell the options that state the type of the rows, which settles the doubt."""
     name = record.name if target.remaining else DEFAULT_NAME
     own_type = record_to_json(with_name(record, name))
     return Remedy("if the rows are a table of their own, give {writeFormat}={} and {nulls}=mask", own_type)

@@ -1,12 +1,25 @@
-"""The doubts of a write about numbers: those that its options use, and those that it would take or move.
+"""Finds the doubts of a write about numbers such as `trip@2`: those that its options use, and those that it would move.
 
-They are found after the rows have been placed, and never change the placement.
+A *step* is a program that converts a version to its *parent*. A number counts the steps from the oldest known version,
+so it lasts only while a history grows at its end. These checks run when the version of the rows, their *placement*, is
+decided, and never change it. The first of these cases is the doubt:
+
+1. `writeFormat`, or the `to` of a step, is a number that may mean another version to a reader, or on another day.
+2. A step leads to `latest`, and the rows do not state a meaning that depends on which version that is.
+3. The new steps give the oldest version a predecessor, or any version a second successor.
+4. A table adds columns to the records of a sender, and so takes the number of that sender's next version.
+
+For example, a job writes `length` without a unit, with a step to `latest`. Today that is a version in km. Once the
+sender has moved on to metres, the same job would have its values taken for metres. That is case 2:
+
+>>> in_km = Format.of({"trip": {"length": {"type": "float64", "units": "km"}}})
+>>> print(doubt_latest(in_km, pa.schema({"length": pa.float64()})).reason)
+"to": "latest" now means trip@1, in which 'length' is in km, and the rows do not state theirs
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 
 import pyarrow as pa
 
@@ -14,58 +27,57 @@ from ecode.support.remedies import Remedy
 from morph.units import record_to_leaves
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
-from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.tables.files.indexing import index_heads, indexes_to_formats
-from pbio_spark.tables.options.options import Options
-from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.write.placement import Placement
-from pbio_spark.tables.write.target import WriteTarget
-from pbio_spark.tables.write.write_format import find_label
-from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.tables.write.write_request import WriteRequest
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.names.doubts import check_number
 from pbio_spark.versioning.names.forks import doubt_fork
 from pbio_spark.versioning.names.numbers import LATEST
+from pbio_spark.versioning.rows.target import WriteTarget
 
 
-def find_number_doubt(
-    options: Options, columns: pa.Schema, placement: Placement, format_: Format, target: WriteTarget
-) -> Doubt | None:
-    """The first doubt about a placement of some columns, which are stored as `format_`."""
-    doubt = next(filter(None, _check_names(options, columns, placement, format_, target)), None)
-    added = {format_, *format_.history}.difference(target.described)
-    if doubt or not any(map(carries_transforms, added)):
+def find_number_doubt(request: WriteRequest, placement: Placement, form: Format) -> Doubt | None:
+    """Return the first doubt about numbers, for rows that are stored in `form`."""
+    if doubt := next(filter(None, _check_names(request, placement, form)), None):
         return doubt
-    return doubt_fork(_list_lasting(options, target), [format_]) or _doubt_added_columns(placement, format_, target)
+    added = {form, *form.history}.difference(request.target.described)
+    if not any(map(carries_transforms, added)):
+        return None  # Only a new step can take or move a number.
+    return doubt_fork(_list_counted(request), [form]) or _doubt_added_columns(placement, form, request.target)
 
 
-def _check_names(
-    options: Options, columns: pa.Schema, placement: Placement, format_: Format, target: WriteTarget
-) -> Iterator[Doubt | None]:
+def _check_names(request: WriteRequest, placement: Placement, form: Format) -> Iterator[Doubt | None]:
+    """Yield the doubt, or None, for `writeFormat` and then for the `to` of each step."""
+    target = request.target
+
     def check(name: str, chosen: Format) -> Doubt | None:
-        catalogue = Catalogue(target.described, store_of(options))
-        return check_number(name, chosen, catalogue, target.stored, target.files)
+        # A reader does not have the formats that came with this write's options.
+        of_reader = request.catalogue.with_formats(target.described)
+        return check_number(name, chosen, of_reader, target.stored, target.files)
 
-    if label := find_label(options):
-        yield check(label, format_ if options.transforms else _find_model(placement, format_))
-    parents = {text.target: parent for parent, text in placement.steps}
-    for text in options.transforms:
+    def find_model() -> Format:
+        return placement.relative_versions.with_ancestors(placement.model or form)
+
+    if request.label is not None:
+        yield check(request.label, form if request.steps else find_model())
+    parents = {step.target: parent for parent, step in placement.steps}
+    for step in request.steps:
         # A step without changes may have placed the rows in its parent itself.
-        parent = parents.get(text.target) or _find_model(placement, format_)
-        yield doubt_latest(parent, columns) if text.target.lower() == LATEST else check(text.target, parent)
-
-
-def _find_model(placement: Placement, format_: Format) -> Format:
-    return KnownVersions(placement.relatives).with_ancestors(placement.model or format_)
+        parent = parents.get(step.target) or find_model()
+        yield doubt_latest(parent, request.schema) if step.target.lower() == LATEST else check(step.target, parent)
 
 
 def doubt_latest(parent: Format, columns: pa.Schema) -> Doubt | None:
-    """A step leads to `latest`, so columns that do not state their meaning take that of whichever version is last."""
-    known = KnownVersions([parent])
+    """Return the doubt about a step to `latest`, which is now `parent`, if a field's meaning depends on that choice.
+
+    That is a field which has had another meaning, or has a unit. It is settled if its column states a unit, or was read
+    as that very version.
+    """
+    known = KnownVersions.of_format(parent)
     with_unit = dict(schema_to_units(columns).wanted)
     tagged = {path for path, key in list_tags(columns) if key in known.locate(parent).keys}
     fields = record_to_leaves(parent.record)
@@ -77,7 +89,8 @@ def doubt_latest(parent: Format, columns: pa.Schema) -> Doubt | None:
     path = (redefined or unitless)[0]
     column = ".".join(path)
     label = known.label(parent)
-    meaning = f"is in {unit}" if (unit := fields[path].notes.units) else "has another meaning than before"
+    unit = fields[path].notes.units
+    meaning = f"is in {unit}" if unit else "has another meaning than before"
     reason = f'"to": "latest" now means {label}, in which {column!r} {meaning}, and the rows do not state theirs'
     hint = Remedy(
         'in the option {transforms}, let "to" be the type or the ID of the version that the job was written for'
@@ -85,30 +98,33 @@ def doubt_latest(parent: Format, columns: pa.Schema) -> Doubt | None:
     return Doubt(DoubtKind.STEP_TO_LATEST, reason, hint, column, (label,))
 
 
-def _list_lasting(options: Options, target: WriteTarget) -> list[Format]:
-    """The formats among which later jobs look numbers up. Any file may have a branch that the sample lacks."""
-    formats = [*target.remaining, *(store_of(options) or ())]
-    if target.remaining and target.sampled:
-        with suppress(PbioError):  # readers report a damaged file
-            formats += indexes_to_formats(index_heads(target.sampled, options))
+def _list_counted(request: WriteRequest) -> list[Format]:
+    """List the formats, apart from the new one, among which jobs will look numbers up after the write."""
+    target = request.target
+    formats = [*target.remaining, *(request.store or ())]
+    if target.remaining and target.list_all_described is not None:
+        formats += target.list_all_described()  # Any file may have a branch that the sample lacks.
     return formats
 
 
-def _doubt_added_columns(placement: Placement, format_: Format, target: WriteTarget) -> Doubt | None:
-    """A table adds columns to the records of a sender who writes elsewhere, and takes that sender's next number."""
-    known = KnownVersions((*target.described, format_))
-    version = known.locate(format_)
+def _doubt_added_columns(placement: Placement, form: Format, target: WriteTarget) -> Doubt | None:
+    """Return the doubt if a step only adds columns to a version of which the folder has no records.
+
+    The sender of that version then writes elsewhere, and will give the same number to its own next version.
+    """
+    known = target.described_versions.adding(form)
+    version = known.locate(form)
     with_records = {known.locate(stored).stem for stored in target.stored}
-    if target.path is None or version.base is not None or version in with_records:
+    takes_new_number = version.base is None and version not in with_records
+    if target.path is None or not takes_new_number:
         return None
-    for parent, text in placement.steps:
-        fields = record_to_leaves(parent.record)
-        adds_columns = text.is_idle and fields.keys() < record_to_leaves(format_.record).keys()
-        if adds_columns and parent.name == format_.name and known.locate(parent).stem not in with_records:
-            label = known.label(format_)
+    for parent, step in placement.steps:
+        adds_columns = step.is_idle and record_to_leaves(parent.record).keys() < record_to_leaves(form.record).keys()
+        if adds_columns and parent.name == form.name and known.locate(parent).stem not in with_records:
+            label = known.label(form)
             reason = f"the added columns make the rows {label}, which is also the next version of their sender"
             hint = Remedy(
-                "write them to a folder and under a name of their own, such as {formatName}={}_table", format_.name
+                "write them to a folder and under a name of their own, such as {formatName}={}_table", form.name
             )
             return Doubt(DoubtKind.TABLE_TAKES_SENDERS_NUMBER, reason, hint, versions=(label,))
     return None

@@ -1,14 +1,22 @@
-"""`Placement`: the answer of `place_rows`, and the formats in which its rows are stored.
+"""A `Placement` says which version the rows of a write are, and makes the formats in which they are stored.
 
-A version has several formats: one for each machine, and for each way to store nulls. A placement names the version,
-and `to_format` makes the format that a task needs:
+A *format* is a record type with its layout in bytes. It may carry *steps*, programs that convert its records to an
+older format. A version has several formats: one for each machine, and for each way to store nulls. So the version is
+decided once, and `to_format` makes the format that a task needs:
 
 1. The record type is that of the columns, or the version's own where columns cannot show it, as for unsigned numbers.
-2. Each step that the writer declared is added with `evolve`.
+2. Each step that the writer has declared is added.
 3. If the type is that of `model`, the format inherits its steps. If it has further or wider fields, it extends `model`.
 
-For example, rows of `trip@2` are written without masks. At the first null, the task asks for `to_format("mask", ...)`.
-That format has another ID, and the same step to `trip@1`, so it is still `trip@2`.
+For example, rows of `trip@2` are written without room for nulls. At the first null, the task asks for a format with
+masks. That has another ID, but a step to `trip@1` too, so it is still `trip@2`:
+
+>>> from pbio_spark.formats.evolve import evolve
+>>> second = evolve({"trip": {"km": "float64"}}, {"trip": {"length": "float64"}}, changes={"km": "length"})
+>>> placement = Placement(pa.schema({"length": pa.float64()}), "trip", second.record, second, relatives=(second,))
+>>> masked = placement.to_format("mask", "native")
+>>> placement.to_format("none", "native") == second, masked == second, KnownVersions.of_format(masked).label(masked)
+(True, False, 'trip@2')
 """
 
 from __future__ import annotations
@@ -43,7 +51,7 @@ log = logging.getLogger("pbio_spark.source.write")
 
 @dataclass(frozen=True, slots=True)
 class Placement:
-    """It is decided once, on the driver, and pickles.
+    """The version of some rows. It is decided on the driver, and pickled for the tasks.
 
     Attributes:
         schema: the columns, in the types to which the rows are cast.
@@ -55,8 +63,8 @@ class Placement:
         exact: the format itself, if the writer gave its file, ID or type.
         doubt: what the caller must hear, if anything.
         unless_restarted: that doubt, if it must be an error unless the rows come from a stream that may have restarted.
-        new_doubt: one that has no say in the placement or its origin, and counts only if there is no other.
-        origin: what each file notes for later writes.
+        minor_doubt: one that has no say in the placement or its origin, and counts only if there is no other.
+        origin: the versions from which the rows were copied, which each file notes for later writes.
         strict: whether a doubt about the expressions of `steps` is an error.
     """
 
@@ -68,16 +76,24 @@ class Placement:
     steps: tuple[tuple[Format, TransformText], ...] = ()
     exact: Format | None = None
     doubt: Doubt | None = None
-    new_doubt: Doubt | None = None
+    minor_doubt: Doubt | None = None
     unless_restarted: Doubt | None = None
     origin: CopyOrigin | None = None
     strict: Strict | None = False
 
+    @property
+    def relative_versions(self) -> KnownVersions:
+        """The versions of the model's history."""
+        return KnownVersions(self.relatives)
+
     def to_format(self, nulls: Nulls, machine: str) -> Format:
-        """The format with its history. Raises what `columns_to_record`, `record_to_format` and `evolve` raise."""
+        """Return the format, with its history. An exact format is returned as it is, whatever the arguments are.
+
+        Raises what `columns_to_record`, `record_to_format` and `evolve` raise.
+        """
         if self.exact is not None:
             return self.exact
-        record = self._spell(nulls)
+        record = self._make_record(nulls)
         if self.record is not None and not is_same_type(self.record, record):
             record = with_masks(self.record) if nulls == "mask" else self.record
         record = keep_copied_types(record, self.steps, nulls)
@@ -88,7 +104,7 @@ class Placement:
             form = evolve(parent, form, text.ecode, changes=text.changes, upgrade=text.upgrade, strict=self.strict)
         if self.model is None:
             return form
-        known = KnownVersions(self.relatives)
+        known = self.relative_versions
         if is_same_type(self.model.record, record):
             return inherit_steps(form, self.model, known)
         return extend(form, known.with_ancestors(self.model))
@@ -99,45 +115,57 @@ class Placement:
             report_doubt(self.doubt, strict=False, place=place, log=log)
 
     def widen(self) -> Placement:
-        """The placement in the columns' own type, which holds all their values; itself if it has that type."""
-        if self.record is None or is_same_type(self.record, record := self._spell("none")):
+        """Return the placement in the columns' own type, which holds all their values; itself if it has that type."""
+        if self.record is None:
             return self
-        return replace(self, record=record)
+        record = self._make_record("none")
+        return self if is_same_type(self.record, record) else replace(self, record=record)
 
-    def _spell(self, nulls: Nulls) -> Record:
+    def _make_record(self, nulls: Nulls) -> Record:
+        """Return the type of the columns, with the units of their version."""
         record = columns_to_record(self.schema, self.name, nulls)
         return record if self.record is None else with_units(record, self.record)
 
 
 def extend(form: Format, base: Format) -> Format:
-    """A format as an extension of another. If no program can copy its fields, it stays as it is: they match by name."""
+    """Return a format as an *extension* of another: one with further or wider fields, which takes no number.
+
+    If no program can copy its fields to the base, it stays as it is, and readers match them by name.
+    """
     from morph.evolution.complete import write_program
     from pbio_spark.formats.evolve import with_base
 
-    own, fields = record_to_fields(form.record), record_to_fields(base.record)
-    empty = (path for path in fields if VOID in (fields[path].notes.logical, own.get(path, fields[path]).notes.logical))
+    own_fields = record_to_fields(form.record)
+    # A field that has only nulls on one side has no type there, so nothing can be copied to it.
+    untyped = [
+        ".".join(path)
+        for path, field in record_to_fields(base.record).items()
+        if VOID in (field.notes.logical, own_fields.get(path, field).notes.logical)
+    ]
     try:
-        write_program(base.record, form.record, dict.fromkeys(map(".".join, empty)), None)
+        write_program(base.record, form.record, dict.fromkeys(untyped), None)
     except MorphError:
         return form
     return with_base(form, base)
 
 
 def is_same_type(record: Record, other: Record) -> bool:
+    """Return True if two types differ at most in order, defaults, comments, and how they store nulls."""
     return record_to_shape(record) == record_to_shape(other)
 
 
 def has_type(record: Record, model: Record) -> bool:
-    """Whether a record type of columns is another, apart from units that it does not state."""
+    """Return True if the type of some columns is that of `model`, apart from units that they do not state."""
     return is_same_type(with_units(record, model), model)
 
 
 def with_units(record: Record, model: Record | Mapping[Path, Field]) -> Record:
-    """A record type of columns, in which fields without a unit have that of the model's field with their path."""
+    """Give each column without a unit that of the model's field with its path. A unit that a column states stays."""
     own = record_to_fields(record)
+    model_fields = record_to_fields(model) if isinstance(model, Record) else model
     units = {
         (struct_at(record, path[:-1]).name, path[-1]): field.notes.units
-        for path, field in (record_to_fields(model) if isinstance(model, Record) else model).items()
+        for path, field in model_fields.items()
         if field.notes.units and path in own and _is_same_sort(own[path], field)
     }
 
@@ -152,11 +180,11 @@ def with_units(record: Record, model: Record | Mapping[Path, Field]) -> Record:
 
 
 def _is_same_sort(column: Field, field: Field) -> bool:
-    """Text and times that are made from a number do not have its unit."""
-    becomes_text = field_to_kind(column)[0] == "text" != field_to_kind(field)[0]
+    """Return True if a column can have a field's unit. Text or a time that was made from a number cannot."""
+    becomes_text = field_to_kind(column)[0] == "text" and field_to_kind(field)[0] != "text"
     return not (becomes_text or is_moment_and_number(column.notes, field.notes))
 
 
 def with_masks(record: Record) -> Record:
-    """The variant of a record type in which all visible fields may be null."""
+    """Return the variant of a record type in which all visible fields may be null."""
     return with_null_elements(with_null_values(record, record_to_fields(record)))

@@ -39,9 +39,11 @@ from pbio_spark.tables.options.parse import locations_of
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.own_reads import OwnReads
+from pbio_spark.tables.write.request import resolve_write
 from pbio_spark.tables.write.rules import place_rows
-from pbio_spark.tables.write.target import WriteMode, WriteTarget, files_there, read_target
+from pbio_spark.tables.write.target import files_there, read_target
 from pbio_spark.versioning.names.forks import doubt_new_format
+from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.indexes.sidecar import drop_sidecar
 from pbio_spark.wire.writer import PATIENCE, ItemWriter, open_items, to_item_writer
@@ -144,7 +146,7 @@ def write_file(
 ) -> int:
     """Write one file, whole or not at all, with masks from the first null on. Returns the number of rows."""
     _check_options(given, path)
-    placement = place_rows(options, schema, _read_target(path, options, schema))
+    placement = place_rows(resolve_write(options, schema, _read_target(path, options, schema)))
     encoder, rows, written_units = PlacedEncoder(placement, options), 0, dict[units.Path, str]()
     file = open_items(path, options.compression, is_hidden=True)
     try:
@@ -347,9 +349,10 @@ def _copied(value: Any) -> Any:
 def _columns_to_format(schema: pa.Schema, options: Options, path: str, *, append: bool) -> Format:
     target = replace(_read_target(path, options, schema), takes_twins=False)
     if append:
-        options = replace(options, format_name=tuple(filter(None, [target.find_name(options, schema)])))
+        name = name_of(options) if options.format_name else target.find_name(schema, options.transforms)
+        options = replace(options, format_name=(name,) if name else ())
         target = replace(target, mode=WriteMode.STORE, stored=())
-    placement = place_rows(options, schema, target)
+    placement = place_rows(resolve_write(options, schema, target))
     placement.warn(path)
     return placement.to_format(nulls_of(options), machine_of(options))
 

@@ -1,252 +1,196 @@
-"""A writer's option `transforms`: the parents that `to` names, and whether the step has been taken before."""
+"""Decides which version the rows are whose writer declares a step in the option `transforms`.
+
+A *step* such as `{"to": "trip@1", "changes": {"km": "m / 1000"}}` says how the fields of an older version, the
+*parent*, follow from the columns. The rows are its *result*. A job declares the same step each time it runs, so a step
+that exists must not make a new version. The answer, a *placement*, is the first of these that applies:
+
+    the parent has a result of these changes, which the columns fill    that version, or an extension of it
+    the step has no changes, and the parent has a successor already     an extension of the parent
+    the step is to `latest`, which is itself a result of these changes  that result, unless the changes can apply again
+    otherwise                                                           a new version, with the next number
+
+An *extension* has further or wider fields than a version, and takes no number. For example, the step above makes
+`trip@2` on the first day. On the second day the rows are `trip@2` again. On the third the job also has a column `tip`,
+so the rows extend `trip@2`, and make no second successor of `trip@1`.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from typing import NamedTuple
 
 import pyarrow as pa
 
-from ecode import Program
-from ecode.limits import Limits
 from ecode.support.remedies import Remedy
-from ecode.syntax.lexer import Lexer
-from ecode.types import Field, Record
-from morph import MorphError, compile_transform
-from morph.effects import Computed, Linear, programs_to_effects
-from morph.evolution.complete import complete_transform, write_program
+from ecode.types import Record
+from morph import MorphError
+from morph.evolution.complete import complete_transform
 from morph.history import History
-from morph.shortform.fills import parse_fills
-from morph.shortform.writer import ProgramDraft
-from morph.twins import count_nullable
-from morph.units import NO_UNITS, Path, record_to_fields, units_match
 from morph.versions import Version
 from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.written import columns_to_record
-from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.merge import extends
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.tables.options.options import Options, nulls_of
 from pbio_spark.tables.write.candidates import Candidates
-from pbio_spark.tables.write.placement import Placement, extend, has_type, is_same_type, with_units
-from pbio_spark.versioning.catalogue import Catalogue
-from pbio_spark.versioning.inheritance import inherit_steps
+from pbio_spark.tables.write.parents import choose_format, find_parent
+from pbio_spark.tables.write.placement import Placement, has_type, is_same_type, with_units
+from pbio_spark.tables.write.taken_steps import (
+    TakenStep,
+    find_taken,
+    lacks_units,
+    list_copies,
+    list_reached,
+    list_results,
+)
+from pbio_spark.tables.write.write_request import WriteRequest
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.lookup import find_format
 from pbio_spark.versioning.names.numbers import LATEST
 from pbio_spark.versioning.rows.copied_types import keep_copied_types
 
 
-def place_steps(
-    options: Options, columns: Candidates, held: Sequence[Format], gaps: Mapping[str, pa.Array]
-) -> Placement:
-    """The rows as the result of their steps. Raises what `find_parent` raises, and MORPH_BAD_CHANGES.
+class _Distance(NamedTuple):
+    """How far an existing result is from columns of its type. The least wins."""
 
-    Args:
-        held: the formats that the target describes.
-        gaps: see `place_rows`.
+    has_further_units: bool
+    is_extension: bool
+
+
+def place_steps(request: WriteRequest, columns: Candidates) -> Placement:
+    """Place the rows as the result of their steps, whose parents are among the versions of `columns`.
+
+    Raises what `find_parent` raises, and MORPH_BAD_CHANGES.
     """
-    known, name = columns.known, columns.record.name
-    results = [version for text in options.transforms if gaps for version, _ in list_results(text, known)]
-    schema = columns.close_gaps(gaps, results)
-    record = columns_to_record(schema, name, nulls_of(options))
-    read = [form for form in held or known.formats if form.name == name] or held
+    name = columns.record.name
+    schema = _restore_types(request, columns)
+    record = columns_to_record(schema, name, request.nulls)
+    steps = _find_parents(request, record, columns.known, name)
+    known = columns.known.adding(*(parent for parent, _ in steps))
+    columns = Candidates(schema, name, known, request.check_encodable)
+    for parent, step in steps:
+        has_type_of_latest = _is_to_latest(step) and is_same_type(parent.record, record)
+        if has_type_of_latest and not any(find_taken(step, record, known)):
+            # A new version of the same type would be the latest for the next run, which would add one more.
+            if len(steps) == 1 and step.is_idle:
+                return columns.place_as(known.locate(parent))
+            raise _has_other_changes(known.locate(parent), known.history)
+    if len(steps) > 1:
+        return Placement(schema, name, steps=steps)
+    parent, step = steps[0]
+    return _place_step(parent, step, columns, request.gaps)
+
+
+def _is_to_latest(step: TransformText) -> bool:
+    return step.target.lower() == LATEST
+
+
+def _restore_types(request: WriteRequest, columns: Candidates) -> pa.Schema:
+    """Give the columns that pandas has made floats for a null the types that earlier results of the steps have."""
+    if not request.gaps:
+        return columns.schema
+    results = [taken.result for step in request.steps for taken in list_results(step, columns.known)]
+    return columns.close_gaps(request.gaps, results)
+
+
+def _find_parents(
+    request: WriteRequest, record: Record, known: KnownVersions, name: str
+) -> tuple[tuple[Format, TransformText], ...]:
+    """Pair each step with its parent. `latest` is that of the target's records, and of their name if there are any."""
+    described = request.target.described
+    read = [form for form in described or known.formats if form.name == name] or described
     try:
-        steps = tuple((find_parent(text, record, known, read, options.strict), text) for text in options.transforms)
+        return tuple((find_parent(step, record, known, read, request.strict), step) for step in request.steps)
     except PbioError as error:
         if error.code in ("PBIO_NO_SCHEMA", "PBIO_SEVERAL_FORMATS"):
             error.hint = Remedy(
                 'in the option {transforms}, let "to" be the number, the ID or the record type of the parent'
             )
         raise
-    known = KnownVersions((*known.formats, *(parent for parent, _ in steps)))
-    columns = Candidates(schema, name, known, {})
-    for parent, text in steps:
-        is_own_type = text.target.lower() == LATEST and is_same_type(parent.record, record)
-        if is_own_type and not any(find_taken(text, record, known)):
-            version = known.history.version_of(parent.id.hex())
-            if len(steps) == 1 and text.is_idle:
-                return columns.place_as(version)
-            raise _has_other_changes(version, known.history)
-    return _place_step(*steps[0], columns, gaps) if len(steps) == 1 else Placement(schema, name, steps=steps)
 
 
-def _place_step(parent: Format, text: TransformText, columns: Candidates, gaps: Mapping[str, pa.Array]) -> Placement:
-    """Columns that fill the result of an existing step are that version or extend it, and make no branch.
-
-    In a new step, copied columns regain what a frame has dropped, unless the parent is `latest`, which moves.
-    """
-    known, history, record = columns.known, columns.known.history, columns.record
-    version = history.version_of(parent.id.hex())
-    results = list(_list_reached(text, record, known, lambda result: bool(columns.widen_to(result))))
-    children = [result for result, prior in results if known.version_of(prior) is version]
-    if not children and text.target.lower() != LATEST:
-        copies = _list_copies(text, record, parent.record)
-        unchanged = {name: gaps[name] for name in gaps if (name,) in copies and copies[name,].name == name}
-        columns = Candidates(columns.close_gaps(unchanged, [version]), record.name, known, {})
-        record = with_units(columns.record, copies)
-
-    def take(start: Format, result: Version | None) -> Placement:
-        steps = ((start, text),)
-        if result is None or (wide := columns.widen_to(result)) is None:
-            return Placement(columns.schema, record.name, record, steps=steps)
-        base = result.base if has_type(wide.record, result.shape) else result
-        model, relatives = (_choose_twin(base, known), known.formats) if base else (None, ())
-        return Placement(wide.schema, record.name, with_units(wide.record, result.shape), model, relatives, steps)
-
-    if same := [child for child in children if has_type(record, child.shape)]:
-        return take(parent, min(same, key=lambda child: (_lacks_units(record, child), child.base is not None)))
+def _place_step(parent: Format, step: TransformText, columns: Candidates, gaps: Mapping[str, pa.Array]) -> Placement:
+    """Place the rows of a single step, by the table of this module."""
+    known = columns.known
+    record = columns.record
+    parent_version = known.locate(parent)
+    taken_steps = list(list_reached(step, record, known, lambda result: columns.widen_to(result) is not None))
+    children = [taken.result for taken in taken_steps if known.version_of(taken.parent) is parent_version]
     if children:
-        return take(parent, children[0])
-    kept = keep_copied_types(record, [(parent, text)])
-    for result, prior in list_results(text, known, lambda result: kept is not record and extends(kept, result.shape)):
-        if known.version_of(prior) is version and result.base is None and not has_type(kept, result.shape):
-            return replace(take(parent, None), model=_choose_twin(result, known), relatives=known.formats)
-    if text.is_idle:
-        is_passed = version.stem in history.superseded and extends(record, parent.record)
-        return (columns.place_in([version]) if is_passed else None) or take(parent, None)
-    if text.target.lower() != LATEST or not results:
-        return take(parent, None)
-    result, prior = results[0]
+        return _place_as_result(parent, step, columns, _choose_child(children, record))
+
+    if not _is_to_latest(step):
+        # Copied columns regain the types and units that a frame has dropped. `latest` moves, so it lends none.
+        copies = list_copies(step, record, parent.record)
+        copied_gaps = {name: gaps[name] for name in gaps if (name,) in copies and copies[name,].name == name}
+        columns = columns.with_schema(columns.close_gaps(copied_gaps, [parent_version]))
+        record = with_units(columns.record, copies)
+    as_new_version = Placement(columns.schema, record.name, record, steps=((parent, step),))
+
+    # A copied column may be stored in its field's type, such as an enumeration, and only then fill an existing result.
+    stored = keep_copied_types(record, [(parent, step)])
+    for result, prior in list_results(
+        step, known, lambda result: stored is not record and extends(stored, result.shape)
+    ):
+        if known.version_of(prior) is parent_version and result.base is None and not has_type(stored, result.shape):
+            return replace(as_new_version, model=choose_format(result, known), relatives=known.formats)
+    if step.is_idle:
+        extends_superseded = parent_version.stem in known.history.superseded and extends(record, parent.record)
+        extension = columns.place_in([parent_version]) if extends_superseded else None
+        return extension or as_new_version
+    if not (_is_to_latest(step) and taken_steps):
+        return as_new_version
+
+    # `latest` has moved since these changes were first declared.
+    earlier = taken_steps[0]
     try:
-        complete_transform(parent.record, kept, text.changes, text.ecode, text.upgrade)
-    except MorphError:
-        return take(known.with_ancestors(prior), result)
-    earlier, label = history.labels[prior.id.hex()], history.label(version)
+        complete_transform(parent.record, stored, step.changes, step.ecode, step.upgrade)
+    except MorphError:  # They do not apply to today's latest version, so they mean the step that exists.
+        return _place_as_result(known.with_ancestors(earlier.parent), step, columns, earlier.result)
+    return replace(as_new_version, doubt=_doubt_repetition(earlier, parent_version, known.history))
+
+
+def _choose_child(children: Sequence[Version], record: Record) -> Version:
+    """Return the existing result that has the type of the columns, or else the first that they fill."""
+    of_same_type = [child for child in children if has_type(record, child.shape)]
+    if not of_same_type:
+        return children[0]
+    return min(of_same_type, key=lambda child: _Distance(lacks_units(record, child), child.base is not None))
+
+
+def _place_as_result(parent: Format, step: TransformText, columns: Candidates, result: Version) -> Placement:
+    """Place the rows as an existing result that they fill, or as an extension of it if they have more."""
+    widened = columns.widen_to(result)
+    assert widened is not None
+    record = with_units(widened.record, result.shape)
+    placement = Placement(widened.schema, columns.record.name, record, steps=((parent, step),))
+    # Rows of the result's own type need a model only if that result is itself an extension.
+    base = result.base if has_type(widened.record, result.shape) else result
+    if base is None:
+        return placement
+    return replace(placement, model=choose_format(base, columns.known), relatives=columns.known.formats)
+
+
+def _doubt_repetition(earlier: TakenStep, latest: Version, history: History) -> Doubt:
+    """Return the doubt about changes such as `t / 1000`, which a step to `latest` now applies a second time."""
+    first_parent = history.labels[earlier.parent.id.hex()]
+    label = history.label(latest)
     reason = (
-        f"these changes already lead from {history.label(result.stem)} to {earlier}, and now apply once more, since "
-        "the columns or their types are new"
+        f"these changes already lead from {history.label(earlier.result.stem)} to {first_parent}, and now apply once "
+        "more, since the columns or their types are new"
     )
     hint = Remedy(
-        'in the option {transforms}, let "to" be {} to apply them once, or {} to confirm this', earlier, label
+        'in the option {transforms}, let "to" be {} to apply them once, or {} to confirm this', first_parent, label
     )
-    return replace(
-        take(parent, None),
-        doubt=Doubt(DoubtKind.STEP_APPLIED_TWICE, reason, hint, versions=(earlier, label)),
-    )
-
-
-def _list_copies(text: TransformText, record: Record, parent: Record) -> dict[Path, Field]:
-    """For each column that `changes` copies or renames, the parent's field; not if it fills several units."""
-    if text.ecode is not None:
-        return {}
-    try:
-        draft = ProgramDraft(record, parent, parse_fills(text.changes or {}, "changes", record, parent))
-    except MorphError:  # `evolve` will report it
-        return {}
-    fields = record_to_fields(parent)
-    pairs = [(column, fields[path]) for path, column in draft.copies.items() if path in fields]
-    copies = dict(pairs)
-    disputed = {column for column, field in pairs if not units_match(field.notes.units, copies[column].notes.units)}
-    return {column: field for column, field in copies.items() if column not in disputed}
-
-
-def _lacks_units(record: Record, version: Version) -> bool:
-    stated = dict(NO_UNITS.stated_by(record).wanted)
-    return not all(units_match(unit, stated.get(path)) for path, unit in NO_UNITS.stated_by(version.shape).wanted)
-
-
-def _list_reached(
-    text: TransformText, record: Record, known: KnownVersions, is_wanted: Callable[[Version], bool]
-) -> Iterator[tuple[Version, Format]]:
-    """Those of `list_results` whose units a record type states, and then those whose units the step gives it."""
-    yield from list_results(text, known, lambda version: not _lacks_units(record, version) and is_wanted(version))
-    if text.is_idle and text.target.lower() == LATEST:  # neither the changes nor the parent identify a step
-        return
-    for result, prior in list_results(
-        text, known, lambda version: _lacks_units(record, version) and is_wanted(version)
-    ):
-        if not _lacks_units(with_units(record, _list_copies(text, record, prior.record)), result):
-            yield result, prior
+    return Doubt(DoubtKind.STEP_APPLIED_TWICE, reason, hint, versions=(first_parent, label))
 
 
 def _has_other_changes(latest: Version, history: History) -> MorphError:
+    """Return the error for a step to `latest` from columns of its own type, with changes that did not make it."""
     reason = f"the latest version, {history.label(latest)}, has the type of these columns, but not these changes"
     hint = 'let "to" name the parent by its number or ID'
     if latest.parents:
         hint += f"; to correct the changes of the latest version, name {history.label(latest.parents[0])}"
     return MorphError("MORPH_BAD_CHANGES", reason, latest.name, hint)
-
-
-def find_parent(
-    text: TransformText, record: Record, known: KnownVersions, read: Sequence[Format], strict: Strict | None
-) -> Format:
-    """The older format of a step from a record type, with its whole history.
-
-    A write moves `latest`, and makes a plain name ambiguous. So if the step has been taken before, they mean what they
-    meant then.
-
-    Args:
-        read: the formats whose history `latest` and `oldest` refer to; none for all.
-
-    Raises what `find_format` raises.
-    """
-    taken = find_taken(text, record, known)
-    parent = next((prior for prior in taken if text.target.lower() == LATEST or prior.is_called([text.target])), None)
-    if parent is None:
-        catalogue = Catalogue(known.formats)
-        parent = find_format(text.target, catalogue, read)
-        for doubt in catalogue.warnings.values():
-            report_doubt(doubt, strict)
-    if text.ecode is None and not text.is_spelled_out and text.target.lower() != parent.id.hex():
-        # Neither a program nor a type says how the parent stores nulls.
-        parent = _choose_twin(known.history.version_of(parent.id.hex()), known)
-    if text.target.lower() == LATEST and not known.find_carriers(parent):
-        parent = _link_latest(parent, known)
-    return known.with_ancestors(parent) if prior_ids(parent) else inherit_steps(parent, parent, known)
-
-
-def _choose_twin(version: Version, known: KnownVersions) -> Format:
-    """The same one whatever nulls have come since, so that a job keeps the ID of its format."""
-    return min(reversed(known.formats_of(version)), key=lambda twin: (not prior_ids(twin), count_nullable(twin.record)))
-
-
-def _link_latest(latest: Format, known: KnownVersions) -> Format:
-    """A type that is the latest only by its fields must not become the root of a second history."""
-    joined = known.find_joined(latest.id.hex())
-    return latest if joined is known.version_of(latest) else extend(latest, _choose_twin(joined, known))
-
-
-def find_taken(text: TransformText, record: Record, known: KnownVersions) -> Iterator[Format]:
-    """The formats to which known ones of a type have a step with the same changes, the latest first."""
-    for _, prior in _list_reached(text, record, known, lambda version: has_type(record, version.shape)):
-        yield prior
-    for result, prior in list_results(text, known, lambda version: not has_type(record, version.shape)):
-        if has_type(keep_copied_types(record, [(prior, text)]), result.shape):
-            yield prior
-
-
-def list_results(
-    text: TransformText, known: KnownVersions, is_wanted: Callable[[Version], bool] = bool
-) -> Iterator[tuple[Version, Format]]:
-    """The versions that have a step with the same changes, the latest first, each with the format that it leads to."""
-    for version in filter(is_wanted, reversed(known.history.versions if known.has_steps else ())):
-        for form in filter(prior_ids, known.formats_of(version)):
-            for step in form.transforms:
-                prior = known.by_id.get(step.prior)
-                if prior is not None and _is_program_of(text, step.ecode, form.record, prior.record):
-                    yield version, prior
-
-
-def _is_program_of(text: TransformText, stored: str, new: Record, old: Record) -> bool:
-    """Releases up to 1.1.0 stored expressions as they were given, so either text counts."""
-    with suppress(MorphError):  # the changes are about other fields
-        meaning = _describe_program(compile_transform(stored, new, old))
-        exact = compile_transform(complete_transform(old, new, text.changes, text.ecode).ecode, new, old)
-        return meaning == _describe_program(exact) or (
-            text.changes is not None
-            and meaning == _describe_program(write_program(old, new, text.changes, text.ecode, may_use_twins=False)[0])
-        )
-    return False
-
-
-def _describe_program(program: Program) -> object:
-    """What two spellings of a transform share: its effects if they tell all, or else its tokens."""
-    effects = programs_to_effects([program])
-    if any(isinstance(effect, Computed) for effect in effects.values()):
-        return [lexeme.text for lexeme in Lexer(program.source, (), Limits().nesting)]
-    return effects, {path: (e.factor, e.offset) for path, e in effects.items() if isinstance(e, Linear)}

@@ -1,100 +1,33 @@
-"""`WriteTarget`: what a folder, a file or a store holds before a write."""
+"""Reads what a folder or a file holds before a write, and refuses records that would not be one table with it."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass
-from enum import Enum, auto
+from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from ecode.support.remedies import Remedies, Remedy
-from pbio_spark.base.errors import PbioError
+from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.mapping import visible_fields
-from pbio_spark.formats.arrow.schema import shown
-from pbio_spark.formats.arrow.tags import are_columns_of, had_steps, list_tags
-from pbio_spark.formats.history import are_one_history, base_id
-from pbio_spark.tables.files.indexing import (
-    index_heads,
-    indexes_to_formats,
-    sample_files,
-)
+from pbio_spark.formats.arrow.tags import are_columns_of, had_steps
+from pbio_spark.formats.history import base_id
+from pbio_spark.storage.files import opened
+from pbio_spark.tables.files.indexing import index_heads, indexes_to_formats, sample_files
 from pbio_spark.tables.files.listing import ListedFile, list_files
-from pbio_spark.tables.options.options import Options, name_of
+from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.schema import check_names, formats_with_records, infer_schema
 from pbio_spark.tables.write.write_format import find_label, is_there
-from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.doubts import NO_FILES, FileHistories
-from pbio_spark.versioning.origins import CopyOrigin
+from pbio_spark.versioning.names.doubts import FileHistories
+from pbio_spark.versioning.origins import CopyOrigin, comment_to_origin
+from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
+from pbio_spark.wire import ItemKind, Scanner
 
 if TYPE_CHECKING:
     import pyarrow as pa
 
-
-class WriteMode(Enum):
-    APPEND = auto()
-    REPLACE_SOME = auto()
-    REPLACE_ALL = auto()
-    STORE = auto()
-    """The format is added to others that need not be one table, as in a store of formats."""
-
-
-@dataclass(frozen=True, slots=True)
-class WriteTarget:
-    """
-    Attributes:
-        path: of a folder.
-        described: its formats, the oldest first; `stored` are those that have records.
-        takes_twins: whether the writer can go on in another format when a value needs that.
-        keeps_formats: whether readers get the format from it.
-        may_stay: whether Spark's session may yet limit an overwrite of all files to some partitions.
-        continues_stream: whether the rows are a batch of a stream, and a stream has written there before.
-        origin: of its plain records, if its files note one and the write needs it.
-        files: what each file describes.
-        sampled: all files, if only a sample of them has been read.
-    """
-
-    mode: WriteMode
-    path: str | None = None
-    described: tuple[Format, ...] = ()
-    stored: tuple[Format, ...] = ()
-    takes_twins: bool = True
-    keeps_formats: bool = True
-    may_stay: bool = False
-    continues_stream: bool = False
-    origin: CopyOrigin | None = None
-    files: FileHistories = NO_FILES
-    sampled: Sequence[ListedFile] = ()
-
-    @property
-    def remaining(self) -> tuple[Format, ...]:
-        """The formats that readers may meet beside the new one."""
-        return () if self.mode is WriteMode.REPLACE_ALL else self.described
-
-    def find_name(self, options: Options, schema: pa.Schema) -> str | None:
-        """The name of new records: the given one, or that of the records which they join, or which `to` continues.
-
-        Raises PBIO_SEVERAL_FORMATS if they would join several that no history links.
-        """
-        if options.format_name:
-            return name_of(options)
-        names = sorted({form.name for form in self.stored})
-        if self.mode is WriteMode.REPLACE_ALL:
-            is_continued = not all(text.is_spelled_out for text in options.transforms)
-            return names[0] if len(names) == 1 and is_continued else None
-        if len(names) <= 1:
-            return names[0] if names else None
-        if not are_one_history(names, self.described):
-            raise several_there(self.path, names)
-        tags, history = {key for _, key in list_tags(schema)}, KnownVersions(self.described).history
-
-        def rank(form: Format) -> tuple[object, ...]:
-            """A step has renamed the records: the version that the columns are decides, or else the latest."""
-            fields = {field.name for field in visible_fields(form.record.structs[0])}
-            is_filled = not options.transforms and fields <= {*schema.names}
-            return is_filled, is_filled and form.id.hex() in tags, len(history.version_of(form.id.hex()).ancestors)
-
-        return max(self.stored, key=rank).name
+_NEWEST = 3
+"""How many of the newest files are asked for the origin, beside the oldest. Each tagged write repeats all of it."""
 
 
 def files_there(path: str, without: Collection[str] = ()) -> list[ListedFile]:
@@ -132,8 +65,33 @@ def read_target(
             file_indexes = index_heads(files, options)
     described = indexes_to_formats(file_indexes)
     stored = tuple(formats_with_records(file_indexes))
-    sampled = files if len(file_indexes) < len(files) else ()
-    return WriteTarget(mode, path, described, stored, files=FileHistories(file_indexes), sampled=sampled)
+    is_sample = len(file_indexes) < len(files)
+    list_all = partial(_list_described, files, options) if is_sample else None
+    return WriteTarget(mode, path, described, stored, files=FileHistories(file_indexes), list_all_described=list_all)
+
+
+def _list_described(files: Sequence[ListedFile], options: Options) -> Sequence[Format]:
+    """List the formats in the heads of all files."""
+    with suppress(PbioError):  # Readers report a damaged file.
+        return indexes_to_formats(index_heads(files, options))
+    return ()
+
+
+def read_origin(files: Sequence[ListedFile]) -> CopyOrigin | None:
+    """Return the origin that the files of a folder note. Raises PBIO_BAD_INDEX for one of a later release."""
+    by_time = sorted(files, key=lambda file: file.modified, reverse=True)
+    for path in dict.fromkeys(file.path for file in (*by_time[:_NEWEST], *by_time[-1:])):
+        try:
+            with suppress(FileNotFoundError), opened(path) as source:
+                scanner = Scanner(source, path)
+                first = next(scanner.items(), None)
+                if first and first.kind is ItemKind.COMMENT and (origin := comment_to_origin(scanner.comment(first))):
+                    return origin
+        except LimitError as error:
+            raise error.at(file=path) from None
+        except PbioError:  # a damaged file says nothing, and its readers report it
+            continue
+    return None
 
 
 def names_version(options: Options, schema: pa.Schema) -> bool:
@@ -174,12 +132,3 @@ def _is_table(formats: Sequence[Format]) -> bool:
     except PbioError:
         return False
     return True
-
-
-def several_there(path: str | None, names: Collection[str]) -> PbioError:
-    return PbioError(
-        "PBIO_SEVERAL_FORMATS",
-        f"the folder would hold records of several types: {', '.join(map(shown, names))}",
-        file=path,
-        hint=Remedy("name the new records with the option {formatName}={}", shown(next(iter(names)))),
-    )

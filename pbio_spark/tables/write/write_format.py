@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
 
 from ecode.types import Record
 from pbio_spark.base.errors import PathNotFoundError, PbioError
@@ -26,6 +25,7 @@ from pbio_spark.tables.query.schema import formats_with_records
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.names.ends import is_end
 from pbio_spark.versioning.names.lookup import find_format
+from pbio_spark.versioning.rows.target import NO_VERSIONS
 
 _ID = re.compile(r"(?:[0-9a-fA-F]{2}){8,12}")
 
@@ -38,8 +38,8 @@ def find_label(options: Options) -> str | None:
     return None if is_there(like(split_choice(text, is_there)[0], text)) else text
 
 
-def find_exact_format(options: Options, folder: str | None, held: Sequence[Format]) -> Format:
-    """The format with its history, as far as the store, the file that it comes from or some `held` formats have it.
+def find_exact_format(options: Options, folder: str | None, held: KnownVersions = NO_VERSIONS) -> Format:
+    """The format with its history, as far as the store, the file that it comes from or the `held` versions have it.
 
     Raises:
         PbioError: PBIO_BAD_OPTION for options that the format decides; PBIO_PATH_NOT_FOUND, PBIO_UNKNOWN_FORMAT,
@@ -48,7 +48,7 @@ def find_exact_format(options: Options, folder: str | None, held: Sequence[Forma
     assert options.write_format is not None
     form, store = _given(options, options.write_format, folder), store_of(options)
     stored = form if store is None else with_history(form, store.get)
-    return KnownVersions((*held, form, stored)).with_ancestors(form)
+    return held.adding(form, stored).with_ancestors(form)
 
 
 def _given(options: Options, said: str | Record, target: str | None) -> Format:

@@ -20,8 +20,9 @@ from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.tables.options.options import Scope
 from pbio_spark.tables.options.parse import parse_options
+from pbio_spark.tables.write.request import resolve_write
 from pbio_spark.tables.write.rules import place_rows
-from pbio_spark.tables.write.target import WriteMode, WriteTarget
+from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 from pbio_spark.wire import FileWriter, encode
 from tests.plans import plan_of
 
@@ -57,9 +58,8 @@ def file(tmp_path: Path) -> Path:
 
 
 def formats(schema: pa.Schema, *, target: Path | None = None, **options: str) -> tuple[Format, ...]:
-    form = place_rows(
-        parse_options(options, Scope.WRITE), schema, WriteTarget(WriteMode.APPEND, target and str(target))
-    ).exact
+    folder = WriteTarget(WriteMode.APPEND, target and str(target))
+    form = place_rows(resolve_write(parse_options(options, Scope.WRITE), schema, folder)).exact
     return form, *form.history
 
 

@@ -1,0 +1,175 @@
+"""Finds out whether a new format would change what the rows that a target holds already mean.
+
+A format may carry *steps*: programs that convert its records to an older format. It brings that history to the target.
+Stored rows of a *plain* type, which no step links, then count as the version of the history that is nearest to them.
+So a write can change their meaning, their number, or what `latest` and `oldest` are, without touching their files.
+
+For example, a folder holds plain records of `node`, and new rows bring a history in which that very type occurs twice,
+once as a fraction and once as a percentage. Nothing says which of the two the stored rows are:
+
+>>> from pbio_spark.formats.evolve import evolve
+>>> from pbio_spark.versioning.rows.target import WriteMode
+>>> plain = Format.of({"node": {"load": "float64"}})
+>>> folder = WriteTarget(WriteMode.APPEND, described=(plain,), stored=(plain,))
+>>> find_disturbance(evolve(plain, plain, changes={"load": "load / 100"}), folder)
+'the stored rows of node@1 would fit two meanings'
+>>> find_disturbance(evolve(plain, {"node": {"percent": "float64"}}, changes={"load": "percent / 100"}), folder)
+''
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+
+from ecode.support.remedies import Remedies, Remedy
+from ecode.types import Record
+from morph.meanings.table import Certainty
+from morph.units import record_to_leaves
+from morph.versions import Version
+from pbio_spark.base.doubt_kinds import DoubtKind
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError, path_to_text
+from pbio_spark.formats import Format
+from pbio_spark.formats.history import prior_ids
+from pbio_spark.formats.merge import extends
+from pbio_spark.formats.spellings import with_name
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.ends import find_end
+from pbio_spark.versioning.names.numbers import LATEST, OLDEST
+from pbio_spark.versioning.rows.evidence import read_as
+from pbio_spark.versioning.rows.target import WriteTarget
+
+
+def find_disturbance(form: Format, target: WriteTarget, sources: Mapping[str, Format] | None = None) -> str:
+    """Say how the history of a format would change the meaning of stored rows or of a number. Return "" if not at all.
+
+    Args:
+        sources: for columns of the stored plain records, the formats that they were copied from; by default those that
+            the target's files note.
+    """
+    before = target.described_versions if target.may_stay else target.remaining_versions
+    after = before.adding(form)
+    old = before.history
+    new = after.history
+    if len(new.versions) == len(old.versions) or not after.has_steps:
+        return ""
+    family = new.find_family([after.locate(form)])
+    root = next(version for version in family if not version.parents)
+    if sources is None:
+        sources = target.origin.columns if target.origin and target.origin.name == form.name else {}
+    origins = {column: _locate_source(source, form.name, after) for column, source in sources.items()}
+
+    for version in old.versions:
+        if version.name != form.name:
+            continue
+        label = old.label(version)
+        joined = after.find_joined(version.key)  # Readers will take its rows for this version.
+        has_number = version in old.fixed_numbers
+        if has_number and new.fixed_numbers.get(joined) != old.fixed_numbers[version]:
+            return f"{label} would mean another version"
+        # Steps fix what a linked version means. A plain type is safe if it stays apart beside an older history.
+        if version in old.linked or (old.linked and joined not in family):
+            continue
+        meant = new.version_of(before.find_joined(version.key).key) if old.linked else root
+        if joined not in family or not _keeps_meaning(version, meant, joined, origins, after):
+            return f"the stored rows of {label} would fit two meanings"
+        if has_number and not _keeps_columns(new.graph.known(version.key), new.graph.known(joined.key)):
+            return f"{label} would lose or narrow columns"
+    return ""
+
+
+def _keeps_columns(stored: Record, joined: Record) -> bool:
+    """Return True if a read of the type `joined` has all columns of the type `stored`, at least as wide."""
+    stored_columns = read_as(stored)
+    joined_columns = read_as(joined)
+    return stored_columns is not None and joined_columns is not None and extends(joined_columns, stored_columns)
+
+
+def _locate_source(source: Format, name: str, known: KnownVersions) -> Version | None:
+    """Return the version that a column was copied from. A source without steps is the earliest version of its type."""
+    if source.id in known.by_id:
+        return known.locate(source)
+    return None if prior_ids(source) else known.history.find_version(with_name(source.record, name))
+
+
+def _keeps_meaning(
+    stored: Version, meant: Version, joined: Version, origins: Mapping[str, Version | None], known: KnownVersions
+) -> bool:
+    """Return True if plain records keep their meaning when readers take them for the version `joined`.
+
+    Args:
+        meant: the version that they have meant so far.
+        origins: for some of their columns, the version that they were copied from.
+    """
+    for path in record_to_leaves(stored.shape):
+        if origin := origins.get(path[0]):
+            if known.find_redefined(origin, joined, [path], Certainty.SHOWN):
+                return False
+            continue
+        # The column may be any version of that type. No value is known to change, so only an established change counts.
+        for same_type in known.history.equals_of(joined):
+            if known.find_redefined(meant, same_type, [path], Certainty.ESTABLISHED):
+                return False
+    return True
+
+
+def suggest_step(name: str, target: WriteTarget) -> str:
+    """Spell the option that links new rows to the target's highest version of a name, in place of their own history."""
+    numbers = target.described_versions.history.fixed_numbers
+    highest = max((number for version, number in numbers.items() if version.name == name), default=1)
+    step = f'{{"to": "{name}@{highest}", "changes": {{...}}}}'
+    return Remedy("say how the stored fields follow from these columns, with {transforms}=[{}]", step)
+
+
+def check_stored_variants(form: Format, target: WriteTarget) -> None:
+    """Raise PBIO_HISTORY_CHANGED if a new format would draw stored rows to a version of another meaning.
+
+    Stored rows may have no step of their own, and count as the version that stores nulls in the way that they do.
+    """
+    before = target.remaining_versions
+    after = before.adding(form)
+    for stored in target.stored:
+        if prior_ids(stored) or not (carriers := before.find_carriers(stored)):
+            continue
+        if redefined := after.list_redefined(carriers[0], stored, record_to_leaves(stored.record), Certainty.SHOWN):
+            reason = f"readers would take the stored rows of {before.label(stored)} for the new version"
+            hint = "read the rows as the version that the folder holds, or write them to a new folder"
+            field = path_to_text(redefined[0])
+            raise PbioError("PBIO_HISTORY_CHANGED", reason, file=target.path, field=field, hint=hint)
+
+
+def find_lost_end(form: Format, target: WriteTarget) -> Doubt | None:
+    """Return the doubt if `latest` or `oldest` means a version of the target now, and would mean none with `form`."""
+    keys = [stored.id.hex() for stored in target.stored if stored.name == form.name]
+    if not (keys and target.remaining) or form in target.remaining:
+        return None
+    before = target.remaining_versions.history
+    known = target.remaining_versions.adding(form)
+    after = known.history
+    for word in (LATEST, OLDEST):
+        with suppress(PbioError):  # The word fails before the write, too.
+            end = find_end(word, before, before, keys)
+            label = before.label(end.stem)
+            try:
+                find_end(word, after, after, [*keys, form.id.hex()])
+            except PbioError:
+                reason = (
+                    f"readerFormat={word} no longer resolves, since nothing orders the type of these rows and {label}"
+                )
+                return Doubt(DoubtKind.END_LOST, reason, _suggest_continuing(end, form, known), versions=(label,))
+    return None
+
+
+def _suggest_continuing(end: Version, form: Format, known: KnownVersions) -> str:
+    """Say how rows can continue a version. A step copies columns by name, so it is offered only for equal meanings."""
+    if path := known.find_redefined(known.locate(form), known.history.version_of(end.key), record_to_leaves(end.shape)):
+        return (
+            f"{'.'.join(path)!r} has another meaning in the stored rows, so go on reading and writing the version that "
+            "they came from; or write to a new folder"
+        )
+    return Remedies(
+        "write all columns of that version",
+        Remedy('give {transforms}=[{{"to": "{}", "changes": {{...}}}}]', end.key),
+        by=", or ",
+    )

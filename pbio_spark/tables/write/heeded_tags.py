@@ -1,0 +1,139 @@
+"""Decides what happens if the version that the rules choose for some rows contradicts the tags of their columns.
+
+A *tag* is the metadata by which a read notes the version of a column. The rules, `apply_rules`, do not see *plain*
+tags: those of a channel that was read without a number or ID, whose copy is stored without a history. But each tag says
+what its column means. So the answer of the rules, a *placement*, is held against all tags:
+
+    the case                                              if a tag has another meaning
+    the writer names a version                            that version stays, with a doubt
+    the folder notes the *origin* of its rows, which      the rows join them as a later version, or are refused
+    is the version from which they were copied
+    the folder has a history of versions                  the rows are stored as the version of their tags, or refused
+
+In the last two cases, a conflict that is not certain, or a tag that cannot be trusted, is only a doubt.
+
+For example, a `scan` of a channel has `load` in percent, as `node@2`. It is appended to a folder that has both `node@2`
+and the fractions of `node@1`. The rules see no tag, so to them the column fits both versions, which is a doubt. The
+tags settle it: the rows are stored as `node@2`, without a doubt.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.errors import PbioError
+from pbio_spark.formats.arrow.tags import Trust
+from pbio_spark.formats.formats_to_graph import carries_transforms
+from pbio_spark.tables.write.copies import find_unknown_origin, join_origin
+from pbio_spark.tables.write.disturbance import check_stored_variants
+from pbio_spark.tables.write.placement import Placement
+from pbio_spark.tables.write.precedence import apply_rules
+from pbio_spark.tables.write.tag_checks import find_stored_conflict, find_stored_version, suggest_origin
+from pbio_spark.tables.write.write_request import WriteRequest
+from pbio_spark.versioning.origins import CopyOrigin
+from pbio_spark.versioning.rows.tags import NAME_ONE_VERSION, TagConflict
+
+
+def place_named_rows(request: WriteRequest) -> Placement:
+    """Place rows whose writer names a version or a step. That outranks the tags, so a conflict is only a doubt."""
+    if request.exact is not None and request.exact.needs_plain_tags:
+        return apply_rules(request)
+    try:
+        placement = apply_rules(request.drop_plain_tags())
+    except PbioError as error:
+        if error.code != "PBIO_UNKNOWN_FORMAT" or not request.has_plain_tags:
+            raise
+        return apply_rules(request)  # The history in the plain tags may have the version that is named.
+    # A step says that the columns have a new meaning, whatever they were read as.
+    if request.steps or placement.doubt or not request.tags.are_believed:
+        return placement
+    conflict = find_stored_conflict(request, placement)
+    if conflict is None or not conflict.is_certain:
+        return placement
+    return replace(placement, doubt=conflict.to_doubt(NAME_ONE_VERSION))
+
+
+def place_unnamed_rows(request: WriteRequest) -> Placement:
+    """Place rows whose writer names neither a version nor a step. Raises PBIO_TAG_CONFLICT if none can hold them."""
+    target = request.target
+    is_tagged = bool(request.tags.formats)
+    if is_tagged and target.origin is not None and (placement := _follow_origin(request, target.origin)):
+        return placement
+    placement = apply_rules(request.drop_plain_tags())
+    if is_tagged and any(map(carries_transforms, target.remaining)):
+        return _heed_history(request, placement)
+    if request.has_plain_tags and target.remaining and placement.doubt is None:
+        return replace(placement, doubt=find_unknown_origin(request.tags, request.to_format(placement), target))
+    return placement
+
+
+def _follow_origin(request: WriteRequest, origin: CopyOrigin) -> Placement | None:
+    """Place tagged rows beside stored ones that were copied from `origin`. Return None to leave it to the rules."""
+    target = request.target
+    tags = request.tags
+    if request.name not in (None, origin.name):
+        return None  # The origin is that of other records.
+    has_steps = any(map(carries_transforms, target.remaining))
+    conflict = tags.find_conflict_with(origin.columns, origin.history)
+    has_tagged_formats = not request.has_plain_tags and all(form in target.described for form in tags.formats.values())
+    if has_steps and has_tagged_formats:
+        return None  # The folder's own history has the versions of the rows.
+    if conflict is None and not has_steps:
+        return None  # The rows are one more copy with the same meaning.
+    if conflict is not None and not _is_binding(conflict, request):
+        return _with_conflict(apply_rules(request.drop_plain_tags()), conflict, suggest_origin(conflict, origin))
+    joined = join_origin(request, origin, conflict)
+    if joined is None and conflict is not None:
+        raise conflict.to_doubt(suggest_origin(conflict, origin)).to_error(target.path)
+    return joined.widen() if joined and request.nulls == "pointer" else joined
+
+
+def _is_binding(conflict: TagConflict, request: WriteRequest) -> bool:
+    """Return True if the tags are true, and the rows will certainly lie beside the stored ones."""
+    return conflict.is_certain and conflict.trust is not Trust.MAY_BE_OUTDATED and bool(request.target.remaining)
+
+
+def _heed_history(request: WriteRequest, placement: Placement) -> Placement:
+    """Correct a placement in a folder with a history, so that readers take the rows in the meaning of their tags."""
+    conflict = find_stored_conflict(request, placement)
+    doubt = placement.doubt
+    if doubt is not None and doubt.code == "PBIO_HISTORY_CHANGED":
+        check_stored_variants(request.to_format(placement), request.target)
+    if conflict is None:
+        return replace(placement, doubt=None) if _is_settled_by_plain_tags(request, placement) else placement
+    if not (request.has_plain_tags or conflict.is_certain):
+        return placement  # The rules have seen these tags, and have judged the computed columns.
+
+    hint = Remedies(
+        Remedy("give {writeFormat}={} if the values are as they were read", request.tags.known.name(conflict.tag)),
+        Remedy("read them with {readerFormat}={}", conflict.stored_as),
+        by=", or ",
+    )
+    if not (conflict.trust.is_believed and conflict.is_certain):
+        doubted = _with_conflict(placement, conflict, hint)
+        # If the rules have seen all tags, their own doubt comes first.
+        return replace(doubted, doubt=doubt) if doubt and not request.has_plain_tags else doubted
+
+    # The rules run again with all tags. The records keep their own name, so that their history continues the folder's.
+    tagged = apply_rules(replace(request, name=conflict.tag.name) if request.name is None else request)
+    if tagged.doubt is not None or find_stored_conflict(request, tagged) is not None:
+        raise conflict.to_doubt(hint).to_error(request.target.path)
+    return tagged
+
+
+def _is_settled_by_plain_tags(request: WriteRequest, placement: Placement) -> bool:
+    """Return True if the rules have found two meanings for a column whose tag is of the history that is written."""
+    doubt = placement.doubt
+    if not request.has_plain_tags or doubt is None or doubt.code != "PBIO_AMBIGUOUS_VERSION":
+        return False
+    outermost_column = doubt.column.partition(".")[0]
+    is_tagged = (outermost_column,) in request.tags.formats
+    return is_tagged and request.tags.is_related(*find_stored_version(request, placement))
+
+
+def _with_conflict(placement: Placement, conflict: TagConflict, hint: str) -> Placement:
+    """Return a placement with a conflict as its doubt. A certain one is excused only by the restart of a stream."""
+    doubt = conflict.to_doubt(hint)
+    needs_restart = conflict.is_certain and conflict.trust is Trust.MAY_BE_OUTDATED
+    return replace(placement, doubt=doubt, unless_restarted=doubt if needs_restart else None)

@@ -1,0 +1,77 @@
+"""Finds the *parent* of a writer's step: the older format that the `to` of an entry of `transforms` means.
+
+A *step* says how the fields of the parent follow from the columns that are written. Its `to` is looked up like any name
+of a version, with one exception. The write itself moves `latest`, and makes a plain record name ambiguous. So if the
+step has been taken before, these mean what they meant then, and a job that runs daily adds only one version:
+
+>>> from pbio_spark.formats.evolve import evolve
+>>> first = Format.of({"trip": {"km": "float64"}})
+>>> second = evolve(first, {"trip": {"m": "float64"}}, changes={"km": "m / 1000"})
+>>> step = TransformText(target="latest", changes={"km": "m / 1000"})
+>>> find_parent(step, second.record, KnownVersions.of_format(second), (), strict=False) == first
+True
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from ecode.types import Record
+from morph.twins import count_nullable
+from morph.versions import Version
+from pbio_spark.base.doubts import Strict, report_doubt
+from pbio_spark.formats import Format
+from pbio_spark.formats.history import prior_ids
+from pbio_spark.formats.transform_text import TransformText
+from pbio_spark.tables.write.placement import extend
+from pbio_spark.tables.write.taken_steps import find_taken
+from pbio_spark.versioning.inheritance import inherit_steps
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.lookup import find_among
+from pbio_spark.versioning.names.numbers import LATEST
+
+
+class _FormatRank(NamedTuple):
+    """How well a format stands for its version. The least wins."""
+
+    lacks_steps: bool
+    nullable_count: int
+
+
+def find_parent(
+    step: TransformText, record: Record, known: KnownVersions, read: Sequence[Format], strict: Strict | None
+) -> Format:
+    """Return the parent of a step from columns of the type `record`, with its whole history.
+
+    Args:
+        read: the formats whose history `latest` and `oldest` refer to; none for all.
+
+    Raises what `find_format` raises. A number that no steps fix is reported as a doubt at once.
+    """
+    is_to_latest = step.target.lower() == LATEST
+    earlier_parents = find_taken(step, record, known)
+    parent = next((prior for prior in earlier_parents if is_to_latest or prior.is_called([step.target])), None)
+    if parent is None:
+        parent, doubt = find_among(step.target, known.formats, read)
+        if doubt is not None:
+            report_doubt(doubt, strict)
+    # A version has one format for each way to store nulls. Only a program, a type or an ID depends on which it is.
+    needs_this_format = step.ecode is not None or step.is_spelled_out or step.target.lower() == parent.id.hex()
+    if not needs_this_format:
+        parent = choose_format(known.locate(parent), known)
+    if is_to_latest and not known.find_carriers(parent):
+        parent = _link_latest(parent, known)
+    return known.with_ancestors(parent) if prior_ids(parent) else inherit_steps(parent, parent, known)
+
+
+def choose_format(version: Version, known: KnownVersions) -> Format:
+    """Return the same format of a version whatever nulls have come since, so that a job keeps the ID of its own."""
+    newest_first = reversed(known.formats_of(version))
+    return min(newest_first, key=lambda form: _FormatRank(not prior_ids(form), count_nullable(form.record)))
+
+
+def _link_latest(latest: Format, known: KnownVersions) -> Format:
+    """Link a type that is the latest only by its fields to the history, lest it become the root of a second one."""
+    joined = known.find_joined(latest.id.hex())
+    return latest if joined is known.version_of(latest) else extend(latest, choose_format(joined, known))

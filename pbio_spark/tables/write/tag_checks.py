@@ -1,0 +1,114 @@
+"""Finds the doubts that the tags of columns raise about the version in which their rows are written.
+
+A *tag* is the metadata by which a read notes the version of a column. A *step* is a program that converts a version to
+an older one. A tag *conflicts* with a version in which its column has another meaning. The version of the write, its
+*placement*, is decided already, and these doubts do not change it:
+
+    `doubt_conversion`          readers will convert the rows by their tags, but the job may have done so already
+    `doubt_suspected_conflict`  a step may have changed the meaning of a column, though that is not established
+    `find_lost_correction`      the reader has corrected a step, but the rows store the uncorrected one
+
+For example, a folder has the fractions of `node@1`. A job reads percentages as `node@2` into an Arrow table, divides
+them by 100, and appends them with the old schema. The tags still say `node@2`, so readers would divide once more.
+"""
+
+from __future__ import annotations
+
+from ecode.support.remedies import Remedies, Remedy
+from morph.meanings.table import Certainty
+from pbio_spark.base.doubts import Doubt
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.tags import were_corrected
+from pbio_spark.formats.formats_to_graph import carries_transforms
+from pbio_spark.tables.write.doubts import suggest_version
+from pbio_spark.tables.write.placement import Placement
+from pbio_spark.tables.write.write_request import WriteRequest
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.origins import CopyOrigin
+from pbio_spark.versioning.rows.tags import LOST_CORRECTION, NAME_ONE_VERSION, TagConflict
+
+
+def find_stored_version(request: WriteRequest, placement: Placement) -> tuple[Format, tuple[Format, ...]]:
+    """Return a format of the version as which readers will take the rows, and all formats that these readers know."""
+    form = request.to_format(placement)
+    known = request.target.remaining_versions.adding(form)
+    joined = known.formats_of(known.find_joined(form.id.hex()))[0]
+    # Only its steps tie a format to its version, so one that carries them is preferred.
+    carriers = known.find_carriers(joined)
+    return carriers[0] if carriers else joined, known.formats
+
+
+def find_stored_conflict(request: WriteRequest, placement: Placement) -> TagConflict | None:
+    """Return a column whose tag conflicts with the version as which readers will take the rows."""
+    if not request.tags.formats:
+        return None
+    return request.tags.find_conflict(*find_stored_version(request, placement))
+
+
+def doubt_suspected_conflict(request: WriteRequest, placement: Placement) -> Doubt | None:
+    """Return the doubt about a conflict that is not established. The rules have dealt with those that are."""
+    tags = request.tags
+    if request.steps or (request.is_named and not tags.are_believed):
+        return None  # The writer has said what the columns mean now.
+    conflict = find_stored_conflict(request, placement)
+    if conflict is None or conflict.change is Certainty.ESTABLISHED or conflict.path[:1] not in tags.formats:
+        return None
+    return conflict.to_doubt(NAME_ONE_VERSION)
+
+
+def doubt_conversion(request: WriteRequest, form: Format) -> Doubt | None:
+    """Return the doubt if only their tags make readers convert rows of `form`. The rows of a `scan` raise none."""
+    tags = request.tags
+    target = request.target
+    if not (tags.formats and target.remaining) or tags.are_untouched:
+        return None
+    known = target.described_versions.adding(form)
+    family = known.history.find_family([known.locate(form)])
+    relatives = [stored for stored in target.stored if known.find_joined(stored.id.hex()) in family]
+    if (
+        relatives
+        and target.origin is not None
+        and (doubt := _doubt_by_origin(request, target.origin, relatives, known))
+    ):
+        return doubt
+
+    conflicts = {stored: tags.find_conflict(stored, known.formats) for stored in relatives}
+    if not (request.has_plain_tags or all(conflicts.values())):
+        return None  # The job has read a version of which the folder holds rows.
+    for stored, conflict in conflicts.items():
+        if conflict is not None and conflict.path[:1] in tags.formats:
+            as_read = suggest_version(known.locate(form), request.compare_untagged(form.name, known))
+            return conflict.doubt_conversion(Remedy("give {}", as_read), Remedy("{writeFormat}={}", stored.id.hex()))
+    return None
+
+
+def _doubt_by_origin(
+    request: WriteRequest, origin: CopyOrigin, relatives: list[Format], known: KnownVersions
+) -> Doubt | None:
+    """Return the doubt about a conversion if the tags conflict with the version that the stored rows are a copy of."""
+    conflict = request.tags.find_conflict_with(origin.columns, origin.history)
+    if conflict is None or not conflict.is_certain:
+        return None
+    oldest = min(relatives, key=lambda stored: len(known.locate(stored).ancestors))
+    return conflict.doubt_conversion(suggest_origin(conflict, origin), Remedy("{writeFormat}={}", oldest.id.hex()))
+
+
+def suggest_origin(conflict: TagConflict, origin: CopyOrigin) -> str:
+    """Spell the option that reads the rows as the version that the stored ones are a copy of."""
+    source = origin.columns[conflict.path[0]]
+    name = KnownVersions((*origin.history, source)).name(source)
+    return Remedies(
+        Remedy("read the rows with {readerFormat}={}, which the folder holds", name),
+        "write them to a new folder",
+        by=", or ",
+    )
+
+
+def find_lost_correction(request: WriteRequest, placement: Placement) -> Doubt | None:
+    """Return the doubt if the reader has replaced a step, and the rows bring the replaced one to a new target."""
+    if not were_corrected(request.schema) or placement.exact is not None:
+        return None
+    if not request.to_format(placement).history:
+        return None
+    with_steps = filter(carries_transforms, request.tags.known.formats)
+    return None if all(form in request.target.remaining for form in with_steps) else LOST_CORRECTION

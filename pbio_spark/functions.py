@@ -39,10 +39,10 @@ from pbio_spark.tables.options.session import STRICT_SETTING, setting_to_strict
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request, store_of
 from pbio_spark.tables.query.schema import check_names, infer_schema, is_wanted, several_formats, tag_columns
 from pbio_spark.tables.write.encoder import PlacedEncoder
-from pbio_spark.tables.write.placement import Placement
 from pbio_spark.tables.write.request import resolve_write
-from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.write_format import find_label
+from pbio_spark.versioning.rows.decision import place_rows
+from pbio_spark.versioning.rows.placement import Placement
 from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 
 if TYPE_CHECKING:

@@ -43,10 +43,10 @@ from pbio_spark.storage.locations import arguments_of
 from pbio_spark.storage.reconnect import reconnect
 from pbio_spark.tables.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
-from pbio_spark.tables.write.numbers import doubt_latest
-from pbio_spark.tables.write.parents import find_parent
 from pbio_spark.versioning.names.lookup import find_format
 from pbio_spark.versioning.names.numbers import LATEST
+from pbio_spark.versioning.rows.number_checks import doubt_latest
+from pbio_spark.versioning.rows.parents import find_parent
 
 log = logging.getLogger("pbio_spark.channels")
 

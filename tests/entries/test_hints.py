@@ -46,6 +46,7 @@ ENTRIES = {
     "tables/query": list_options(*DECODES),
     "tables/stored_schema": list_options(Scope.STREAM) - EXCLUDED_BY_STORED_SCHEMAS,
     "tables/write": list_options(*ENCODES) | {"readerFormat", "pbio.schemaLocation"},  # of the read that gave the rows
+    "versioning/rows": list_options(*ENCODES) | {"readerFormat", "pbio.schemaLocation"},
 }
 """By a part of the package, the options of the entries that run it."""
 

@@ -12,8 +12,8 @@ from pbio_spark.engine.columns import format_to_encode_plan
 from pbio_spark.formats.arrow.tags import mark_as_untouched, with_tags
 from pbio_spark.formats.store import MemoryStore
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.tables.write.rules import place_rows
-from pbio_spark.tables.write.write_request import ExactFormat, WriteRequest
+from pbio_spark.versioning.rows.decision import place_rows
+from pbio_spark.versioning.rows.request import ExactFormat, WriteRequest
 from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 
 FRACTION = Format.of({"node": {"load": "float64"}})

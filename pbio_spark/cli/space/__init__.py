@@ -101,8 +101,8 @@ def evolve(
     from pbio_spark.formats import Format
     from pbio_spark.formats.evolve import evolve as evolve_format
     from pbio_spark.formats.history import prior_ids
-    from pbio_spark.tables.write.taken_steps import find_taken
     from pbio_spark.versioning.known import KnownVersions
+    from pbio_spark.versioning.rows.taken_steps import find_taken
 
     if (type_ is not None and like is not None) or (type_ is None and like is None and (transform or keep is None)):
         raise typer.BadParameter("give the new type with either --type or --like, or give only --keep")

@@ -12,8 +12,8 @@ from pbio_spark.engine.columns import Encoded, RecordBuffer, UnreadableCheck, fo
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.merge import extends
 from pbio_spark.tables.options.options import Options, machine_of, nulls_of
-from pbio_spark.tables.write.casts import cast_rows
-from pbio_spark.tables.write.placement import Placement
+from pbio_spark.versioning.rows.casts import cast_rows
+from pbio_spark.versioning.rows.placement import Placement
 
 
 class PlacedEncoder:

@@ -54,10 +54,10 @@ from pbio_spark.tables.write.overwrite import (
 )
 from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.request import resolve_write
-from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.staging import StagedFile
 from pbio_spark.tables.write.target import files_there, read_origin, read_target, refuse_other_types
 from pbio_spark.tables.write.write_format import find_label
+from pbio_spark.versioning.rows.decision import place_rows
 from pbio_spark.versioning.rows.target import WriteMode, several_there
 from pbio_spark.wire.indexes.sidecar import sidecar_path
 from pbio_spark.wire.writer import codec_to_write

@@ -40,9 +40,9 @@ from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.request import resolve_write
-from pbio_spark.tables.write.rules import place_rows
 from pbio_spark.tables.write.target import files_there, read_target
 from pbio_spark.versioning.names.forks import doubt_new_format
+from pbio_spark.versioning.rows.decision import place_rows
 from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.indexes.sidecar import drop_sidecar

@@ -16,8 +16,8 @@ from pbio_spark.formats.arrow.tags import without_plain_tags
 from pbio_spark.tables.options.options import Options, machine_of, name_of, nulls_of
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.write.write_format import find_exact_format, find_label
-from pbio_spark.tables.write.write_request import ExactFormat, WriteRequest
 from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.rows.request import ExactFormat, WriteRequest
 from pbio_spark.versioning.rows.target import NO_VERSIONS, WriteMode, WriteTarget
 
 

@@ -21,7 +21,7 @@ from pbio_spark.formats.store import FolderStore
 from pbio_spark.tables.options.options import Scope
 from pbio_spark.tables.options.parse import parse_options
 from pbio_spark.tables.write.request import resolve_write
-from pbio_spark.tables.write.rules import place_rows
+from pbio_spark.versioning.rows.decision import place_rows
 from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 from pbio_spark.wire import FileWriter, encode
 from tests.plans import plan_of

@@ -35,10 +35,10 @@ from morph.versions import Version
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.tables.write.placement import has_type, with_units
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.names.numbers import LATEST
 from pbio_spark.versioning.rows.copied_types import keep_copied_types
+from pbio_spark.versioning.rows.placement import has_type, with_units
 
 
 class TakenStep(NamedTuple):

@@ -20,11 +20,11 @@ from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import were_corrected
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.tables.write.doubts import suggest_version
-from pbio_spark.tables.write.placement import Placement
-from pbio_spark.tables.write.write_request import WriteRequest
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.origins import CopyOrigin
+from pbio_spark.versioning.rows.checks import suggest_version
+from pbio_spark.versioning.rows.placement import Placement
+from pbio_spark.versioning.rows.request import WriteRequest
 from pbio_spark.versioning.rows.tags import LOST_CORRECTION, NAME_ONE_VERSION, TagConflict
 
 

@@ -23,16 +23,16 @@ from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.tables.write.candidates import Candidates
-from pbio_spark.tables.write.disturbance import find_disturbance
-from pbio_spark.tables.write.placement import Placement
-from pbio_spark.tables.write.tag_checks import find_stored_conflict
-from pbio_spark.tables.write.write_request import WriteRequest
 from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.names.ends import is_end
 from pbio_spark.versioning.origins import CopyOrigin
 from pbio_spark.versioning.renaming import rename_history
+from pbio_spark.versioning.rows.candidates import Candidates
+from pbio_spark.versioning.rows.disturbance import find_disturbance
+from pbio_spark.versioning.rows.placement import Placement
+from pbio_spark.versioning.rows.request import WriteRequest
+from pbio_spark.versioning.rows.tag_checks import find_stored_conflict
 from pbio_spark.versioning.rows.tags import ColumnTags, TagConflict
 from pbio_spark.versioning.rows.target import WriteTarget
 

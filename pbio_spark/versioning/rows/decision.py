@@ -18,13 +18,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pbio_spark.base.doubts import Doubt
-from pbio_spark.tables.write.copies import find_origin
-from pbio_spark.tables.write.heeded_tags import place_named_rows, place_unnamed_rows
-from pbio_spark.tables.write.losses import find_lost_unit
-from pbio_spark.tables.write.numbers import find_number_doubt
-from pbio_spark.tables.write.placement import Placement
-from pbio_spark.tables.write.tag_checks import doubt_conversion, doubt_suspected_conflict, find_lost_correction
-from pbio_spark.tables.write.write_request import WriteRequest
+from pbio_spark.versioning.rows.copies import find_origin
+from pbio_spark.versioning.rows.heeded_tags import place_named_rows, place_unnamed_rows
+from pbio_spark.versioning.rows.losses import find_lost_unit
+from pbio_spark.versioning.rows.number_checks import find_number_doubt
+from pbio_spark.versioning.rows.placement import Placement
+from pbio_spark.versioning.rows.request import WriteRequest
+from pbio_spark.versioning.rows.tag_checks import doubt_conversion, doubt_suspected_conflict, find_lost_correction
 
 
 def place_rows(request: WriteRequest) -> Placement:

@@ -33,11 +33,11 @@ True
 
 from __future__ import annotations
 
-from pbio_spark.tables.write.doubts import check_stored_schema
-from pbio_spark.tables.write.fitting import FittingVersions, bring_history
-from pbio_spark.tables.write.named import place_by_label, place_by_steps, place_exactly
-from pbio_spark.tables.write.placement import Placement
-from pbio_spark.tables.write.write_request import WriteRequest
+from pbio_spark.versioning.rows.checks import check_stored_schema
+from pbio_spark.versioning.rows.fitting import FittingVersions, bring_history
+from pbio_spark.versioning.rows.named import place_by_label, place_by_steps, place_exactly
+from pbio_spark.versioning.rows.placement import Placement
+from pbio_spark.versioning.rows.request import WriteRequest
 
 
 def apply_rules(request: WriteRequest) -> Placement:

@@ -26,12 +26,6 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import DEFAULT_NAME, is_label
-from pbio_spark.tables.write.candidates import Candidates
-from pbio_spark.tables.write.casts import close_gaps
-from pbio_spark.tables.write.disturbance import find_disturbance, find_lost_end, suggest_step
-from pbio_spark.tables.write.doubts import ambiguity_to_doubt, doubt_possible_ambiguity
-from pbio_spark.tables.write.placement import Placement, with_masks
-from pbio_spark.tables.write.write_request import WriteRequest
 from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.inheritance import inherit_steps
 from pbio_spark.versioning.known import KnownVersions
@@ -39,6 +33,12 @@ from pbio_spark.versioning.names.ends import is_end
 from pbio_spark.versioning.names.lookup import find_among, has_format
 from pbio_spark.versioning.names.numbers import LATEST
 from pbio_spark.versioning.names.write_labels import find_in_folder
+from pbio_spark.versioning.rows.candidates import Candidates
+from pbio_spark.versioning.rows.casts import close_gaps
+from pbio_spark.versioning.rows.checks import ambiguity_to_doubt, doubt_possible_ambiguity
+from pbio_spark.versioning.rows.disturbance import find_disturbance, find_lost_end, suggest_step
+from pbio_spark.versioning.rows.placement import Placement, with_masks
+from pbio_spark.versioning.rows.request import WriteRequest
 from pbio_spark.versioning.rows.tags import NAME_ONE_VERSION
 from pbio_spark.versioning.rows.target import NO_VERSIONS, several_there
 
@@ -166,7 +166,7 @@ def _find_parent_name(request: WriteRequest) -> str:
 
 def _place_by_steps(request: WriteRequest, name: str) -> Placement:
     """Place the rows by their steps, under a record name. Parents are sought first among the given versions."""
-    from pbio_spark.tables.write.steps import place_steps  # It loads the compiler, which other writes do not need.
+    from pbio_spark.versioning.rows.steps import place_steps  # It loads the compiler, which other writes do not need.
 
     known = request.given_versions
     if not any(form.name == name for form in known.formats):

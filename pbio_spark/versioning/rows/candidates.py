@@ -36,11 +36,11 @@ from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.arrow.written import columns_to_record, plain_schema
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.merge import extends, find_wider, merge
-from pbio_spark.tables.write.casts import cast_schema, close_gaps
-from pbio_spark.tables.write.placement import Placement, has_type
 from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.rows.casts import cast_schema, close_gaps
 from pbio_spark.versioning.rows.choice import Ambiguity, VersionList, choose_version, find_ambiguity, find_tag_conflict
 from pbio_spark.versioning.rows.evidence import list_columns, read_as, record_to_evidence
+from pbio_spark.versioning.rows.placement import Placement, has_type
 
 EncodingCheck: TypeAlias = Callable[[Format, pa.Schema], object]
 """A function that raises PbioError if some columns cannot be encoded in a format."""

@@ -25,13 +25,13 @@ from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.tags import Trust
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.tables.write.copies import find_unknown_origin, join_origin
-from pbio_spark.tables.write.disturbance import check_stored_variants
-from pbio_spark.tables.write.placement import Placement
-from pbio_spark.tables.write.precedence import apply_rules
-from pbio_spark.tables.write.tag_checks import find_stored_conflict, find_stored_version, suggest_origin
-from pbio_spark.tables.write.write_request import WriteRequest
 from pbio_spark.versioning.origins import CopyOrigin
+from pbio_spark.versioning.rows.copies import find_unknown_origin, join_origin
+from pbio_spark.versioning.rows.disturbance import check_stored_variants
+from pbio_spark.versioning.rows.placement import Placement
+from pbio_spark.versioning.rows.request import WriteRequest
+from pbio_spark.versioning.rows.rules import apply_rules
+from pbio_spark.versioning.rows.tag_checks import find_stored_conflict, find_stored_version, suggest_origin
 from pbio_spark.versioning.rows.tags import NAME_ONE_VERSION, TagConflict
 
 

@@ -31,9 +31,9 @@ from pbio_spark.formats.arrow.tags import are_fixed, find_read_units, had_steps,
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.spellings import DEFAULT_NAME, with_name
-from pbio_spark.tables.write.candidates import Candidates
-from pbio_spark.tables.write.doubts import suggest_version
-from pbio_spark.tables.write.placement import with_units
+from pbio_spark.versioning.rows.candidates import Candidates
+from pbio_spark.versioning.rows.checks import suggest_version
+from pbio_spark.versioning.rows.placement import with_units
 from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 
 

@@ -30,8 +30,8 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import are_stored, list_tags
 from pbio_spark.formats.spellings import DEFAULT_NAME
-from pbio_spark.tables.write.candidates import Candidates
 from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.rows.candidates import Candidates
 from pbio_spark.versioning.rows.choice import Ambiguity
 from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 

@@ -24,12 +24,12 @@ from pbio_spark.base.doubts import Strict, report_doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.tables.write.placement import extend
-from pbio_spark.tables.write.taken_steps import find_taken
 from pbio_spark.versioning.inheritance import inherit_steps
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.names.lookup import find_among
 from pbio_spark.versioning.names.numbers import LATEST
+from pbio_spark.versioning.rows.placement import extend
+from pbio_spark.versioning.rows.taken_steps import find_taken
 
 
 class _FormatRank(NamedTuple):

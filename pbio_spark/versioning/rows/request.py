@@ -40,11 +40,11 @@ from pbio_spark.formats.arrow.tags import list_carried, list_tags, without_plain
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.tables.write.candidates import Candidates, EncodingCheck
-from pbio_spark.tables.write.placement import Placement
 from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.renaming import rename_history
+from pbio_spark.versioning.rows.candidates import Candidates, EncodingCheck
+from pbio_spark.versioning.rows.placement import Placement
 from pbio_spark.versioning.rows.tags import ColumnTags
 from pbio_spark.versioning.rows.target import NO_VERSIONS, WriteTarget
 

@@ -32,13 +32,13 @@ from pbio_spark.formats.arrow.tags import are_columns_of, find_common_tag, list_
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.history import base_id
 from pbio_spark.formats.spellings import DEFAULT_NAME
-from pbio_spark.tables.write.candidates import Candidates
-from pbio_spark.tables.write.disturbance import find_disturbance, find_lost_end, suggest_step
-from pbio_spark.tables.write.doubts import ambiguity_to_doubt, check_read_back, doubt_possible_ambiguity, find_stray
-from pbio_spark.tables.write.losses import find_loss
-from pbio_spark.tables.write.placement import Placement, is_same_type
-from pbio_spark.tables.write.write_request import WriteRequest
+from pbio_spark.versioning.rows.candidates import Candidates
+from pbio_spark.versioning.rows.checks import ambiguity_to_doubt, check_read_back, doubt_possible_ambiguity, find_stray
 from pbio_spark.versioning.rows.choice import Ambiguity
+from pbio_spark.versioning.rows.disturbance import find_disturbance, find_lost_end, suggest_step
+from pbio_spark.versioning.rows.losses import find_loss
+from pbio_spark.versioning.rows.placement import Placement, is_same_type
+from pbio_spark.versioning.rows.request import WriteRequest
 from pbio_spark.versioning.rows.target import NO_VERSIONS, WriteMode
 
 

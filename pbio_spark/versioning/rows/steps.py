@@ -35,10 +35,14 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.merge import extends
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.tables.write.candidates import Candidates
-from pbio_spark.tables.write.parents import choose_format, find_parent
-from pbio_spark.tables.write.placement import Placement, has_type, is_same_type, with_units
-from pbio_spark.tables.write.taken_steps import (
+from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.numbers import LATEST
+from pbio_spark.versioning.rows.candidates import Candidates
+from pbio_spark.versioning.rows.copied_types import keep_copied_types
+from pbio_spark.versioning.rows.parents import choose_format, find_parent
+from pbio_spark.versioning.rows.placement import Placement, has_type, is_same_type, with_units
+from pbio_spark.versioning.rows.request import WriteRequest
+from pbio_spark.versioning.rows.taken_steps import (
     TakenStep,
     find_taken,
     lacks_units,
@@ -46,10 +50,6 @@ from pbio_spark.tables.write.taken_steps import (
     list_reached,
     list_results,
 )
-from pbio_spark.tables.write.write_request import WriteRequest
-from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.numbers import LATEST
-from pbio_spark.versioning.rows.copied_types import keep_copied_types
 
 
 class _Distance(NamedTuple):

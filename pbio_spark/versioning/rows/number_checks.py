@@ -31,12 +31,12 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.tables.write.placement import Placement
-from pbio_spark.tables.write.write_request import WriteRequest
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.names.doubts import check_number
 from pbio_spark.versioning.names.forks import doubt_fork
 from pbio_spark.versioning.names.numbers import LATEST
+from pbio_spark.versioning.rows.placement import Placement
+from pbio_spark.versioning.rows.request import WriteRequest
 from pbio_spark.versioning.rows.target import WriteTarget
 
 

@@ -27,7 +27,7 @@ From the smallest question to the largest:
     transforms     E-code between formats, as a graph
     suspects       what probably gives a wrong value in a user's code
     meanings       when two fields mean the same
-    grouping       which formats are one version (`versions`)
+    grouping       which formats are one version (`versions`), and share a type (`shapes`)
     history        the versions in a graph, their numbers and their steps
     resolution     an answer, as a value; `explain` shows it
     matcher        MaxMatch: the best pair of two sets of record types; reads, `maxmatch` and `resolve` share it

@@ -2,22 +2,14 @@
 
 One version may have several formats, such as those of a 32-bit and a 64-bit machine. Their record types have one
 *shape*. One shape may have several versions: if `load` turns from a fraction into a percentage, only the step shows it.
-
->>> from ecode.types import FLOAT64, INT32, Field, Notes, Pointer, record
->>> plain = record("node", [Field("id", INT32), Field("load", FLOAT64)])
->>> nullable = record("node", [Field("load", Pointer(FLOAT64)), Field("id", INT32)])
->>> with_unit = record("node", [Field("id", INT32), Field("load", FLOAT64, Notes(units="%"))])
->>> record_to_shape(plain) == record_to_shape(nullable), record_to_shape(plain) == record_to_shape(with_unit)
-(True, False)
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
-from functools import lru_cache
+from dataclasses import dataclass, field
 
-from ecode.types import Record, Struct
-from morph.transforms import Key, record_to_version
+from ecode.types import Record
+from morph.transforms import Key
 
 IMPLIED = "\n/* implied by the order of the types */"
 """The end of the program of a step that nobody declared. Its newer format came without a history."""
@@ -57,14 +49,3 @@ class Version:
     @property
     def name(self) -> str:
         return self.shape.name
-
-
-@lru_cache(maxsize=1 << 12)
-def record_to_shape(record: Record) -> Record:
-    """Strip a record type of what makes no new version: order, defaults, comments, and the storage of nulls."""
-
-    def strip(struct: Struct) -> Struct:
-        fields = (replace(f, notes=replace(f.notes, comment=None)) if f.notes.comment else f for f in struct.fields)
-        return Struct(struct.name, tuple(fields))
-
-    return Record(tuple(map(strip, record_to_version(record).structs)))

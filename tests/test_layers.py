@@ -118,6 +118,20 @@ def test_only_the_planner_makes_a_plan() -> None:
     assert makers == {"pbio_spark.engine.reading.planner"}
 
 
+def test_few_places_choose_the_formats_of_a_catalogue() -> None:
+    """What `trip@2` means depends on the formats that count, so other code takes a set that has a name."""
+    classes = {"Catalogue", "KnownVersions", "ChannelVersions"}
+    homes = {"pbio_spark.versioning.catalogue", "pbio_spark.versioning.known"}
+    places = [
+        f"{module}:{call.lineno}"
+        for module, path in SOURCES.items()
+        if is_in(module, "pbio_spark") and module not in homes
+        for call in ast.walk(ast.parse(path.read_bytes()))
+        if isinstance(call, ast.Call) and (call.args or call.keywords) and getattr(call.func, "id", "") in classes
+    ]
+    assert 0 < len(places) < 30, places
+
+
 MOST_FUNCTION_LINES, MOST_PARAMETERS = 60, 7
 
 STILL_TOO_LARGE: dict[str, set[str]] = {

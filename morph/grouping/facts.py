@@ -24,8 +24,8 @@ from dataclasses import replace
 from functools import lru_cache
 
 from ecode.types import Record, Struct
+from morph.shapes import record_to_shape
 from morph.transforms import Key, TransformGraph, find_priors, record_to_meaning
-from morph.versions import record_to_shape
 
 
 class FormatFacts:

@@ -26,8 +26,9 @@ from morph.errors import MorphError
 from morph.grouping.facts import FormatFacts, record_to_spelling
 from morph.grouping.order import FormatOrder, order_formats
 from morph.meanings.frozen import seems_same
+from morph.shapes import record_to_shape
 from morph.transforms import Key, TransformGraph
-from morph.versions import Version, record_to_shape
+from morph.versions import Version
 
 _Identity = tuple[Record, frozenset[Version], Version | None]
 """The shape, the ancestors and the base of a version."""

@@ -28,11 +28,12 @@ from morph.planning.bypass import has_cast, has_own_upgrade, is_narrower, steps_
 from morph.planning.columns import field_to_kind, fold, record_to_folded
 from morph.planning.format_plan import ColumnSource
 from morph.planning.routes import ComposedRoute, RouteFinder
+from morph.shapes import record_to_shape
 from morph.shortform.numbers import count_decimals
 from morph.transforms import Route, TransformGraph, is_in_link, needs_added_inverse
 from morph.twins import can_be_null, list_values_in_containers
 from morph.units import Path, record_to_fields, record_to_leaves, units_differ, units_match
-from morph.versions import Version, record_to_shape
+from morph.versions import Version
 
 Fits = Callable[[Record, Record, Path], bool]
 """Whether a field of the first record type can fill a column that is bound to the same path in the second."""

@@ -33,8 +33,7 @@ from dataclasses import replace
 from itertools import product
 from typing import TYPE_CHECKING
 
-from morph.meanings.table import Certainty
-from morph.versions import record_to_shape
+from morph.shapes import record_to_shape
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
@@ -57,6 +56,7 @@ from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.known import Certainty
 from pbio_spark.versioning.lineage import needs_step, stored_format
 from pbio_spark.versioning.names.lookup import resolve_label
 

@@ -141,7 +141,7 @@ class ChannelSpace:
             concentrator: whether to publish through `pbio space concentrate`: `auto` if one runs, `off` or `required`.
             concentrator_timeout: how long a concentrator may be silent before events go without it.
             tcp: lets live channels reach other machines.
-            strict: whether a doubt about the meaning of a field is an error: `"all"`, or `True` for a fixed set.
+            strict: whether a doubt is an error: `"all"`, or `True` for those that the list of doubts marks so.
             storage_options: arguments for the file system of a URL, as in pandas.
             fsspec_options: such arguments as keywords, by their names in fsspec or as `storage.*`.
 
@@ -190,7 +190,7 @@ class ChannelSpace:
                 means seconds.
             tcp: lets live channels reach other machines; by default they reach only this user on this machine.
             strict: whether a doubt about the meaning of a field is an error, before anything is stored or delivered.
-                `"all"` covers every doubt, and `True` a fixed set that no upgrade extends. By default `PBIO_STRICT`
+                `"all"` covers every doubt, and `True` those that the list of doubts marks. By default `PBIO_STRICT`
                 decides.
             storage_options: arguments for the file system of a URL, as in pandas.
             fsspec_options: such arguments as keywords, by their names in fsspec or as `storage.*`.

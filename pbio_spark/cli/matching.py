@@ -23,7 +23,6 @@ from morph import FFS, Policy, Rejection, Resolution, Resolver, compare, edit_sc
 from morph import lineage as graph_to_lineage
 from morph.evolution.renames import suspected_renames
 from morph.explain import describe
-from morph.history import History
 from morph.planning.planner import FormatPlanner
 from morph.planning.reader import ReaderSpec
 from morph.transforms import record_to_meaning
@@ -115,13 +114,14 @@ def match(
             answer.with_versions(problem) for answer in answers for problem in answer.problems
         ):
             print(printable_lines(problem))
-    _print_renames(answers, types, history)
+    _print_renames(answers, types, planner)
     _print_forgotten(answers, FormatPlanner(history, replace(reader, policy=Policy(same_name=not any_name))))
     if not all(isinstance(answer, Resolution) for answer in answers):
         raise typer.Exit(1)
 
 
-def _print_renames(answers: list[Resolution | Rejection], types: dict[str, Record], history: History) -> None:
+def _print_renames(answers: list[Resolution | Rejection], types: dict[str, Record], planner: FormatPlanner) -> None:
+    history = planner.history
     for answer in answers:
         for best in answer.considered[:1]:
             for new, old in suspected_renames(history.graph.known(best.reached), types[best.wanted]).items():

@@ -27,6 +27,7 @@ from morph import MorphError, compile_transform
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.evolution.complete import complete_transform
 from morph.meanings.frozen import seems_same
+from morph.shapes import record_to_shape
 from morph.shortform.exact import ScaleDoubt
 from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.inverse import draft_upgrade, find_field
@@ -35,7 +36,7 @@ from morph.shortform.writer import hidden_structs
 from morph.spellings import PREFIXED_TEMPERATURE
 from morph.suspects.find import check_places, check_step
 from morph.units import Path
-from morph.versions import IMPLIED, record_to_shape
+from morph.versions import IMPLIED
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError
@@ -88,7 +89,7 @@ def evolve(
         upgrade: for a new field, an expression over the old fields. Copies, and linear functions into floating-point
             fields, need none: they are inverted.
         strict: whether a doubt about an expression is an error, and not a warning. `"all"` covers every doubt, and
-            `True` a fixed set that no upgrade extends. By default `PBIO_STRICT` decides.
+            `True` those that the list of doubts marks. By default `PBIO_STRICT` decides.
 
     Raises:
         MorphError: MORPH_BAD_CHANGES, also for an old field that nothing fills; MORPH_BAD_TRANSFORM with all mistakes

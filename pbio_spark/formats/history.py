@@ -58,7 +58,7 @@ def without_history(formats: Iterable[Format], with_records: Container[bytes] = 
     formats = list(formats)
     priors = {prior_id for form in formats for prior_id in prior_ids(form)}
     if priors and any(form.id in with_records for form in formats):
-        from morph.versions import record_to_shape  # which imports the parser of E-code
+        from morph.shapes import record_to_shape  # which imports the parser of E-code
 
         shapes = {record_to_shape(form.record) for form in formats if form.id in priors or form.id in with_records}
         priors = {form.id for form in formats if record_to_shape(form.record) in shapes}

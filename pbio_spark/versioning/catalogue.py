@@ -76,6 +76,11 @@ class Catalogue:
         self.warnings: dict[str, Doubt] = {}
         self._formats = dict.fromkeys(append_histories((*self.declared, *formats)))
 
+    @classmethod
+    def of_store(cls, store: FormatStore) -> Catalogue:
+        """Return the catalogue of a job that knows only a store, such as that of a space of channels."""
+        return cls(store=store)
+
     @property
     def formats(self) -> tuple[Format, ...]:
         """The formats in the order in which they were met, without those that only the store has."""

@@ -30,9 +30,10 @@ from functools import lru_cache
 from itertools import pairwise
 
 from morph import MorphError
+from morph.shapes import record_to_shape
 from morph.shortform.writer import ProgramDraft
 from morph.units import record_to_leaves
-from morph.versions import IMPLIED, Version, record_to_shape
+from morph.versions import IMPLIED, Version
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history

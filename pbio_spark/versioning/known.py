@@ -20,13 +20,14 @@ class methods below, and derives others from it, as with `adding` for the state 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from ecode.support.caching import cached_property
 from morph.history import History
-from morph.meanings.table import Certainty, Equivalence
+from morph.meanings.table import Certainty as Certainty  # for the callers of `list_redefined`
+from morph.meanings.table import Equivalence
 from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
 from morph.transforms import Route
@@ -37,7 +38,7 @@ from pbio_spark.formats.format import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
 from pbio_spark.formats.history import prior_ids, with_history
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.implied import carries_implied_step
+from pbio_spark.versioning.implied import carries_implied_step, link_aliases
 from pbio_spark.versioning.schema_names import is_event
 
 if TYPE_CHECKING:
@@ -74,6 +75,11 @@ class KnownVersions:
     def carried_by(cls, schema: pa.Schema) -> KnownVersions:
         """Return the versions that a read has noted in the metadata of some columns."""
         return cls(list_carried(schema))
+
+    @classmethod
+    def across_sources(cls, formats: Sequence[Format]) -> KnownVersions:
+        """Return the versions of formats from a channel and a folder, which give one schema different record names."""
+        return cls(link_aliases(formats))
 
     def adding(self, *formats: Format) -> KnownVersions:
         """Return these versions, and after them those of some more formats."""

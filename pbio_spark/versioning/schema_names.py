@@ -28,7 +28,8 @@ from typing import Any
 
 from ecode.types import Notes, Record
 from morph.comparison.convertible import TypeShape, shape
-from morph.versions import Version, record_to_shape
+from morph.shapes import record_to_shape
+from morph.versions import Version
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import NOTE_KEYS, notes_to_metadata

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from morph.meanings.table import Certainty
 from morph.units import Path, record_to_leaves
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
@@ -21,6 +20,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.versions import find_redefined
 from pbio_spark.engine.reading.names import is_mentioned
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.known import Certainty
 from pbio_spark.versioning.lineage import load_versions, stored_format
 
 

@@ -16,7 +16,6 @@ from ecode.types import Field, Record, references
 from morph import Rejection, field_fits
 from morph.evolution.edits import Insert, Move, Update, edit_script
 from morph.explain import FIELDS_SHOWN
-from morph.meanings.table import Certainty
 from morph.type_names import name_type
 from morph.units import field_at
 from pbio_spark.base.doubt_kinds import DoubtKind
@@ -38,6 +37,7 @@ from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FormatStore
+from pbio_spark.versioning.known import Certainty
 from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions
 from pbio_spark.versioning.rows.choice import Ambiguity
 from pbio_spark.versioning.schema_names import find_alias

@@ -13,7 +13,7 @@ import numpy as np
 import pyarrow as pa
 
 from morph import MorphError
-from morph.versions import record_to_shape
+from morph.shapes import record_to_shape
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.channels.commits.groups import Int64s

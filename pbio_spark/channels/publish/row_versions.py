@@ -21,7 +21,6 @@ import pyarrow as pa
 
 from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy, recall_hint
-from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
@@ -37,6 +36,7 @@ from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import Trust, find_common_tag, find_trust, without_plain_tags
 from pbio_spark.formats.arrow.written import columns_to_record
+from pbio_spark.versioning.known import Certainty
 from pbio_spark.versioning.lineage import ChannelVersions
 from pbio_spark.versioning.rows.choice import (
     Ambiguity,

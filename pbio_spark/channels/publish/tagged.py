@@ -16,12 +16,12 @@ from typing import NamedTuple
 import pyarrow as pa
 
 from ecode.support.remedies import Remedy
-from morph.meanings.table import Certainty
 from morph.units import record_to_leaves
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import Trust, were_corrected
+from pbio_spark.versioning.known import Certainty
 from pbio_spark.versioning.lineage import ChannelVersions
 from pbio_spark.versioning.rows.tags import LOST_CORRECTION, NAME_ONE_VERSION, ColumnTags, TagConflict
 

@@ -15,7 +15,6 @@ import pyarrow as pa
 
 from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy
-from morph.meanings.table import Certainty
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
@@ -29,7 +28,7 @@ from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.arrow.tags import list_tags, with_tags
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.known import Certainty, KnownVersions
 
 
 class ColumnConflict(NamedTuple):

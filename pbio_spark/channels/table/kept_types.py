@@ -11,7 +11,6 @@ import msgspec
 import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
-from morph.meanings.table import Certainty
 from morph.units import Units, record_to_leaves
 from pbio_spark.base.checkpoint_hints import OF_ANOTHER_QUERY
 from pbio_spark.base.doubt_kinds import DoubtKind
@@ -30,7 +29,7 @@ from pbio_spark.tables.stored_schema.tracker import InputTypes
 from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.columns.restart import StreamMeanings, find_changes, json_to_paths
 from pbio_spark.versioning.implied import link_aliases
-from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.known import Certainty, KnownVersions
 
 _PathAndValue: TypeAlias = Annotated[list[str], msgspec.Meta(min_length=1)]
 
@@ -150,11 +149,11 @@ def find_outdated_tag(kept: Format, inferred: Format, catalogue: Catalogue) -> D
     """The doubt about columns that were inferred from a version with another meaning than the stream keeps."""
     if inferred == kept:
         return None
-    known = link_aliases(catalogue.list_all())
-    changes = StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), known)
+    known = KnownVersions.across_sources(catalogue.list_all())
+    changes = StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), known.formats)
     for change in sorted(changes, key=lambda change: not change.is_established):
         kind = DoubtKind.OUTDATED_CHANNEL_TAG if change.is_established else DoubtKind.SUSPECTED_OUTDATED_CHANNEL_TAG
-        return change.doubt_tag(kind, Remedy("give {readerFormat}={}", KnownVersions(known).name(kept)))
+        return change.doubt_tag(kind, Remedy("give {readerFormat}={}", known.name(kept)))
     return None
 
 

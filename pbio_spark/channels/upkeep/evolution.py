@@ -13,7 +13,6 @@ from functools import cache
 from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedy
 from morph import PAPER, Policy, Rejection
-from morph.meanings.table import Certainty
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
@@ -41,6 +40,7 @@ from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore, MemoryStore
+from pbio_spark.versioning.known import Certainty
 from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions, stored_format
 from pbio_spark.versioning.names.spaces import doubt_evolution
 from pbio_spark.versioning.schema_names import find_alias

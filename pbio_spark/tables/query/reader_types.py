@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from ecode.support.remedies import Remedies, Remedy
 from ecode.types import Record
-from morph.versions import record_to_shape
+from morph.shapes import record_to_shape
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.planner import ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest

@@ -17,7 +17,7 @@ from ecode.support.suggest import did_you_mean
 from ecode.types import Record, Struct
 from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
-from morph.versions import record_to_shape
+from morph.shapes import record_to_shape
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.names import is_mentioned, renamed
 from pbio_spark.engine.reading.plan import CORRUPT_TYPE

@@ -11,11 +11,12 @@ a second successor, so that two types share a number. Here `trip@1` is in km, an
 >>> from pbio_spark.formats.evolve import evolve
 >>> km, m, ft = ({"trip": {"length": {"type": "float64", "units": unit}}} for unit in ("km", "m", "ft"))
 >>> metres = evolve(km, m, changes={})
->>> print(doubt_fork([metres], [evolve(metres, ft, changes={})]))
+>>> stored = KnownVersions.of_format(metres)
+>>> print(doubt_fork(stored, [evolve(metres, ft, changes={})]))
 None
->>> doubt_fork([metres], [evolve(km, ft, changes={})]).reason
+>>> doubt_fork(stored, [evolve(km, ft, changes={})]).reason
 'the new version is a second successor of trip@1, so trip@2 can mean two types'
->>> doubt_fork([metres], [evolve(ft, km, changes={})]).reason
+>>> doubt_fork(stored, [evolve(ft, km, changes={})]).reason
 'the new history puts a version before trip@1, so its number or `oldest` means another type'
 """
 
@@ -36,9 +37,8 @@ from pbio_spark.versioning.known import KnownVersions
 _ACCEPT = Remedy("once all jobs name types or IDs, accept it by this one call without {strict}=all")
 
 
-def doubt_fork(stored: Iterable[Format], added: Iterable[Format]) -> Doubt | None:
-    """Return the doubt about adding formats to the `stored` ones, or None if all numbers keep their meaning."""
-    before = KnownVersions(stored)
+def doubt_fork(before: KnownVersions, added: Iterable[Format]) -> Doubt | None:
+    """Return the doubt about adding formats to the known ones, or None if all numbers keep their meaning."""
     after = before.adding(*added)
     adds_nothing = len(after.formats) == len(before.formats)
     # Building a history takes time, and without earlier formats or without steps no number can move.
@@ -55,7 +55,7 @@ def doubt_new_format(format_: Format, store: FormatStore) -> Doubt | None:
     newest_with_step = next(filter(carries_transforms, (format_, *format_.history)), None)
     if newest_with_step is None or store.get(newest_with_step.id) is not None:
         return None
-    return doubt_fork(store, [format_])
+    return doubt_fork(KnownVersions.in_store(store), [format_])
 
 
 def _doubt_predecessor(before: History, after: History) -> Doubt | None:

@@ -103,7 +103,7 @@ def resolve_label(type_: T, store: FormatStore) -> T | Format:
 
     Raises PBIO_UNKNOWN_FORMAT.
     """
-    return with_history(find_format(type_, Catalogue(store=store)), store.get) if is_label(type_) else type_
+    return with_history(find_format(type_, Catalogue.of_store(store)), store.get) if is_label(type_) else type_
 
 
 def check_lasting(name: str, catalogue: Catalogue, lasting: Collection[str] = ()) -> None:

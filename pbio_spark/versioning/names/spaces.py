@@ -26,7 +26,7 @@ from pbio_spark.versioning.names.numbers import suggest_ids
 
 def doubt_in_store(name: str, chosen: Format, store: FormatStore) -> Doubt | None:
     """Return the doubt about a name by which a program has got the format `chosen` from a store alone."""
-    return check_number(name, chosen, Catalogue(store=store))
+    return check_number(name, chosen, Catalogue.of_store(store))
 
 
 @lru_cache(maxsize=256)
@@ -60,5 +60,5 @@ def doubt_moved_root(name: str, lineage: tuple[str, ...], store: FormatStore) ->
 
 def doubt_evolution(before: ChannelVersions, after: ChannelVersions, store: FormatStore) -> Doubt | None:
     """Return a doubt if a channel's next type would move or share a number, in its own history or in the space."""
-    own = before.known.formats
-    return doubt_fork(own, after.known.formats) or doubt_fork([*own, *store], after.known.formats)
+    added = after.known.formats
+    return doubt_fork(before.known, added) or doubt_fork(before.known.adding(*store), added)

@@ -23,7 +23,6 @@ from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.names.ends import is_end
 from pbio_spark.versioning.origins import CopyOrigin
@@ -83,7 +82,7 @@ def join_origin(request: WriteRequest, origin: CopyOrigin, conflict: TagConflict
     target = request.target
     if tags.version is None:
         return None
-    source = KnownVersions(link_aliases((*origin.history, *origin.columns.values(), *tags.known.formats)))
+    source = KnownVersions.across_sources((*origin.history, *origin.columns.values(), *tags.known.formats))
     root = min(map(source.locate, origin.columns.values()), key=lambda version: len(version.ancestors))
     renamed = rename_history(source, origin.name, root)
     if not renamed.keys() >= {form.id for form in (*origin.columns.values(), *tags.formats.values())}:

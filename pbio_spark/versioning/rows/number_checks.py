@@ -47,7 +47,7 @@ def find_number_doubt(request: WriteRequest, placement: Placement, form: Format)
     added = {form, *form.history}.difference(request.target.described)
     if not any(map(carries_transforms, added)):
         return None  # Only a new step can take or move a number.
-    return doubt_fork(_list_counted(request), [form]) or _doubt_added_columns(placement, form, request.target)
+    return doubt_fork(_find_counted(request), [form]) or _doubt_added_columns(placement, form, request.target)
 
 
 def _check_names(request: WriteRequest, placement: Placement, form: Format) -> Iterator[Doubt | None]:
@@ -98,13 +98,13 @@ def doubt_latest(parent: Format, columns: pa.Schema) -> Doubt | None:
     return Doubt(DoubtKind.STEP_TO_LATEST, reason, hint, column, (label,))
 
 
-def _list_counted(request: WriteRequest) -> list[Format]:
-    """List the formats, apart from the new one, among which jobs will look numbers up after the write."""
+def _find_counted(request: WriteRequest) -> KnownVersions:
+    """Return the versions, apart from the new one, among which jobs will look numbers up after the write."""
     target = request.target
-    formats = [*target.remaining, *(request.store or ())]
+    counted = target.remaining_versions.adding(*(request.store or ()))
     if target.remaining and target.list_all_described is not None:
-        formats += target.list_all_described()  # Any file may have a branch that the sample lacks.
-    return formats
+        return counted.adding(*target.list_all_described())  # Any file may have a branch that the sample lacks.
+    return counted
 
 
 def _doubt_added_columns(placement: Placement, form: Format, target: WriteTarget) -> Doubt | None:

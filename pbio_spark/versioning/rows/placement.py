@@ -30,10 +30,10 @@ import pyarrow as pa
 from ecode.types import Field, Record, Struct
 from morph import MorphError
 from morph.planning.columns import field_to_kind
+from morph.shapes import record_to_shape
 from morph.shortform.numbers import is_moment_and_number
 from morph.twins import with_null_elements, with_null_values
 from morph.units import Path, record_to_fields, struct_at
-from morph.versions import record_to_shape
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import VOID

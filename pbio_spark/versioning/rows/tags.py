@@ -38,7 +38,6 @@ from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import Trust, find_trust, has_own_name, list_carried, list_tags
-from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.renaming import rename_history
 from pbio_spark.versioning.rows.choice import Ambiguity, VersionList, find_tag_conflict
@@ -195,7 +194,7 @@ class ColumnTags:
 
     def is_related(self, form: Format, described: Iterable[Format]) -> bool:
         """Return True if steps link each tag to the format `form`, given the other formats of its target."""
-        joined = self._join_histories(form, KnownVersions((*described, form)))
+        joined = self._join_histories(form, _know_target(described, form))
         return joined.select_linked().keys() == joined.meanings.keys()
 
     def find_conflict(
@@ -210,7 +209,7 @@ class ColumnTags:
         """
         if not self.formats or set(self.formats.values()) == {form}:
             return None
-        of_target = KnownVersions((*described, form))
+        of_target = _know_target(described, form)
         conflict = self._compare(self._join_histories(form, of_target), columns)
         if conflict is None:
             return None
@@ -246,8 +245,7 @@ class ColumnTags:
     def _join_histories(self, form: Format, of_target: KnownVersions) -> _JoinedHistory:
         """Return the columns' history and that of the target's format `form` as one."""
         relatives = of_target.select_relatives([form])
-        # A channel and a folder give one schema different record names, which `link_aliases` joins by a step.
-        known = KnownVersions(link_aliases((*relatives.formats, *self.known.formats)))
+        known = KnownVersions.across_sources((*relatives.formats, *self.known.formats))
         family = known.history.find_family([known.locate(form)])
         if any(known.locate(tag) in family for tag in self.formats.values()):
             return _JoinedHistory(known, self.meanings, form)
@@ -280,3 +278,8 @@ class ColumnTags:
         """Return True if a record in the columns' history has the name of one in another history."""
         names = {form.name for form in other.formats}
         return any(are_one_name(form.name, name) for form in self.known.formats for name in names)
+
+
+def _know_target(described: Iterable[Format], form: Format) -> KnownVersions:
+    """Return the versions that a target has once it stores `form` beside the formats that it describes."""
+    return KnownVersions((*described, form))

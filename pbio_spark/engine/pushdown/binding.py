@@ -17,9 +17,8 @@ from typing import Any
 import pyarrow as pa
 
 from ecode.support.suggest import did_you_mean
-from morph.units import Path
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.pushdown.predicates import FALSE, Condition, Predicate, rewritten
+from pbio_spark.engine.pushdown.predicates import FALSE, Condition, Path, Predicate, rewritten
 from pbio_spark.formats.arrow.type_names import name_column_type
 
 _EPOCH = datetime(1970, 1, 1)

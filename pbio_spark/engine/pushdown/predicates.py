@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any, TypeAlias
 
-from morph.units import Path
+Path: TypeAlias = tuple[str, ...]
 
 _PAIRS = {"<": ">=", "<=": ">", "in": "not in", "is null": "is not null", "starts with": "does not start with"}
 OPPOSITE = {**_PAIRS, **{other: one for one, other in _PAIRS.items()}}

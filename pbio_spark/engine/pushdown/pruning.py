@@ -13,9 +13,8 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from morph.units import Path
 from pbio_spark.engine.pushdown.binding import find_column
-from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, AllOf, Condition, Predicate, conditions, rewritten
+from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, AllOf, Condition, Path, Predicate, conditions, rewritten
 from pbio_spark.engine.values.rows import columns_to_batch
 from pbio_spark.formats.arrow.nesting import list_parts, nested_fields, with_parts
 

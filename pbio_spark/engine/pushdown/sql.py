@@ -16,9 +16,8 @@ from lark import Lark, Token, Transformer, UnexpectedInput, UnexpectedToken, v_a
 
 from ecode.support.remedies import Remedies, Remedy
 from ecode.syntax.tables import make_parser
-from morph.units import Path
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.pushdown.predicates import Condition, Predicate, all_of, any_of, compared, negated
+from pbio_spark.engine.pushdown.predicates import Condition, Path, Predicate, all_of, any_of, compared, negated
 
 MOST_DEPTH = 64
 

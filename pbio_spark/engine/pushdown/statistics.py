@@ -13,8 +13,7 @@ import numpy as np
 import numpy.typing as npt
 
 from ecode.types import Kind
-from morph.units import Path
-from pbio_spark.engine.pushdown.predicates import AllOf, Condition, Predicate, all_of, compared
+from pbio_spark.engine.pushdown.predicates import AllOf, Condition, Path, Predicate, all_of, compared
 
 if TYPE_CHECKING:
     from ecode.analysis.bounds import Bound

@@ -10,10 +10,9 @@ import numpy.typing as npt
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from morph.units import Path
 from pbio_spark.engine.columns import AnyDecoder, CompiledPlan, Decoded, Decoder, Int64s, Stepper, take_rows
 from pbio_spark.engine.pushdown.binding import find_column
-from pbio_spark.engine.pushdown.predicates import AllOf, Predicate, all_of, conditions
+from pbio_spark.engine.pushdown.predicates import AllOf, Path, Predicate, all_of, conditions
 from pbio_spark.engine.pushdown.pruning import leaves, predicate_to_mask
 
 REST = 8

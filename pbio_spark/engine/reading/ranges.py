@@ -18,12 +18,11 @@ from ecode.native import Kernel, Lines, Table, compile_kernel
 from ecode.native.lazy import AnyKernel, LazyKernel, run_kernel
 from ecode.native.table import address_of
 from ecode.types import Basic, Kind, Ref
-from morph.units import Path
 from pbio_spark.engine.columns import number_at, slot_at
 from pbio_spark.engine.reading.walking.chunks import Chunk
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import MAX_COLUMNS
-from pbio_spark.wire.indexes.ranges import EMPTY, MOST_VALUES, TEXT, Ranges
+from pbio_spark.wire.indexes.ranges import EMPTY, MOST_VALUES, TEXT, Path, Ranges
 
 FIELDS, TEXT_FIELDS = 64, 16
 """The most numbers and strings of a format of which ranges are kept, the first ones."""

@@ -42,10 +42,9 @@ from ecode.types import (
 )
 from morph.linear import Operations
 from morph.type_names import name_type
-from morph.units import Path
 from pbio_spark.base.errors import PbioError, step_to_text
 from pbio_spark.formats.arrow.metadata import check_written_units
-from pbio_spark.formats.arrow.names import Names, ambiguous_name, dims_of
+from pbio_spark.formats.arrow.names import Names, Path, ambiguous_name, dims_of
 from pbio_spark.formats.arrow.schema import DEFAULT, ITEM, VOID, Presentation, is_decimal_in_place, shown
 
 Symbols: TypeAlias = tuple[tuple[str, int], ...]

@@ -9,13 +9,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import count
-from typing import NamedTuple
+from typing import NamedTuple, TypeAlias
 
 from ecode.support.remedies import Remedies, Remedy
 from ecode.types import Array, Field, Record, Ref, Struct, Type, flat, references, without_pointers
-from morph.units import Path
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.formats.arrow.schema import check_expansion, shown
+
+Path: TypeAlias = tuple[str, ...]
+"""The names of the columns that lead to a column, the key of aliases and defaults; elements add none."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,11 +19,10 @@ import numpy as np
 import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
-from morph.units import Path
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.columns import exactly, text_to_number
-from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, Predicate, conditions
+from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, Path, Predicate, conditions
 from pbio_spark.engine.pushdown.pruning import assuming
 from pbio_spark.formats.arrow.type_names import name_column_type
 from pbio_spark.tables.files.listing import ListedFile

@@ -9,13 +9,14 @@ from __future__ import annotations
 from base64 import b64decode, b64encode
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
 
-from morph.units import Path
 from pbio_spark.storage.pickling import pickled_as_call
+
+Path: TypeAlias = tuple[str, ...]
 
 EMPTY = (2**63 - 1, -(2**63))
 """Least and most of no values, as keys."""

@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 import msgspec
 
-from morph.units import Path
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.stored_formats import SUMMARY, LaterVersionError
 from pbio_spark.formats import Format
@@ -28,7 +27,7 @@ from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import make_folder, opened_in, remove_files, write_hint
 from pbio_spark.storage.listing import FolderTree, PathEntry, map_requests
 from pbio_spark.storage.locations import full_path
-from pbio_spark.wire.indexes.ranges import Ranges
+from pbio_spark.wire.indexes.ranges import Path, Ranges
 from pbio_spark.wire.indexes.sidecar import FileIndex, SplitPoint, StoredDigest, checked_frames
 
 if TYPE_CHECKING:

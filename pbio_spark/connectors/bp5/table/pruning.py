@@ -8,12 +8,11 @@ from dataclasses import replace
 import numpy as np
 import pyarrow as pa
 
-from morph.units import Path
 from pbio_spark.connectors.bp5.meta.index import Step
 from pbio_spark.connectors.bp5.rows.plan import Bp5ReadPlan
 from pbio_spark.connectors.bp5.rows.where import Given
 from pbio_spark.connectors.bp5.table.scan import Scanned
-from pbio_spark.engine.pushdown.predicates import FALSE, Condition, Predicate, required
+from pbio_spark.engine.pushdown.predicates import FALSE, Condition, Path, Predicate, required
 from pbio_spark.engine.pushdown.pruning import Pushdown, assuming
 from pbio_spark.engine.pushdown.statistics import Statistics, may_hold
 

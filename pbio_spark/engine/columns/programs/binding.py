@@ -33,7 +33,6 @@ from ecode.types import (
     Ref,
     Type,
 )
-from morph.units import Path
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.engine.columns.decode.plan import number_at
 from pbio_spark.engine.columns.programs.wire_record import (
@@ -44,7 +43,7 @@ from pbio_spark.engine.columns.programs.wire_record import (
     unmarked,
     unravelled,
 )
-from pbio_spark.formats.arrow.names import dims_of, struct_to_counts
+from pbio_spark.formats.arrow.names import Path, dims_of, struct_to_counts
 
 
 class WireBinding(WireRecord):

@@ -16,10 +16,10 @@ import numpy.typing as npt
 from ecode.semantics.arithmetic import limits
 from ecode.types import Basic, Kind
 from morph.linear import Operations
-from morph.units import Path
 from pbio_spark.engine.columns.programs.scaling import scaled_statistics
 from pbio_spark.engine.pushdown.predicates import TRUE, Condition, Predicate, conditions, rewritten
 from pbio_spark.engine.pushdown.statistics import Statistics, TextStatistics, may_hold
+from pbio_spark.formats.arrow.names import Path
 from pbio_spark.wire.indexes.ranges import TEXT, Ranges
 
 MAX_EXACT_INTEGER = {4: 2**24, 8: 2**53}

@@ -16,7 +16,6 @@ from ecode.defaults import stored_default
 from ecode.semantics.arithmetic import limits
 from ecode.typed import FieldOf, Read, TypedProgram, static_path, walk
 from ecode.types import FLOAT32, Array, Basic, Kind, Record
-from morph.units import Path
 from pbio_spark.engine.columns.programs.excluded import (
     INTEGER_KINDS,
     MAX_EXACT_INTEGER,
@@ -27,7 +26,7 @@ from pbio_spark.engine.columns.programs.excluded import (
 from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, Predicate, all_of
 from pbio_spark.engine.pushdown.statistics import Statistics, bound_to_predicate, may_hold
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.names import Names, struct_to_counts, walk_path
+from pbio_spark.formats.arrow.names import Names, Path, struct_to_counts, walk_path
 
 
 def program_to_block_filter(program: ecode.Program, format_: Format, names: Names) -> BlockFilter:

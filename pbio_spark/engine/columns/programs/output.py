@@ -20,7 +20,6 @@ import pyarrow as pa
 from ecode.columns import Column
 from ecode.columns.column import ITEMS, TARGET
 from ecode.types import INT64, Array, Basic, Default, Field, Kind, Record, Ref, Struct
-from morph.units import Path
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.arrays import build_symbols, build_text, intersect
 from pbio_spark.engine.columns.defaults import default_of
@@ -28,6 +27,7 @@ from pbio_spark.engine.columns.numbers import INT128, Conversion, field_to_conve
 from pbio_spark.engine.values.lists import bitmap, nest, shape_lengths
 from pbio_spark.engine.values.rows import columns_to_batch
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns, refuse_type
+from pbio_spark.formats.arrow.names import Path
 from pbio_spark.formats.arrow.schema import BINARY, VOID
 
 Mask: TypeAlias = npt.NDArray[np.bool_] | None

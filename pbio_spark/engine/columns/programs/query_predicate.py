@@ -15,7 +15,6 @@ from ecode.types import Basic
 from morph.chains.record_route import RecordRoute
 from morph.effects import Computed, Copy, Effect, Linear
 from morph.planning.format_plan import FormatPlan
-from morph.units import Path
 from pbio_spark.engine.columns.defaults import default_of
 from pbio_spark.engine.columns.numbers import field_to_conversion
 from pbio_spark.engine.columns.programs.excluded import ScaledCondition
@@ -24,6 +23,7 @@ from pbio_spark.engine.pushdown.predicates import FALSE, TRUE, Condition, Predic
 from pbio_spark.engine.pushdown.pruning import assuming
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec, FieldRule, Mapped, map_columns
+from pbio_spark.formats.arrow.names import Path
 
 
 def stored_predicate(predicate: Predicate, form: Format, route: RecordRoute, spec: ColumnSpec) -> Predicate:

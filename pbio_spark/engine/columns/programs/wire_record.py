@@ -28,11 +28,10 @@ from ecode.types import (
     Ref,
     Type,
 )
-from morph.units import Path
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.engine.columns.decode.plan import order_of
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.names import Names
+from pbio_spark.formats.arrow.names import Names, Path
 from pbio_spark.formats.body.slots import slot_size
 from pbio_spark.wire.images import align
 

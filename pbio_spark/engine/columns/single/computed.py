@@ -12,12 +12,12 @@ import pyarrow as pa
 from ecode.columns import Run
 from ecode.columns.column import ITEMS, TARGET
 from ecode.types import INT64, Array, Basic, Kind, Ref, Struct, Type, static_count
-from morph.units import Path
 from pbio_spark.engine.columns.defaults import default_of
 from pbio_spark.engine.columns.numbers import INT128
 from pbio_spark.engine.columns.programs.output import ProgramOutput
 from pbio_spark.engine.columns.single.text import Conditions, RowText, as_nested, as_text, unless_null
 from pbio_spark.formats.arrow.mapping import FieldRule, Mapped
+from pbio_spark.formats.arrow.names import Path
 from pbio_spark.formats.arrow.schema import BINARY, VOID
 
 

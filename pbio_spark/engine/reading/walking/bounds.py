@@ -10,10 +10,9 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
-from morph.units import Path
 from pbio_spark.engine.columns import Masked, Node, Plan, Scalar
 from pbio_spark.engine.pushdown.binding import integer_limits
-from pbio_spark.engine.pushdown.predicates import Condition, Predicate, required
+from pbio_spark.engine.pushdown.predicates import Condition, Path, Predicate, required
 
 _LAST = 2**63 - 1
 

@@ -1,6 +1,6 @@
 """Lets a reader's default stand for the floats that no decimal holds, such as NaN.
 
-The inverse of a copy from a decimal to a float (see `shortform.read_upgrades`) knows only the default of the format:
+The inverse of a copy from a decimal to a float (see `stored_steps.read_upgrades`) knows only the default of the format:
 
     to.x = !(fabs(round(from.x * 100.0)) < 1e4) ? 500 : round(from.x * 100.0);      the format's default is 5
     to.x = !(fabs(round(from.x * 100.0)) < 1e4) ? 700 : round(from.x * 100.0);      for a reader whose default is 7

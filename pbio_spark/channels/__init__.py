@@ -123,8 +123,8 @@ if TYPE_CHECKING:
     from pbio_spark.channels.versions import describe_event as describe_event
     from pbio_spark.channels.versions import find_labelled as find_labelled
     from pbio_spark.channels.versions import find_redefined as find_redefined
+    from pbio_spark.formats.store import stored_format as stored_format
     from pbio_spark.versioning.lineage import WHOLE as WHOLE
-    from pbio_spark.versioning.lineage import stored_format as stored_format
     from pbio_spark.versioning.names.spaces import doubt_moved_root as doubt_moved_root
     from pbio_spark.versioning.names.spaces import doubt_number as doubt_number
 else:

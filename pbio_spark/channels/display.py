@@ -15,10 +15,9 @@ from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.health import list_health
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import formats_to_graph
-from pbio_spark.formats.store import FormatStore
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.formats.type_names import TypeNames
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.lineage import stored_format
 
 _ROWS, _VERSIONS = 60, 8
 """The most rows of a table, and how many of a channel's newest versions are shown."""

@@ -55,9 +55,9 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.spellings import is_label
-from pbio_spark.formats.store import FormatStore
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.versioning.known import Certainty
-from pbio_spark.versioning.lineage import needs_step, stored_format
+from pbio_spark.versioning.lineage import needs_step
 from pbio_spark.versioning.names.lookup import resolve_label
 
 if TYPE_CHECKING:

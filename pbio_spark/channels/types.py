@@ -14,8 +14,7 @@ from pbio_spark.formats.arrow.spark_json_to_arrow import spark_json_to_arrow
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
 from pbio_spark.formats.python_types import is_python_type
 from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format
-from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.lineage import stored_format
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.versioning.schema_names import EVENT_NAME, are_of_one_schema, name_as_channel
 
 

@@ -9,9 +9,9 @@ from pbio_spark.channels.types import AnyType, event_format, is_format_of, succe
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
-from pbio_spark.formats.store import FormatStore
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.versioning.known import Certainty
-from pbio_spark.versioning.lineage import load_versions, stored_format
+from pbio_spark.versioning.lineage import load_versions
 from pbio_spark.versioning.names.write_labels import find_in_space
 from pbio_spark.versioning.schema_names import has_type
 

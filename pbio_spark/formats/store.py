@@ -52,6 +52,19 @@ class FormatStore(FormatFinder, Protocol):
         """A store hashes by identity, whatever it holds."""
 
 
+def stored_format(format_id: str, formats: FormatStore) -> Format:
+    """Return the format that a space stores under a hexadecimal ID. Raises PBIO_UNKNOWN_FORMAT."""
+    found = formats.get(bytes.fromhex(format_id))
+    if found is None:
+        raise PbioError(
+            "PBIO_UNKNOWN_FORMAT",
+            "the space has lost the body of this format",
+            format=format_id,
+            hint="restore it from a copy",
+        )
+    return found
+
+
 def missing_hint(store: FormatStore) -> str:
     """What to do about a format that a store lacks."""
     while (asked := getattr(store, "asked", None)) is not None:

@@ -29,11 +29,10 @@ from morph.matcher import Matcher
 from morph.meanings.table import Certainty
 from morph.resolution import Verdict
 from morph.units import NO_UNITS, Path, record_to_leaves
-from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
-from pbio_spark.formats.store import FormatStore
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.versioning.implied import find_root, imply_step, link_lineage, only_adds
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.schema_names import has_type
@@ -200,19 +199,6 @@ class ChannelVersions:
 def load_versions(lineage: tuple[str, ...], store: FormatStore) -> ChannelVersions:
     """Return the versions of a channel by the IDs of its types. Raises PBIO_UNKNOWN_FORMAT."""
     return ChannelVersions((stored_format(format_id, store) for format_id in lineage), store)
-
-
-def stored_format(format_id: str, formats: FormatStore) -> Format:
-    """Return the format that a space stores under a hexadecimal ID. Raises PBIO_UNKNOWN_FORMAT."""
-    found = formats.get(bytes.fromhex(format_id))
-    if found is None:
-        raise PbioError(
-            "PBIO_UNKNOWN_FORMAT",
-            "the space has lost the body of this format",
-            format=format_id,
-            hint="restore it from a copy",
-        )
-    return found
 
 
 def needs_step(old: Format, new: Format, store: FormatStore) -> bool:

@@ -21,9 +21,9 @@ from pbio_spark.channels.concentrator.frames import PROTOCOL, FrameError, error_
 from pbio_spark.channels.concentrator.group_commit import Publication, publish_each
 from pbio_spark.channels.concentrator.serialize import Part, message_to_parts, parts_to_prepared
 from pbio_spark.channels.publish.publisher import Published, Publisher
+from pbio_spark.formats.store import stored_format
 from pbio_spark.storage.backoff import Backoff
 from pbio_spark.storage.errors import PASSING
-from pbio_spark.versioning.lineage import stored_format
 
 if TYPE_CHECKING:
     from pbio_spark.channels.space import ChannelSpace

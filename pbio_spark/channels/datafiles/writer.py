@@ -22,8 +22,7 @@ from pbio_spark.channels.log.state import State
 from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import Chunker
-from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.lineage import stored_format
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.writer import format_to_item
 

@@ -34,9 +34,9 @@ from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
 from pbio_spark.channels.presence.watch import watch, watch_parent
 from pbio_spark.channels.types import channel_format
 from pbio_spark.formats import Format
-from pbio_spark.formats.store import FormatStore
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.formats.suspects import suspects_to_doubts
-from pbio_spark.versioning.lineage import load_versions, needs_step, stored_format
+from pbio_spark.versioning.lineage import load_versions, needs_step
 
 _LONGEST_PARENT = 150
 

@@ -19,9 +19,9 @@ from pbio_spark.channels.commits.derivation import Derivation
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.versions import find_redefined
 from pbio_spark.engine.reading.names import is_mentioned
-from pbio_spark.formats.store import FormatStore
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.versioning.known import Certainty
-from pbio_spark.versioning.lineage import load_versions, stored_format
+from pbio_spark.versioning.lineage import load_versions
 
 
 def name_versions(info: ChannelInfo, store: FormatStore, *format_ids: str) -> tuple[str, ...]:

@@ -24,7 +24,8 @@ from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.subscribe.options import seconds_of
 from pbio_spark.formats import Format
-from pbio_spark.versioning.lineage import load_versions, stored_format
+from pbio_spark.formats.store import stored_format
+from pbio_spark.versioning.lineage import load_versions
 
 if TYPE_CHECKING:
     from pbio_spark.channels.channel import Channel

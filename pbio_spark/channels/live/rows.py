@@ -13,7 +13,7 @@ from pbio_spark.channels.subscribe.consumer import Consumer
 from pbio_spark.engine.columns import Item, SingleConverter, format_to_item_check, format_to_row_decoder
 from pbio_spark.engine.reading.value_check import with_row_check
 from pbio_spark.engine.values.numpy_rows import find_array_maker
-from pbio_spark.versioning.lineage import stored_format
+from pbio_spark.formats.store import stored_format
 
 FEW_EVENTS = 64
 """The most events of a message that cost less one by one than as columns."""

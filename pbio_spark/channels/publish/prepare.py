@@ -47,11 +47,11 @@ from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.spellings import is_label
-from pbio_spark.formats.store import FormatStore
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.versioning.inheritance import inherit_steps
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.lineage import ChannelVersions, load_versions, stored_format
+from pbio_spark.versioning.lineage import ChannelVersions, load_versions
 from pbio_spark.versioning.names.forks import doubt_new_format
 from pbio_spark.versioning.names.spaces import doubt_number
 from pbio_spark.versioning.rows.copied_types import keep_copied_types

@@ -25,8 +25,7 @@ from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest, Selection
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.lineage import stored_format
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.wire import ITEM_HEAD
 
 

@@ -31,7 +31,7 @@ from pbio_spark.channels.subscribe.data_files import DataFiles
 from pbio_spark.channels.subscribe.reading import EventRange, Extent, FileRange, read_stretch
 from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.reading.plan import ReadPlan
-from pbio_spark.versioning.lineage import stored_format
+from pbio_spark.formats.store import stored_format
 from pbio_spark.wire import MAGIC
 from pbio_spark.wire.resync import numbered
 

@@ -29,8 +29,8 @@ from pbio_spark.channels.subscribe.reading import EventRange, FileRange, error_t
 from pbio_spark.channels.subscribe.skipping import Footers
 from pbio_spark.channels.times import to_datetime
 from pbio_spark.engine.reading.plan import ReadPlan, plan_to_block_filter
+from pbio_spark.formats.store import stored_format
 from pbio_spark.storage.backoff import Backoff
-from pbio_spark.versioning.lineage import stored_format
 
 if TYPE_CHECKING:
     from pbio_spark.channels.subscribe.awaited import Ready

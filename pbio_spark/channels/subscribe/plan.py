@@ -30,9 +30,9 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.spellings import has_class_defaults, with_reader_defaults
-from pbio_spark.formats.store import FormatStore
+from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.versioning.catalogue import append_histories
-from pbio_spark.versioning.lineage import load_versions, stored_format
+from pbio_spark.versioning.lineage import load_versions
 from pbio_spark.versioning.names.lookup import resolve_label
 from pbio_spark.versioning.names.reader_types import ReaderType
 

@@ -149,11 +149,12 @@ def find_outdated_tag(kept: Format, inferred: Format, catalogue: Catalogue) -> D
     """The doubt about columns that were inferred from a version with another meaning than the stream keeps."""
     if inferred == kept:
         return None
-    known = KnownVersions.across_sources(catalogue.list_all())
-    changes = StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), known.formats)
+    formats = catalogue.list_all()
+    changes = StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), link_aliases(formats))
     for change in sorted(changes, key=lambda change: not change.is_established):
         kind = DoubtKind.OUTDATED_CHANNEL_TAG if change.is_established else DoubtKind.SUSPECTED_OUTDATED_CHANNEL_TAG
-        return change.doubt_tag(kind, Remedy("give {readerFormat}={}", known.name(kept)))
+        name = KnownVersions.across_sources(formats).name(kept)
+        return change.doubt_tag(kind, Remedy("give {readerFormat}={}", name))
     return None
 
 

@@ -22,7 +22,7 @@ from pbio_spark.channels.log.state_json import is_checkpoint
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.upkeep.usage import FileUsage, is_alive
-from pbio_spark.versioning.lineage import stored_format
+from pbio_spark.formats.store import stored_format
 from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, decode
 
 if TYPE_CHECKING:

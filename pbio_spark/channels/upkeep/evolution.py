@@ -39,9 +39,9 @@ from pbio_spark.engine.reading.planning.trial_read import TrialRead, misfit_to_d
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.store import FormatStore, MemoryStore
+from pbio_spark.formats.store import FormatStore, MemoryStore, stored_format
 from pbio_spark.versioning.known import Certainty
-from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions, stored_format
+from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions
 from pbio_spark.versioning.names.spaces import doubt_evolution
 from pbio_spark.versioning.schema_names import find_alias
 

@@ -20,7 +20,7 @@ from pbio_spark.channels.concentrator.frames import frame
 from pbio_spark.channels.concentrator.serialize import Part, message_to_parts, parts_to_prepared, prepared_to_message
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.upkeep.check import problems
-from pbio_spark.versioning.lineage import stored_format
+from pbio_spark.formats.store import stored_format
 from tests.channels.concentrator.test_hostile import answer, connected, lie, message
 from tests.channels.spaces import COUNT, again, values
 

@@ -2,8 +2,8 @@
 
 A format may carry *steps*: programs that convert its records to an older format. Steps link formats into a *history*
 of versions, such as `trip@1` in km and `trip@2` in metres. `morph` builds such a history from record types. This
-package chooses the formats that count, and answers a job's questions about them. It opens no file, apart from asking
-the format store that it is given.
+package chooses the formats that count, and answers a job's questions about them. It opens no file itself: it asks
+only the format store, and a supplier of a folder's formats, that it is given.
 
 Each module imports only those below it:
 

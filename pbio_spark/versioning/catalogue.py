@@ -8,9 +8,9 @@ file or event, and may have a *store* in which further formats are kept. What a 
 that count, so the sets differ on purpose:
 
     set                  its formats                                   its use
-    `met_versions`       those that the job has met                    the columns of a table that names no type
+    `met_versions`       those that the job has met                    the columns of a read without `readerFormat`
     `all_versions`       these, and the whole store                    tagging columns; the parent of a writer's step
-    `history_of_names`   the same, and perhaps a reader's own steps    what `trip@2` and `latest` mean
+    `history_of_names`   the same, and any steps that are passed       what `trip@2` and `latest` mean
     `history_of_routes`  those met, and their ancestors in the store   how each record reaches the reader's columns
 
 For example, a store has three versions of `trip`, and the files of a read have only the second one. `trip@3` is a
@@ -58,8 +58,8 @@ class Catalogue:
 
     Attributes:
         store: the place of the formats that files do not describe. It may grow, so it is listed anew each time.
-        declared: the formats of C headers. They count as read, whether or not a file has their records.
-        own_steps: the transforms that a reader has given. They count for `latest` and `oldest`.
+        declared: the formats that a C header declares for raw logs. They count as read, even without records.
+        own_steps: the reader's own steps, which the lookup of `latest` and `oldest` heeds. No method here uses them.
         warnings: the doubts about the names that were looked up, by name. Whoever plans a query reports them.
     """
 
@@ -78,7 +78,7 @@ class Catalogue:
 
     @classmethod
     def of_store(cls, store: FormatStore) -> Catalogue:
-        """Return the catalogue of a job that knows only a store, such as that of a space of channels."""
+        """Return the catalogue of a job that knows nothing but a store."""
         return cls(store=store)
 
     @property
@@ -89,16 +89,16 @@ class Catalogue:
     def add(self, formats: Iterable[Format]) -> None:
         """Learn some formats, and the older ones that they bring along."""
         new = {form: None for form in append_histories(formats) if form not in self._formats}
-        # Old kinds of ID are not hashes, so a new format replaces an earlier one that has the same ID.
+        # The IDs in old FFS files are not hashes, so a new format replaces an earlier one that has the same ID.
         if new_ids := {form.id for form in new}:
             self._formats = {form: None for form in self._formats if form.id not in new_ids} | new
 
     def with_formats(self, formats: Iterable[Format], own_steps: tuple[Transform, ...] = ()) -> Catalogue:
-        """Return a new catalogue that has the same store, but other formats and no warnings."""
+        """Return a new catalogue of other formats, which takes nothing from this one but its store."""
         return Catalogue(formats, self.store, own_steps=own_steps)
 
     def list_all(self) -> list[Format]:
-        """List all formats in the order of `pbio lineage`: those of headers, of the files, and of the store."""
+        """List all formats in the order that decides numbers: the declared ones, those met, those in the store."""
         return list(dict.fromkeys((*self._formats, *(self.store or ()))))
 
     def met_versions(self) -> KnownVersions:
@@ -142,7 +142,7 @@ class Catalogue:
         return link_formats(formats, own_steps)
 
     def list_stored_carriers(self, types: Iterable[Record]) -> list[Format]:
-        """List the formats in the store that carry steps, for those of some types that the job has not met.
+        """List the formats in the store that carry steps, and whose type is in `types` but has not been met.
 
         A reader may want a newer type than its files have. Only the newer format knows the step between the two.
         """

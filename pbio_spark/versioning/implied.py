@@ -1,8 +1,9 @@
 """Adds the steps that nobody declared, but that the order of a channel's types implies.
 
 A *step* is a program, stored in a format, that converts its records to an older format. Readers follow steps to give
-an event the version that they want. A channel can also evolve without a step, and then only its *lineage*, the list of
-the types that it has had, says which type came first. Whoever needs a channel's versions as one history asks here.
+an event the version that they want. A *channel*, a named stream of events, can also evolve without a step. Then only
+its *lineage*, the list of the types that it has had, says which type came first. Whoever needs a channel's versions as
+one history asks here.
 
 The rule: if no stored steps link a type to the earlier ones, it gets an *implied step* to the type before it, which
 copies fields by name. If the type has a history of its own, the oldest format of that history gets the step.

@@ -12,7 +12,14 @@ older version. Readers who meet only this format could not convert its records. 
 >>> on_sparc.id == carrier.id, on_sparc.transforms == carrier.transforms
 (False, True)
 
-If the carrier's programs do not suit the new type, the new format gets a step to the carrier that changes nothing.
+The first of these that applies decides what the new format gets:
+
+1. Nothing, if its version is the first of its history.
+2. A note of the *base*, if its version only extends that format by some fields; and the steps of a carrier that fits.
+3. The steps of a carrier that *fits*: one that has the same type, and stores nulls in the same way.
+4. Nothing, if its type alone tells readers the version.
+5. The steps of another carrier, if these only copy fields, and so keep nulls.
+6. A new step to a carrier, which changes nothing.
 """
 
 from __future__ import annotations
@@ -27,27 +34,30 @@ from pbio_spark.versioning.known import KnownVersions
 
 
 def inherit_steps(bare: Format, model: Format, known: KnownVersions) -> Format:
-    """Return a bare format as the version of `model`, whose type differs at most in how it stores nulls."""
+    """Return a format with the layout of `bare`, which readers take for the same version as `model`.
+
+    Args:
+        model: any format of the wanted version. Its type differs from that of `bare` at most in how it stores nulls.
+        known: the versions among which the carriers are found.
+    """
     from pbio_spark.formats.evolve import evolve, with_base, with_transforms
 
     carriers = known.find_carriers(model)
     if not carriers:
-        return known.with_ancestors(bare)  # The version is the first of its history, and has no steps.
+        return known.with_ancestors(bare)
 
-    meaning = record_to_meaning(bare.record)
+    meaning = record_to_meaning(bare.record)  # This keeps the storage of nulls, and drops the order of fields.
     fitting = [carrier for carrier in carriers if record_to_meaning(carrier.record) == meaning]
-    if base := known.by_id.get(base_id((fitting or carriers)[0]) or b""):
-        # The version only adds fields to another one, so the new format says that it extends the same.
+    extended_id = base_id(fitting[0] if fitting else carriers[0])
+    if extended_id is not None and extended_id in known.by_id:
         stepped = with_transforms(bare, fitting[0].transforms, ()) if fitting else bare
-        return known.with_ancestors(with_base(stepped, base))
+        return known.with_ancestors(with_base(stepped, known.by_id[extended_id]))
 
-    # Without a fitting carrier, the new type stores nulls in another way than all carriers do.
     if not fitting and _is_told_by_type(bare.record, model, known):
         return known.with_ancestors(bare)
-    fitting = fitting or [carrier for carrier in carriers if _only_copies(carrier, bare.record, known)]
-    if fitting:
-        return with_transforms(bare, fitting[0].transforms, known.with_ancestors(fitting[0]).history)
-    # Neither its type nor inherited programs can say which version it is, so a step without changes says it.
+    donors = fitting or [carrier for carrier in carriers if _only_copies(carrier, bare.record, known)]
+    if donors:
+        return with_transforms(bare, donors[0].transforms, known.with_ancestors(donors[0]).history)
     return evolve(known.with_ancestors(carriers[0]), bare, changes={})
 
 

@@ -4,8 +4,8 @@ A *format* is a record type with its layout in bytes. It may carry *steps*: prog
 older format. Formats that differ only in their machine or in how they store nulls are one *version*. A format that has
 the steps of its version is a *carrier*; a *bare* format has the same type without them.
 
-The class says which version a format is, what options may call it, and whether a field has changed its meaning between
-two versions. Here a step shows that `load` has turned from a fraction into a percentage:
+The class says which version a format is, what it is called, and whether a field has changed its meaning between two
+versions. Here a step gives old readers `load / 100`, which shows that a fraction has turned into a percentage:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> node = {"node": {"id": "int32", "load": "float64"}}
@@ -14,8 +14,14 @@ two versions. Here a step shows that `load` has turned from a fraction into a pe
 >>> known.label(percent), known.list_redefined(percent, percent.history[0], [("id",), ("load",)])
 ('node@2', [('load',)])
 
-A number depends on the formats that count. So code takes a set that has a name, from a job's `Catalogue` or from the
-class methods below, and derives others from it, as with `adding` for the state after a write.
+What `node@2` means depends on which formats are in the set. So prefer the sets that the class methods and a job's
+`Catalogue` give, and derive others with `adding`. Steps *fix* a number: it then lasts when other formats come. Two
+types without steps are numbered only by their order, so a version has three spellings:
+
+    method   for                    a fixed number   any other
+    `label`  reasons in messages    node@2           node@2
+    `name`   values of options      node@2           the format's ID
+    `title`  tables and pictures    node@2           node, and the ID
 """
 
 from __future__ import annotations
@@ -46,10 +52,11 @@ if TYPE_CHECKING:
 
 
 class KnownVersions:
-    """Some formats with their histories. Where those of one version carry different programs, the last one counts.
+    """Some formats with their histories. If two carriers of a version disagree, the later one in `formats` counts.
 
     Attributes:
-        formats: the formats, each followed by the older ones that it brings along.
+        formats: each given format and the older ones that it brings along, once for each ID. A set that is built
+            from them anew may have another order, so use `adding`.
         by_id: the same formats by their IDs.
     """
 
@@ -68,7 +75,7 @@ class KnownVersions:
 
     @classmethod
     def in_store(cls, store: FormatStore) -> KnownVersions:
-        """Return the versions in a store of formats, such as the one that all channels of a space share."""
+        """Return the versions in a store of formats."""
         return cls(store)
 
     @classmethod
@@ -78,7 +85,7 @@ class KnownVersions:
 
     @classmethod
     def across_sources(cls, formats: Sequence[Format]) -> KnownVersions:
-        """Return the versions of formats from a channel and a folder, which give one schema different record names."""
+        """Return the versions of formats that may have one Arrow schema under two names, `event` and `record`."""
         return cls(link_aliases(formats))
 
     def adding(self, *formats: Format) -> KnownVersions:
@@ -129,7 +136,10 @@ class KnownVersions:
         return [self.by_id[bytes.fromhex(key)] for key in version.keys]
 
     def find_carriers(self, form: Format) -> list[Format]:
-        """List the formats that carry the steps of a format's version: itself if it does, then the newest first."""
+        """List the formats that carry the steps of a format's version: itself if it does, then the newest first.
+
+        A format that only names the type which it extends by some fields counts as a carrier, too.
+        """
         version = self.version_of(form) if self._has_links else None
         others = () if version is None else reversed(self.formats_of(version))
         return list(filter(prior_ids, dict.fromkeys((form, *others))))
@@ -163,7 +173,8 @@ class KnownVersions:
     def name(self, form: Format) -> str:
         """Return what an option can call a known format: `name@N` if declared steps fix that number, or else its ID."""
         relatives = self.select_relatives([form]).formats
-        # A channel numbers these types by their order, which a reader of the formats alone does not know.
+        # A channel links its types in memory, by implied steps, and calls a schema `event`. A reader of the stored
+        # formats alone may count such a history differently.
         may_move = any(carries_implied_step(other) or is_event(other) for other in relatives)
         is_fixed = not may_move and self.locate(form) in self.history.fixed_numbers
         return self.label(form) if is_fixed else form.id.hex()
@@ -186,10 +197,12 @@ class KnownVersions:
     ) -> list[Path]:
         """List those of some fields that have one name and two meanings in two known formats.
 
-        Two units show a change of meaning, and so does a step that computes the field.
+        Two units show a change of meaning, and so does a step that computes the field. Between versions that no
+        steps link, only the units are compared.
 
         Args:
-            certainty: how firmly the steps must show a change. The default counts each change that is possible.
+            certainty: how firmly the steps must show a change: from POSSIBLE, which includes steps that cannot be
+                analysed, over SHOWN to ESTABLISHED.
             counts_gaps: whether a field that was dropped and added again has another meaning, too.
         """
         return self._list_redefined(self.locate(first), self.locate(second), paths, certainty, counts_gaps=counts_gaps)

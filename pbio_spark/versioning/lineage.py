@@ -1,21 +1,28 @@
-"""`ChannelVersions` is the *lineage* of a channel: the types that it has had, in order, as one history.
+"""`ChannelVersions` says how the types that a channel has had are related, and how an event's format fits them.
 
-A channel has one type at a time, and may evolve to a later one. That type may carry a *step*, a program that converts
-its events to the type before. If it carries none, the order of the lineage *implies* a step that copies fields by name.
-Events of a type that the channel never had get an implied step too, to the version whose fields they have. So every
-subscriber has a route from every event, and folders and channels can share all other rules.
+A *channel* is a named stream of events. It has one type at a time, and may evolve to a later one. Its *lineage* is the
+list of these types, and in this module each of them is a *version*. Many channels share a folder, their *space*, and
+its one store of formats.
 
-Here a channel gains a field without a step, and the lineage still links its two types:
+A type may carry a *step*, a program that converts its events to the type before. The rule is that order stands in for
+missing steps: a version without one gets an *implied* step to the version before, which copies fields by name. So does
+the format of a foreign event, if it has all fields of some version. Here a channel gains a field without a step, and
+its two types still become one history. A foreign event has all fields of the first only:
 
 >>> from pbio_spark.formats.store import MemoryStore
 >>> first, second = Format.of({"load": {"a": "int32"}}), Format.of({"load": {"a": "int32", "b": "int32"}})
 >>> versions = ChannelVersions([first, second], MemoryStore([first, second]))
 >>> versions.known.label(second), versions.only_adds(first, second)
 ('load@2', True)
->>> versions.find_filled(Format.of({"probe": {"a": "int32", "c": "int32"}})) == [first]
-True
+>>> foreign = Format.of({"probe": {"a": "int32", "c": "int32"}})
+>>> versions.find_relative(foreign), versions.find_filled(foreign) == [first]
+(None, True)
 
-In this module a *version* is one of the formats of the lineage.
+A reader of that event needs the two versions, the implied step between them, and that from the event to the first:
+
+>>> needed = versions.describe([foreign])
+>>> [(form.name, len(form.transforms)) for form in needed]
+[('load', 0), ('load', 0), ('load', 1), ('probe', 1)]
 """
 
 from __future__ import annotations
@@ -38,7 +45,7 @@ from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.schema_names import has_type
 
 WHOLE = Policy(mismatch_threshold=0.0, same_name=False, unwritten_is_missing=False)
-"""What a channel requires of an event: all fields of its type, directly or by the transforms of the event's format.
+"""What a channel requires of an event: all fields of its type, under any record name, directly or by transforms.
 A transform may leave a field null, which is how a sender gives up a field."""
 
 
@@ -61,11 +68,11 @@ class ChannelVersions:
         return self._numbers[version.id]
 
     def label(self, version: Format) -> str:
-        """Spell a version for people, by its place and its ID."""
+        """Spell a version for people, by its place in the lineage and its ID, as in `2 (0200...)`."""
         return f"{self.number(version)} ({version.id.hex()})"
 
     def name(self, form: Format) -> str:
-        """Return what a program can call a format: `name@N` if that means it in the space, and otherwise its ID."""
+        """Return what an option can call a format: `name@N` if that means it in the space, and otherwise its ID."""
         if form not in self._names:
             self._names[form] = KnownVersions.in_store(self._store).adding(form).name(form)
         return self._names[form]
@@ -86,6 +93,8 @@ class ChannelVersions:
 
     def describe(self, events: Iterable[Format] = (), *, has_steps: bool = False) -> tuple[Format, ...]:
         """Return the formats that a reader must know to convert events of some formats.
+
+        These are the versions with their ancestors, and the copies of formats that carry the implied steps.
 
         Args:
             has_steps: whether the reader brings steps of its own.
@@ -112,6 +121,7 @@ class ChannelVersions:
         if not has_steps:
             return same_type[0]
         routes = self._find_routes(form)
+        # An empty route says that the two formats are one version, such as the layouts of two machines.
         return next((version for version in same_type if routes.get(version) == ()), None)
 
     def find_relative(self, form: Format) -> Format | None:
@@ -132,7 +142,10 @@ class ChannelVersions:
         return find_root(self._with_history(form))
 
     def reaches_all(self, form: Format) -> bool:
-        """Return True if events of a format have a route to each version, or if the versions only add fields."""
+        """Return True if events of a format have a route to each version, or need none since fields were only added.
+
+        The versions are all linked to each other, so a link to one of them is enough.
+        """
         if self.only_adds(self.formats[0], self.formats[-1]):
             return True
         return bool(self.find_relative(form) or self._imply_join(form))
@@ -154,7 +167,7 @@ class ChannelVersions:
         return sorted(self.known.list_redefined(second, first, compared, certainty, counts_gaps=True))
 
     def only_adds(self, old: Format, new: Format) -> bool:
-        """Return True if the evolutions from one version to a later one do nothing but add empty fields."""
+        """Return True if the evolutions from one version to a later one only add fields, which old events lack."""
         first = self.number(old)
         last = self.number(new)
         return first <= last and all(map(self._next_only_adds, range(first, last)))
@@ -171,8 +184,11 @@ class ChannelVersions:
     def _imply_join(self, form: Format) -> Format | None:
         """Return a format that carries the implied step from an unlinked type of events to a version.
 
-        The events have the fields of several versions, perhaps. They count as the earliest of these, and the step leads
-        to the one with the most fields among those that have kept the meanings of the earliest.
+        Return None if steps link the format already, or if it has the fields of no version.
+
+        Suppose that the versions are `{a}`, `{a, b}`, and `{a, b, c}` with `a` in another unit. An event with all three
+        fields and no units fits each. Its `a` is taken in the earliest meaning, which the first two share, and the step
+        leads to the one of those that has more fields: `{a, b}`.
         """
         if self.find_relative(form):
             return None
@@ -202,7 +218,10 @@ def load_versions(lineage: tuple[str, ...], store: FormatStore) -> ChannelVersio
 
 
 def needs_step(old: Format, new: Format, store: FormatStore) -> bool:
-    """Return True if programs of one type would misread another by name, as a unit or a declared step shows."""
+    """Return True if events of type `new` must be converted for code that was written for `old`.
+
+    That is so if a field has another unit, or if steps link the two types and do more than add fields.
+    """
     if only_adds(old, new):
         return False
     is_linked = carries_transforms(new) and ChannelVersions([old], store).find_relative(new)

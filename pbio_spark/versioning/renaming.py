@@ -55,11 +55,13 @@ def rename_history(known: KnownVersions, name: str, root: Version | None = None)
 
 
 def _find_alias(form: Format, known: KnownVersions, *, must_be_implied: bool) -> Format | None:
-    """Return the parent of a format if their step only changes the name of a schema, between `record` and `event`.
+    """Return the parent of a format if their step changes nothing but the record name of an Arrow schema.
+
+    A schema has no name, so it is stored as `event` in some places and as `record` in others.
 
     Args:
-        must_be_implied: whether only a step counts that a channel has added in memory. A stored step has taken a
-            number, which the copy of a whole history must keep.
+        must_be_implied: True to count only a step that exists just in memory, to link the two names. A stored step
+            has taken a number, which the copy of a whole history must keep.
     """
     parent = known.by_id.get(form.transforms[0].prior) if len(form.transforms) == 1 else None
     if parent is None or not are_aliases(form, parent):
@@ -86,6 +88,6 @@ def _rename_format(form: Format, name: str, copies: Mapping[bytes, Format], *, m
                 compile_transform(step.ecode, record, prior.record)
             steps.append(replace(step, prior=prior.id))
     copy = with_transforms(record_to_format(record), steps, tuple(copies.values()))
-    if base := base_id(form):
+    if base := base_id(form):  # The format extends another one by some fields, and names it by ID too.
         copy = with_base(copy, copies[base])
     return replace(copy, history=())

@@ -1,7 +1,8 @@
 """Decides when a type called `event` and a type called `record` are the same Arrow schema.
 
-A format needs a record name, and an Arrow schema has none. A channel stores a schema under the name `event`, while
-folders and `evolve` store it as `record`. Both names are hashed into stored IDs, so neither can change.
+A format needs a record name, and an Arrow schema has none. A channel, which is a named stream of events, stores a
+schema under the name `event`. Folders store it as `record`, and so does `evolve`, which makes a later version of a
+type. Both names are hashed into stored IDs, so neither can change.
 
 The rule: an `event` and a `record` with the same fields are one type, and each is called the *alias* of the other.
 Channels ask here when they are given a type that `evolve` has made, and readers when they look for the `latest` or
@@ -17,7 +18,11 @@ Channels ask here when they are given a type that `evolve` has made, and readers
 True
 
 A *step* is a stored program that converts a format's records to an older format, its *parent*. The steps between
-schemas come from `evolve`, so they attach to the `record`, and not to the `event`.
+schemas come from `evolve`, so they attach to the `record`, and not to the `event`. A channel that adopts such a version
+adds an `event` whose parent is that `record`.
+
+`are_aliases` compares two formats exactly. `has_type` asks whether a channel can take a format for its own type, and so
+ignores the hidden fields in which the stored formats of one schema may differ.
 """
 
 from __future__ import annotations

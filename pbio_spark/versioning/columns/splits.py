@@ -4,16 +4,16 @@ If a sender renames `rh` to `humidity` without declaring it, a reader's column `
 A read with a reader's type and a stream with a stored schema therefore ask here about the columns that a format leaves
 null. They report a split as a `Doubt`, a warning whose hint spells out the declaration that would mend it.
 
-A *step* converts the records of one format, its *source*, to another, its *target*. A format can carry it, or the
-reader can give it as an *entry* of the option `transforms`. An entry either names its two formats by `from` and `to`,
-or has only `changes`, which apply wherever their fields fit. A *missing step* is one that nobody has declared between
-two formats that follow each other.
+A *step* converts the records of one format, its *source*, to another, its *target*. The source is usually the newer
+one. A format can carry a step, or the reader can give it as an *entry* of the option `transforms`. An entry either
+names its two formats by `from` and `to`, or has only `changes`, which apply wherever their fields fit. A *missing step*
+is one that nobody has declared between two formats that arrived after each other.
 
-The rule: a split lies on a missing step between a format and the version that has the column. The target of that step
-fills the column, and its source does not, but has another field instead. So with these formats in turn:
+The rule: follow the missing steps from a format back to the version that has the column. A step is a split if its
+target fills the column, while its source has another field instead. So with these formats in turn:
 
     {id, rh}
-    {id, humidity}          a split: it loses rh, and brings humidity
+    {id, humidity}          the source of a split: it loses rh, and brings humidity
     {id, humidity, site}    no further one: the version before it has left rh null already
 
 A format that only drops `rh` makes no split, since it brings no field to which the values could have gone.
@@ -109,7 +109,8 @@ class SplitFinder:
         if column not in self.effects(step.source):
             return not self._is_explained(column, step)
         # Both ends fill the column, but the source does so only by name. If the format has renamed that field by a
-        # declared step, its values reach the source, and only the missing step keeps them from the column.
+        # declared step, its values reach the source, and only the missing step keeps them from the column. An example
+        # is `{rh}`, then `{rh, n}` without a step, then `{humidity, n}` with a step that renames the field.
         declared = self.missing.history
         route = declared.find_routes(key).get(declared.version_of(step.source))
         if route:
@@ -142,7 +143,8 @@ class SplitFinder:
         """Yield the further entries that keep the other columns filled once the step of a split is declared.
 
         Formats without a step fill each other's columns by name, but not once an entry names one of them. So after
-        `{a}` and `{a, n}`, the entry for `{b, n}` needs a second one, from `{a, n}` to `{a}`.
+        `{a}` and `{a, n}`, the entry for `{b, n}` needs a second one, from `{a, n}` to `{a}`, or the column `a`
+        would stay null.
         """
         owners = (self.owners[column] for column in self.effects(split_step.target) if column in self.owners)
         for step in self.missing.between(split_step.source, *owners):
@@ -154,7 +156,7 @@ class SplitFinder:
                 yield entry._replace(linked=entry.unrelated)
 
     def _suggest(self, step: MissingStep) -> SuggestedEntry:
-        """Return the entry that would declare a step: once with its changed fields `linked`, and once `unrelated`."""
+        """Return the entry that would declare a step, in two forms: with guessed renames (`linked`), and without."""
         new = self._record(step.source)
         old = self._record(step.target)
         lost = [column for column in self.effects(step.target) if column not in self.effects(step.source)]

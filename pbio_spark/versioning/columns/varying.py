@@ -5,7 +5,8 @@ That is harmless for a column that is the same in all versions, and risky for on
 list in the metadata of its columns, and a write looks there before it warns that a history is lost.
 
 The rule: a column *varies* if another version lacks it, has it with another type, or gives it another meaning. If the
-reader has named its version, each run gets the same names and types, and only another meaning counts.
+reader has named its version, each run gets the same names and types. Then only another meaning counts, and only for a
+column that has no unit or enumeration to state its own.
 
 Here version 2 renames `n` to `jobs`, and turns `load` into a percentage. All columns were read as version 2:
 

@@ -1,18 +1,22 @@
 """Finds the reasons why a number such as `trip@2`, or `oldest`, may mean another version than a job was written for.
 
-Both count from the *root*, the oldest version that the known formats describe, along the *steps* that convert each
-version to its parent. They therefore move if a job sees another root or other steps. The doubts are these:
+A format may carry a *step*, a program that converts its records to its parent. Numbers count along these steps from the
+*root*, the oldest version that a job knows, so they move if a job sees another root or other steps. Each finding is a
+*doubt*: a warning that the option `strict` can make an error. The cases are these:
 
-    no steps fix the number     the lookup of the name says so itself
-    a cut history               a file lacks the root, so numbers shift when the files that have it expire
-    a copy                      `record@1` is an ancestor that a copied table has brought along, and has no rows
-    an implied step             a channel has evolved without declaring a step, and numbers count only declared ones
-    another answer              a writer or a subscriber gets another version by the name than a read would
+1. *No steps fix the number.* Two unlinked types of one name are numbered by the order of their files. `find_format`
+   leaves that doubt in `catalogue.warnings`.
+2. *A cut history.* An old file describes the versions 1 and 2, and a new one only 2 and 3. Once the old file is
+   deleted, `trip@2` means the third version.
+3. *A copy.* Rows of `trip@2` were copied to a new folder, where their records are called `record`, and brought their
+   history along. `record@1` is then an ancestor without rows, although the job may mean the rows as they were written.
+4. *An implied step.* A *channel*, a stream of events whose type can evolve, went from A to B without a step, and then
+   to C with a step to B. By the channel's order A is version 1. A read counts only declared steps, and so takes B for
+   version 1. That is a doubt if a field means something else in B than in A.
+5. *Another answer.* A writer also counts the history that its rows bring, so it may get another version by a number
+   than a read of its target would.
 
-For example, a folder has a file of `trip@3` that describes its parent but not its grandparent, and an old file that
-describes all three. Once the old file is deleted, `trip@2` means the third version. That is a cut history.
-
-Reads call `find_name_doubts`. Writes, subscriptions and code at the sources call `check_number`.
+Reads call `find_name_doubts`. Writes and subscriptions, which have looked the name up already, call `check_number`.
 """
 
 from __future__ import annotations
@@ -89,8 +93,8 @@ def find_name_doubts(
     if doubts and channel is not None and _is_fixed_by_channel(name, key, channel, as_read):
         return []
     history, _ = as_read.history_of_names()
-    is_doubted = any(doubt.is_error("all") for doubt in doubts)
-    if not is_doubted and history.version_of(key) in history.chained:
+    is_doubted = any(doubt.is_error("all") for doubt in doubts)  # A mere notice does not count.
+    if not is_doubted and history.version_of(key) in history.chained:  # Stored steps link it to other versions.
         doubts += _doubt_cut_history(name, key, history, as_read, files) or _doubt_copy(name, key, history, files)
     return doubts
 
@@ -105,7 +109,8 @@ def check_number(
 ) -> Doubt | None:
     """Return the doubt about a name by which a writer or a subscriber has got the format `chosen`.
 
-    That is the first doubt that a read would have, or else the fact that a read would get another version.
+    It has the reason of the first doubt that would stop a read under `strict=all`, or else says that a read would get
+    another version.
     """
     if not counts_from_root(name):
         return None
@@ -122,7 +127,7 @@ def check_number(
         doubts.append(Doubt(DoubtKind.NUMBER_OUTSIDE_READ, reason, "", versions=(name,)))
     if not doubts:
         return None
-    # The hints of a read name its options, and its doubts may stop `strict=true`, which these never do.
+    # A read's hint names the options of reads, and its kind may stop `strict=true`. Neither suits another caller.
     return replace(doubts[0], kind=DoubtKind.NUMBER_OUTSIDE_READ, hint=suggest_ids(chosen.id.hex(), history))
 
 
@@ -137,7 +142,7 @@ def _as_read(catalogue: Catalogue, channel: Format | None) -> Catalogue:
 def _is_fixed_by_channel(name: str, key: str, channel: Format, catalogue: Catalogue) -> bool:
     """Return True if the channel's own history fixes a number.
 
-    Other types of that name in the space, such as events with further fields, do not move a channel's numbers.
+    Other types of that name in the store, such as events with further fields, do not move a channel's numbers.
     """
     history = catalogue.with_formats([channel, *filter(prior_ids, catalogue.formats)]).history_of_routes()
     return history.labels.get(key) == name and history.version_of(key) in history.fixed_numbers
@@ -146,7 +151,8 @@ def _is_fixed_by_channel(name: str, key: str, channel: Format, catalogue: Catalo
 def _doubt_implied_step(name: str, key: str, catalogue: Catalogue) -> list[Doubt]:
     """List the doubt if a channel's first type has lost its number to a later type with another meaning.
 
-    That happens if the channel has evolved without a step to its first type, or by a step between two schemas.
+    That happens if no declared step leads to the channel's first type. The catalogue has the implied steps, which
+    give the channel's own order, while `key` is the format that the declared steps alone have given.
     """
     implied = {form.id.hex() for form in catalogue.formats if carries_implied_step(form)}
     if not implied:
@@ -158,7 +164,7 @@ def _doubt_implied_step(name: str, key: str, catalogue: Catalogue) -> list[Doubt
     route = history.find_routes(key).get(in_channel_order, ())
     if not history.meanings.find_changes(route):
         return []
-    # The carrier of an implied step exists only in memory, so the hint prefers an ID that the space has.
+    # The format that holds an implied step exists only in memory, so the hint prefers an ID that is stored.
     earlier = min(in_channel_order.keys, key=implied.__contains__)
     reason = f"{name} counts only declared steps, and has had another meaning before the channel evolved"
     hint = Remedy("to keep that, give {readerFormat}={}; for the later one, give {readerFormat}={}", earlier, key)
@@ -242,9 +248,9 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
 
 
 def _is_established(history: History, route: Route) -> bool:
-    """Return True if the frozen comparison of meanings sees the change along a route, or cannot analyse it.
+    """Return True if `seems_same` sees a change of meaning along some steps, or cannot analyse them.
 
-    Only such a change may stop a job under `strict=true`. That comparison never changes, so no upgrade stops more jobs.
+    Only such a change may stop a job under `strict=true`. No release changes that test, so no upgrade stops more jobs.
     """
     with suppress(MorphError):
         return not history.meanings.seems_same(route)

@@ -4,8 +4,9 @@
 candidates, these are narrowed in turn:
 
 1. by the steps that the reader has given in the option `transforms`;
-2. by *extension*: a type that has all fields of another one, and more, is the later one;
-3. by dropping a candidate that is only the second name of a schema, `event` for `record`.
+2. by *extension*: a type that has all fields of another one is the later one. This is not tried if the steps branch, or
+   if a field has two units or meanings among the candidates;
+3. by dropping a candidate that repeats another: one Arrow schema may be stored both as `event` and as `record`.
 
 If several still remain, that is an error. Here no step links two types, and the second rule decides:
 
@@ -55,7 +56,7 @@ def find_end(word: str, stored: History, with_own_steps: History, read: Collecti
     is_latest = word == LATEST
     stored_ends = _list_ends(stored, set(read), is_latest=is_latest)
     ends = _list_ends(with_own_steps, set(read), is_latest=is_latest)
-    # The reader's steps cannot move an end that stored steps have fixed, nor make a clear end unclear.
+    # The reader's steps cannot move an end that stored steps link to others (`chained`), nor make a clear end unclear.
     if len(stored_ends) == 1 and (stored_ends[0] in stored.chained or len(ends) > 1):
         return stored_ends[0]
     if not ends:
@@ -109,7 +110,7 @@ class _ExtensionOrder:
         """List the candidates that no other one lies beyond. All remain if their fields cannot order them."""
         has_two_units = any(NO_UNITS.stated_by(a.shape).conflict(b.shape) for a, b in combinations(self._joined, 2))
         has_branches = len({end.stem for end in self._linked}) > 1
-        fits_two_meanings = bool(self._binder.conflicts)
+        fits_two_meanings = bool(self._binder.conflicts)  # `find_joined` has noted each type that fits two versions.
         if fits_two_meanings or has_branches or (has_two_units and not self._linked):
             return self._ends
         outer = [end for end in self._ends if not self._lies_inside(end)]
@@ -122,7 +123,11 @@ class _ExtensionOrder:
         return extends(own, theirs) if self._is_latest else extends(theirs, own)
 
     def _lies_inside(self, end: Version) -> bool:
-        """Return True if an unlinked candidate belongs to a version that the steps have already left behind."""
+        """Return True if an unlinked candidate belongs to a version that the steps have already left behind.
+
+        If a step leads from `{a}` to `{b}`, then the unlinked `{a, x}` extends the first of them, and is not `latest`.
+        The unlinked `{b, x}` extends the last one, and is.
+        """
         if not self._linked or end not in self._joined:
             return False
         last = self._linked[0].stem

@@ -1,8 +1,8 @@
 """Finds the write that changes what a version number such as `trip@2` means.
 
-A *step* is a stored program that converts a version to the one before it, its *parent*. A number counts the steps from
-the oldest known version, so it lasts only while a history grows at its end. Jobs name versions by these numbers. So
-whoever adds a format to a folder, a store or a channel asks here, and gets a `Doubt`: a warning that the option
+A *step* is a stored program that converts a version to the one before it, its *parent*. The oldest known version has
+the number 1, and each step adds one, so a number lasts only while a history grows at its end. Jobs use these numbers.
+So whoever adds a format to a folder, a store or a channel asks here, and gets a `Doubt`: a warning that the option
 `strict` can turn into an error.
 
 The rule: an addition is doubted if it puts a version before a known one, which moves numbers, or if it gives a version

@@ -5,10 +5,11 @@ The forms of a name are tried in this order:
     `{"trip": {...}}`    a record type as JSON; if no known format has it, it gets a new format
     `0200004c...`        the ID of a format
     `latest`, `oldest`   an end of the history of the records that are read
-    `trip`               the only record type of that name
+    `trip`               the only record type of that name, apart from those that are mere ancestors
     `trip@2`             the second version of `trip`, as `pbio lineage` shows it
 
-Formats of one record type are equivalent here, so naming one means all of them.
+A record type may have several formats, such as the layouts of two machines. The lookup returns one of them, and its
+callers take it for the type.
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> second = evolve({"trip": {"km": "float64"}}, {"trip": {"m": "float64"}}, changes={"km": "m / 1000"})
@@ -18,7 +19,8 @@ True
 >>> find_format("trip@1", catalogue).record.fields[0].name
 'km'
 
-A number that no steps fix is found as well, but leaves a doubt in `catalogue.warnings`.
+Here a *step*, the conversion that `changes` declares, fixes the two numbers. Types without steps are numbered by their
+order, which other files may change. Such a number is found as well, but leaves a warning in `catalogue.warnings`.
 """
 
 from __future__ import annotations
@@ -70,7 +72,7 @@ def find_format(name: str, catalogue: Catalogue, read: Iterable[Format] = (), wa
 
     Args:
         read: the formats whose records are read. With those of the store, they decide between types of one name.
-        wanted: formats of the types that only the reader has.
+        wanted: formats that were made of the types in `readerFormat`, and that no file need have.
 
     Raises PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS, and PBIO_BAD_TYPE for JSON that is not a record type.
     """
@@ -83,7 +85,10 @@ def find_alike(name: str, catalogue: Catalogue, read: Iterable[Format] = ()) -> 
 
 
 def has_format(name: str, catalogue: Catalogue, read: Iterable[Format] = ()) -> bool:
-    """Return True if a known format has the record type that a name means. Raises PBIO_BAD_TYPE."""
+    """Return True if a known format has the record type that a name means.
+
+    Raises PBIO_BAD_TYPE, PBIO_SEVERAL_FORMATS.
+    """
     try:
         return find_alike(name, catalogue, read)[0] in catalogue.list_all()
     except PbioError as error:

@@ -13,6 +13,8 @@ True
 >>> find_numbered("trip@2", link_formats([km, m]))[1].reason
 'no history fixes the number of trip@2, so other files may change what it means'
 
+Releases up to 1.1.0 numbered all types by their order. Where that gave another version, the reader gets a notice.
+
 A *key* is the hexadecimal ID of a format.
 """
 
@@ -43,7 +45,7 @@ LATEST = "latest"
 OLDEST = "oldest"
 
 MAX_SHOWN = 8
-"""The most versions that an error lists."""
+"""The most versions that an error lists as alternatives."""
 
 
 def find_called(name: str, history: History) -> list[Version]:
@@ -57,7 +59,7 @@ def find_fixed(label: str, history: History) -> Version | None:
 
 
 def find_numbered(label: str, history: History, formats: Collection[Format] = ()) -> tuple[Key, Doubt | None]:
-    """Return a format of the version that `name@N` means, and a doubt if the label may mean another one elsewhere.
+    """Return a key of the version that `name@N` means, and a doubt if the label may mean another one elsewhere.
 
     Args:
         formats: the formats of the history. They may show that no release up to 1.1.0 can have numbered it.
@@ -84,7 +86,8 @@ def _choose_fixed(
     """Choose among the formats of a version whose number is fixed.
 
     Releases up to 1.1.0 numbered record types by their position, and programs of that time still run. So the format at
-    that position, `by_position`, is preferred; and if it is of another version, the reader is told.
+    that position, `by_position`, is preferred; and if it has another type, the reader is told, unless the
+    formats are too new for such a program.
     """
     if by_position in version.keys:
         return by_position, None
@@ -128,7 +131,7 @@ def _suggest_name(label: str, labelled: Mapping[str, Version]) -> str:
 def suggest_ids(key: Key, history: History) -> str:
     """Return the hint for a number that may already have moved, so that no single ID is sure to keep its meaning.
 
-    It lists one ID and then those of the other versions of its name, each with the units that tell it apart.
+    It lists the ID `key` and then those of the other versions of its name, each with the units that tell it apart.
     """
     named = history.version_of(key)
     others = [other for other in find_called(named.name, history) if other is not named and other.base is None]

@@ -1,10 +1,11 @@
 """Turns the entries of the option `readerFormat` into the record types that a reader gets.
 
-An entry is a name such as `trip@2`, a format, or a record type that was made of JSON, a class or a schema. A name or a
-format also says which *version* the reader means; a record type alone leaves that to the planner of the read.
+An entry is a name such as `trip@2`, an ID, a format, or a record type that was made of JSON, a class or a schema. The
+first three also say which *version* the reader means; a record type alone leaves that open. The resulting type may get
+room for nulls in its lists and maps, if the records that are read can have such.
 
-A class called `Load` gives a type with the open name `Load?`, since the class need not be called as the records are.
-Here the records that are read are called `node`, so the type gets that name:
+A class called `Load` gives a type called `Load?`. The `?` lets it match records of another name, since a class need not
+be called as the records are. Here the records that are read are called `node`, so the type gets that name:
 
 >>> node = Format.of({"node": {"load": "float64"}})
 >>> (wanted,) = find_reader_types([with_name(node.record, "Load?")], Catalogue([node]), [node])
@@ -48,7 +49,7 @@ def find_reader_types(
     """Return the type that each entry means for the records of the formats `read`. Raises what `find_format` raises."""
     stored = [form.record for form in read]
     found = (_find_type(entry, catalogue, read) for entry in entries)
-    # A NaN has no decimal, so lists and maps of decimals need room for nulls if the records have floats there.
+    # A NaN that is read as a decimal becomes null, so lists and maps of decimals may need room for nulls.
     return [type_._replace(record=with_null_decimals(type_.record, stored)) for type_ in found]
 
 
@@ -56,7 +57,8 @@ def _find_type(entry: Record | Format | ReaderType | str, catalogue: Catalogue, 
     if isinstance(entry, ReaderType):
         return entry
     if isinstance(entry, Record) and entry.name == SCHEMA_NAME:
-        # The pointers of a schema's type only say where its columns may be null.
+        # The type was made of an Arrow or Spark schema, and has a pointer wherever that allows nulls. Senders need not
+        # have such pointers, so they are noted apart. A schema has no name, so the type gets the open one `record?`.
         plain = with_name(without_nulls(entry), DEFAULT_NAME + ANY_NAME)
         return ReaderType(settle_name(plain, catalogue.list_all(), read), inner_nulls=find_inner_nulls(entry))
     if isinstance(entry, Record):
@@ -64,5 +66,5 @@ def _find_type(entry: Record | Format | ReaderType | str, catalogue: Catalogue, 
     form = entry if isinstance(entry, Format) else find_format(entry, catalogue, read)
     if isinstance(entry, Format) or entry.lower() == form.id.hex():
         return ReaderType(form.record, form, is_exact=True)
-    # A version has formats with and without null elements, and the reader has not chosen between them.
+    # A version has formats with and without nulls in its lists, and the reader has not chosen between them.
     return ReaderType(with_stored_nulls(form.record, [other.record for other in read]), form)

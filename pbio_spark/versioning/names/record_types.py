@@ -1,8 +1,12 @@
 """Finds the known format that a record type means, if a user has spelled the type out as JSON or as a class.
 
-Such a type may say less than the sender's format: it may lack units or other notes, store nulls in another way, or
-have no record name that fits. The format is still worth finding, since only formats have steps to other versions. Here
-the user leaves out the unit, and exactly one known type fits:
+Only formats have conversions to other versions, so the format is worth finding even if the type says less than it:
+
+    `record_to_known`  allows other *notes*: the units, defaults and comments of fields
+    `list_alike`       also allows another storage of nulls, which a format holds in pointers or in a mask of bits
+    `settle_name`      finds the record name for a type that has none of its own
+
+Here the user leaves out the unit, and exactly one known type fits:
 
 >>> metres = Format.of({"trip": {"length": {"type": "float64", "units": "m"}}})
 >>> spelled = Format.of({"trip": {"length": "float64"}}).record
@@ -29,7 +33,8 @@ def record_to_known(record: Record, known: Sequence[Format]) -> Format:
     """Return the format that a record type means.
 
     That is a format of the earliest version with the same type. Failing that, it is the only known type that differs
-    just in its notes, and contradicts none. Otherwise it is a new format.
+    just in its notes, and contradicts none. Otherwise it is a new format, whose layout is the same on every machine
+    that runs this, so that its ID is too.
     """
     meaning = record_to_meaning(record)
     if same := [form for form in known if record_to_meaning(form.record) == meaning]:
@@ -42,7 +47,7 @@ def record_to_known(record: Record, known: Sequence[Format]) -> Format:
 
 
 def list_alike(record: Record, known: Sequence[Format]) -> list[Format]:
-    """List a format of each known type that differs from a record type only in how it stores nulls."""
+    """List a format of each known type that differs from a record type only in its nulls, defaults or comments."""
     seen = as_programs_see(record)
     alike = (form for form in known if as_programs_see(form.record) == seen and _agree(record, form.record))
     by_type = {record_to_meaning(form.record): form for form in alike}
@@ -57,6 +62,14 @@ def has_open_name(record: Record) -> bool:
 def settle_name(record: Record, known: Sequence[Format], read: Iterable[Format]) -> Record:
     """Give a type whose name is open, such as the `Load?` of a Python class, the name of the records that it means.
 
+    The first of these that exists is taken:
+
+    1. for a schema, which has no name at all, that of records which are read and have the same fields;
+    2. its own name, if a known format has that;
+    3. the name of a known format with the same fields;
+    4. the name of the records that are read, if they all have one;
+    5. its own name.
+
     Args:
         known: all formats that the job knows.
         read: the formats whose records are read.
@@ -65,7 +78,7 @@ def settle_name(record: Record, known: Sequence[Format], read: Iterable[Format])
     read_names = list({form.name for form in read})
     renamed = {name: _as_version(with_name(record, name)) for name in {form.name for form in known}}
     with_same_fields = [form.name for form in known if renamed[form.name] == _as_version(form.record)]
-    is_nameless = own_name == DEFAULT_NAME and own_name not in read_names  # as the type of a schema is
+    is_nameless = own_name == DEFAULT_NAME and own_name not in read_names
     best_first = [
         *(name for name in with_same_fields if is_nameless and name in read_names),
         *(name for name in (record.name, own_name) if name in renamed),
@@ -77,7 +90,7 @@ def settle_name(record: Record, known: Sequence[Format], read: Iterable[Format])
 
 
 def as_programs_see(record: Record) -> Record:
-    """Return a type without the pointers and masks that hold its nulls, and with only units and logical types."""
+    """Return a type as a step sees it: without its storage of nulls, and with only the notes that affect values."""
 
     def keep_meaning(field: Field) -> Field:
         return replace(field, notes=replace(NO_NOTES, logical=field.notes.logical, units=field.notes.units))

@@ -1,11 +1,20 @@
-"""Finds the doubts about numbers in a *space*, the folder that holds many channels.
+"""Finds the cases in which a number such as `trip@2` is unsafe among channels.
 
-All channels of a space share one store of formats, and so one count for each record name. One channel can therefore
-move the numbers of another. For example, a channel was created with the type `{"trip": {"m": ...}}`, and its programs
-call that `trip@1`. Then another channel stores a history in which this type follows an older `trip`. The space now
-calls it `trip@2`, and `trip@1` means a version that the first channel never had.
+A *channel* is a named stream of events, and its *lineage* is the list of the IDs of the types that it has had. Many
+channels lie in one folder, their *space*, and share its store of formats. A number counts from the oldest version in
+that store, so one channel can move the numbers of another. Each finding is a *doubt*: a warning that the option
+`strict` can make an error.
 
-A channel's *lineage* is the list of the IDs of the types that it has had, the oldest first.
+For example, a channel is created with the type `{"trip": {"m": ...}}`, and its jobs call that `trip@1`. Then another
+channel stores a history in which this type follows an older `trip`. `trip@1` now means a version that the first channel
+never had:
+
+>>> from pbio_spark.formats.evolve import evolve
+>>> from pbio_spark.formats.store import MemoryStore
+>>> metres = Format.of({"trip": {"m": "float64"}})
+>>> store = MemoryStore([metres, evolve({"trip": {"km": "float64"}}, metres, changes={"km": "m / 1000"})])
+>>> doubt_moved_root("trip@1", (metres.id.hex(),), store).reason
+"trip@1 counts from a version before the channel's first, which the space calls trip@2"
 """
 
 from __future__ import annotations
@@ -25,13 +34,19 @@ from pbio_spark.versioning.names.numbers import suggest_ids
 
 
 def doubt_in_store(name: str, chosen: Format, store: FormatStore) -> Doubt | None:
-    """Return the doubt about a name by which a program has got the format `chosen` from a store alone."""
+    """Return a doubt if a job has got `chosen` from a store by a number that other formats could move.
+
+    That is so if the store has two types of that name, and no conversion between them fixes their order.
+    """
     return check_number(name, chosen, Catalogue.of_store(store))
 
 
 @lru_cache(maxsize=256)
 def doubt_number(name: str, chosen: Format, lineage: tuple[str, ...], store: FormatStore) -> Doubt | None:
-    """Return the doubt about a name by which a program of a channel has got the format `chosen`.
+    """Return a doubt if a publisher or subscriber has got `chosen` by a number that is unsafe on its channel.
+
+    A number is unsafe if nothing fixes it, if a read of the channel would get another version by it, or if it counts
+    from before the channel's first type. The answer is kept for each opening of a space, which has its own `store`.
 
     Args:
         lineage: the lineage of the channel; empty if the channel does not exist yet.
@@ -40,7 +55,8 @@ def doubt_number(name: str, chosen: Format, lineage: tuple[str, ...], store: For
         return doubt_in_store(name, chosen, store)
     versions = load_versions(lineage, store)
     current = versions.formats[-1]
-    doubt = check_number(name, chosen, Catalogue(versions.describe(), store), [current], channel=current)
+    as_read = Catalogue(versions.describe(), store)  # the formats that a reader of the channel knows
+    doubt = check_number(name, chosen, as_read, [current], channel=current)
     return doubt or doubt_moved_root(name, lineage, store)
 
 
@@ -59,6 +75,14 @@ def doubt_moved_root(name: str, lineage: tuple[str, ...], store: FormatStore) ->
 
 
 def doubt_evolution(before: ChannelVersions, after: ChannelVersions, store: FormatStore) -> Doubt | None:
-    """Return a doubt if a channel's next type would move or share a number, in its own history or in the space."""
+    """Return a doubt if a channel's next type would move or share a number, in its own history or in the space.
+
+    It moves numbers if it brings a version before `trip@1`. It shares one if it evolves from `trip@1`, while another
+    `trip@2` exists already.
+
+    Args:
+        before: the versions that the channel has.
+        after: the same, with the next type.
+    """
     added = after.known.formats
     return doubt_fork(before.known, added) or doubt_fork(before.known.adding(*store), added)

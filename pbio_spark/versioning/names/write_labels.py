@@ -1,11 +1,19 @@
 """Decides which version a writer means by a label such as `trip@2`, in the option `writeFormat` or `format=`.
 
-A reader looks a number up among all formats that it knows. A writer has several sources, which may count differently:
-its target, and the history that the rows have brought from their own read. So it asks them in order, and takes the
-first in which *steps*, the programs that link a version to its parent, fix that number.
+A writer has several sources of formats, which may count differently: its target, and the history that the rows have
+brought from their own read. So it asks them in order, and takes the first in which that number is *fixed*, which means
+that a chain of declared conversions leads from the first version to it. A folder asks:
 
-    a folder    1. the folder and the format store    2. these, with what the rows bring
-    a channel   1. its space    2. the channel's type    3. that type, with what the rows bring    4. the rows alone
+1. its own formats and the format store;
+2. these, with what the rows bring.
+
+It takes `latest` and `oldest` from the first of the two that has records of the name. A *channel*, a named stream of
+events, shares one store with the other channels of its *space*, and asks:
+
+1. that store;
+2. the history of the channel's own type;
+3. that history, with what the rows bring;
+4. what the rows bring alone.
 
 Here the folder is empty, so the history of the rows decides:
 
@@ -59,7 +67,8 @@ def find_in_folder(
             by=", or ",
         )
         raise PbioError("PBIO_UNKNOWN_FORMAT", f"neither the target nor the rows describe {label}", hint=hint)
-    # The end of another record's history is no answer, so for `latest` and `oldest` this raises the reader's error.
+    # A number that nothing fixes comes with a doubt. For `latest` and `oldest` no format has the name by now, so the
+    # lookup gets none, and raises PBIO_NO_SCHEMA.
     return find_among(label, (form for form in lasting.formats if form.name == name or not is_end(label)))
 
 

@@ -1,9 +1,10 @@
 """`Candidates` compares the columns of a write with some versions, and makes them one of these versions.
 
-A *version* is a record type at one place in a history, such as `trip@2`. A *tag* is the metadata by which a read notes
-the version of a column. `choose_version` says which versions some columns can be. This class adds what only a folder
-does: it casts the columns to a version, or makes them an *extension* of it, which has further or wider fields and takes
-no number. The result is a *placement*.
+A *version* is a record type at one place in a history, such as `trip@2`. *Steps*, programs that convert a version to an
+older one, link the history. A *tag* is the metadata by which a read notes the version of a column. `choose_version`
+says which versions some columns can be. This class adds what a write to a folder of files needs: it casts the columns
+to a version, or makes them an *extension* of it, which has further or wider fields and takes no number. The result is a
+*placement*: its `schema` has the types after the cast, and its `model` is a format of the chosen version.
 
 Here a version has a 64-bit `n`. A 32-bit column is cast to that, and the further column `tip` makes an extension:
 
@@ -47,7 +48,12 @@ EncodingCheck: TypeAlias = Callable[[Format, pa.Schema], object]
 
 
 class _Nearness(NamedTuple):
-    """How near a version is to some columns. The greatest wins, and an earlier part counts before all later ones."""
+    """How near a version is to some columns. The greatest wins, and an earlier part counts before all later ones.
+
+    Attributes:
+        is_earliest_of_that_type: whether no earlier version has the type of the columns too. Readers take records
+            without steps for that one.
+    """
 
     column_count: int
     holds_all_values: bool
@@ -68,8 +74,8 @@ class Candidates:
         record: the type that the columns have by themselves.
         paths: of the columns and their parts.
         tags: for the outermost columns that have a tag, its format; `tagged_versions` has its version.
-        versions: those with the name of the records. If steps link any of them, the unlinked types are left out,
-            since readers join these to the history.
+        versions: those with the name of the records. If steps link any of them, the unlinked types are left out, since
+            readers take their records for the nearest linked version.
     """
 
     def __init__(
@@ -86,6 +92,7 @@ class Candidates:
         self._check_encodable = check_encodable
         self.record = columns_to_record(schema, name)
         self.paths = record_to_fields(self.record).keys()
+        # `NO_UNITS.stated_by(record).wanted` lists the pairs of a path and its unit in a record type.
         self._units = NO_UNITS.stated_by(self.record)
         tagged = ((path, (by_tag or {}).get(bytes.fromhex(key))) for path, key in list_tags(schema))
         self.tags = {path: form for path, form in tagged if form and path in record_to_fields(form.record)}
@@ -160,6 +167,7 @@ class Candidates:
     def has_types(self, version: Version) -> bool:
         """Return True if the fields of a version are columns of just the types that a read gives, and no wider."""
         read = read_as(self._record_of(version))
+        # `read` is None if the options of a read decide the columns, as for a recursive type.
         if read is None or not extends(self.record, read):
             return False
         return self.list_paths(version).isdisjoint(find_wider(self.record, read))
@@ -173,7 +181,11 @@ class Candidates:
     # Making the columns a version
 
     def close_gaps(self, gaps: Mapping[str, pa.Array], versions: Sequence[Version]) -> pa.Schema:
-        """Restore the types of columns that pandas has made floats for a null. The last version is asked first."""
+        """Restore the types of columns that pandas has made floats for a null. The last version is asked first.
+
+        Args:
+            gaps: the values of the columns to which that may have happened, by their names.
+        """
         return close_gaps(self.schema, gaps, map(self._record_of, reversed(versions)))
 
     def widen_to(self, version: Version) -> Candidates | None:
@@ -207,7 +219,11 @@ class Candidates:
         return Placement(self._cast(record), version.name, record, model, relatives)
 
     def place_in(self, versions: Collection[Version]) -> Placement | None:
-        """Make the columns the nearest of some versions of one meaning, or an extension of it. Nothing is narrowed."""
+        """Make the columns the nearest of some versions of one meaning, or an extension of it. Nothing is narrowed.
+
+        Return None if each version is ruled out: a column cannot be merged with its field, as text with a number, or a
+        further column is a field of another linked version.
+        """
         declared = [version for version in self.versions if version.base is None and version in self._history.linked]
         declared_paths = {path for version in declared for path in self.list_paths(version)}
         # A further column must not be a field of another version: readers would fill that by the steps instead.
@@ -242,12 +258,14 @@ class Candidates:
         assert record is not None
         read = read_as(record) or record
         new_units = {*self._units.wanted} - {*NO_UNITS.stated_by(read).wanted}
+        # `find_wider` lists the columns that the version lacks, as well as those that it has narrower.
         if grown := {path[0] for path in (*find_wider(self.record, read), *dict(new_units))}:
             columns = pa.schema(column for column in self.schema if column.name in grown)
             record = merge([without_nulls(record), columns_to_record(columns, version.name)])
         placement = replace(placement, schema=self._cast(record), record=record)
         if placement.widen() is not placement:
-            # The fields have other types than the columns, so the encoder may refuse them.
+            # `widen` returns the placement itself if it has the columns' own type. Here the fields have other types, so
+            # the encoder may refuse the columns.
             self._check_encodable(record_to_format(record), placement.schema)
         return placement
 

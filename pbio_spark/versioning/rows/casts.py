@@ -6,6 +6,8 @@ then casts each batch, and refuses a value that the new type cannot hold exactly
 >>> rows = pa.record_batch({"n": [1.0, None], "note": [None, None]})
 >>> cast_rows(rows, cast_schema(rows.schema, pa.schema([("n", pa.int8()), ("note", pa.string())]))).to_pydict()
 {'n': [1, None], 'note': [None, None]}
+
+`close_gaps` undoes a cast by pandas, which turns a column of integers into floats if it has a null.
 """
 
 from __future__ import annotations
@@ -48,10 +50,11 @@ def close_gaps(schema: pa.Schema, gaps: Mapping[str, pa.Array], records: Iterabl
 
     Args:
         gaps: the values of the columns to which that may have happened.
-        records: the types whose fields the columns may be. The first field that holds all values counts.
+        records: the types whose fields the columns may be. `_restore_type` chooses among the fields of one name.
     """
     if not gaps:
         return schema
+    # `read_as` drops the types whose columns depend on the options of a read, such as recursive ones.
     fields = [field for record in filter(read_as, records) for field in record_to_arrow(record) if field.name in gaps]
     columns = []
     for column in schema:
@@ -61,7 +64,12 @@ def close_gaps(schema: pa.Schema, gaps: Mapping[str, pa.Array], records: Iterabl
 
 
 def _restore_type(column: pa.Field, values: pa.Array, types: Sequence[pa.DataType]) -> pa.Field:
-    """Return a column in the first of some types that holds its values. It stays as it is if any of them is a float."""
+    """Return a column of floats in the type that it had, given the types of the fields that it may be.
+
+    If any of them is a float, the column stays. Otherwise a column of nulls alone takes the first. If all are integers,
+    it takes the first that holds its values, or else int64: 300 for an int8 field gives int64. In all other cases it
+    stays.
+    """
     if any(map(pa.types.is_floating, types)):
         return column
     if values.null_count == len(values):
@@ -102,7 +110,7 @@ def _cast(values: pa.Array, type_: pa.DataType) -> pa.Array:
         return pa.nulls(len(values), type_)
     if pa.types.is_struct(type_):
         parts = [_cast(part, field.type) for part, field in zip(values.flatten(), type_, strict=True)]
-        mask = values.is_null() if values.null_count else None  # pyarrow 20 aborts if a map's entries have one
+        mask = values.is_null() if values.null_count else None  # pyarrow 20 aborts if map entries have a mask
         return pa.StructArray.from_arrays(parts, fields=list(type_), mask=mask)
     if pa.types.is_nested(type_):
         values = pa.concat_arrays([values])  # without the elements around a slice

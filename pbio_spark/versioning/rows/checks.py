@@ -1,16 +1,22 @@
-"""Finds the doubts that readers may take the rows of a write for another version than the job means.
+"""Checks whether readers may take the rows of a write for a version that the job does not mean.
 
-A *doubt* is a warning with a hint on what settles it; a strict job fails instead. A *step* is a program that converts a
-version to an older one. A *tag* is the metadata by which a read notes the version of a column. The checks are these:
+A *doubt* is a warning that the option `strict` can make an error. A *step* is a program that converts a version to an
+older one. A *tag* is the metadata by which a read notes the version of a column. An *extension* is a version to which a
+write has added or widened fields without a step. Its `base` is the version that it extends, and its `stem` is the first
+in that chain. Any other version is its own `stem`. The checks are these:
 
-    `ambiguity_to_doubt`    the columns fit two versions in which one of them has different meanings
-    `check_read_back`       the columns have the names of one version, but the meanings of several
-    `check_stored_schema`   the same for a stream that keeps its columns while its source evolves
-    `find_stray`            the rows resemble a stored version, but no step will lead to or from their type
+    `ambiguity_to_doubt`    a doubt: the columns fit two versions in which one of them has different meanings
+    `check_read_back`       a doubt or an error: the columns have the names of one version, but the meanings of several
+    `check_stored_schema`   an error: a stream keeps its columns while its source evolves, and one has two meanings
+    `find_stray`            a doubt: no step links the rows to a version that they resemble, or an integer becomes float
 
 For example, `node@2` turns `load` into a percentage, and adds `host`. A read of both versions without `readerFormat`
 may give `load` as a fraction beside `host`. Written back, these columns have the names of `node@2`, so readers would
-take the fractions for percentages. `check_read_back` refuses them if their tags prove that, and doubts them otherwise.
+take the fractions for percentages. `check_read_back` finds that out by planning a read of the new rows:
+
+    `load` has           the planned reader asks for      it gets        so the write
+    the tag `node@1`     `load` as it is in `node@1`      `load / 100`   fails; if it replaces all files, it has a doubt
+    no tag and no unit   the target, without a version    `load / 100`   has a doubt
 """
 
 from __future__ import annotations
@@ -80,7 +86,8 @@ def suggest_version(version: Version, columns: Candidates) -> str:
 def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> Doubt | None:
     """Return the doubt if a column that is stored in `form` would come back from a read with other values.
 
-    Raises PBIO_CANNOT_MERGE if a tag proves that, unless the history goes with the files that the write replaces.
+    If a tag proves that, an append or an overwrite of some partitions raises PBIO_CANNOT_MERGE. An overwrite of all
+    files removes the history that would mislead readers, so it only gets the doubt, as does a write to a format store.
     """
     known = target.described_versions.adding(form)
     if not known.has_steps:
@@ -89,7 +96,8 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> D
     counts = {name for struct in form.record.structs for name in struct.controls}
     fields = {path: field for path, field in record_to_fields(columns.record).items() if path[-1] not in counts}
 
-    # A tagged column must come back as it is to a reader who asks for the version of its tag.
+    # A tagged column must come back as it is to a reader who asks for the version of its tag. That reader wants the
+    # fields of `form` as its `columns`, and `kept` holds each tagged one to the meaning that it has in its tag.
     tags = {path: key for path, key in list_tags(columns.schema) if bytes.fromhex(key) in known.by_id}
     tagged = [path for path in fields if path[:1] in tags]
     if path := _find_changed(tagged, form, known, ReaderSpec(columns=form.record, kept=tuple(tags.items()))):
@@ -103,7 +111,9 @@ def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> D
         reason += ", which it takes if files of that version come again"
         return Doubt(DoubtKind.MIXED_TAGS, reason, _READ_AS_ONE, column)
 
-    # A column with neither a tag nor a unit may come from a read of the target that named no version.
+    # A column with neither a tag nor a unit may come from a read of the target that named no version. For such a
+    # reader, `read` lists the stored formats, whose fields give the columns their meanings. `is_inferring` limits the
+    # plan to the columns on which `form` bears.
     unstated = [path for path, field in fields.items() if path[:1] not in columns.tags and not field.notes.units]
     plain_reader = ReaderSpec(read=tuple(stored.id.hex() for stored in target.stored), is_inferring=True)
     if path := _find_changed(unstated, form, known, plain_reader):
@@ -126,6 +136,7 @@ def _find_changed(paths: Sequence[Path], form: Format, known: KnownVersions, rea
         return None
     from morph.planning.planner import FormatPlanner  # A write without steps does not need to load it.
 
+    # `foreign` has the columns that get something else than the stored field of their name, such as `load / 100`.
     sources = FormatPlanner(known.history, reader).plan(form.id.hex()).plan.foreign
     return next((path for path in paths if path in sources and sources[path].effect != Copy(path)), None)
 
@@ -133,7 +144,8 @@ def _find_changed(paths: Sequence[Path], form: Format, known: KnownVersions, rea
 def check_stored_schema(columns: Candidates, target: WriteTarget) -> None:
     """Raise PBIO_CANNOT_MERGE if a column that comes from `pbio.schemaLocation` has two meanings in the target.
 
-    Such a stream's columns mix the versions that it has met, so their names do not tell one.
+    That option stores the schema of a stream, and `are_stored` recognises its columns. They mix the versions that the
+    stream has met, so their names do not tell one. An overwrite of all files is not checked.
     """
     if not (target.remaining and are_stored(columns.schema)):
         return
@@ -143,7 +155,11 @@ def check_stored_schema(columns: Candidates, target: WriteTarget) -> None:
 
 
 def find_stray(columns: Candidates, form: Format, target: WriteTarget) -> Doubt | None:
-    """Return the doubt if `form` is a new type that the readers of the target's versions may not be able to follow."""
+    """Return the doubt if `form` is a new type that the readers of the target's versions may not be able to follow.
+
+    Beside stored rows of `load` and `host`, rows of `load` alone are a type that no step links. Floats in a column of
+    stored integers make an extension, but a reader of the integers cannot hold 1.5.
+    """
     before = target.described_versions
     after = before.adding(form)
     version = after.locate(form)
@@ -178,7 +194,7 @@ def _doubt_unlinked(columns: Candidates, form: Format, target: WriteTarget) -> D
         if version.name != form.name and target.remaining:
             continue  # These records stay beside the new ones, as another table.
         if version.name == DEFAULT_NAME and version not in history.linked:
-            continue  # Records with neither a name nor a history are frames, whose columns may vary as in Parquet.
+            continue  # These were DataFrames without a name or a history, whose columns may vary as in Parquet.
         label = history.label(version.stem)
         reason = f"the rows are not {label} but a type of their own, which later versions may leave behind"
         remedy = Remedy("give {}", suggest_version(version, columns))

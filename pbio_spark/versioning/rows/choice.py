@@ -1,5 +1,7 @@
 """Chooses the version of some rows that are written without a format. Writes to folders and to channels both ask here.
 
+A *channel* is a stream of records to which programs publish tables, dicts or dataclasses. A folder gets only tables.
+
 `choose_version` starts with all versions, and applies a tuple of rules. Each rule leaves out versions, or puts the
 better ones first. The first rules look at the rows: their fields, their units, and their *version tags*, the metadata
 by which a read notes the version of each column. The later rules look at what the writer has said.
@@ -7,7 +9,8 @@ by which a read notes the version of each column. The later rules look at what t
 The versions that remain must agree on what each field means, or else the answer holds an `Ambiguity`. Nothing here
 guesses between two meanings: only the version that the writer has meant can decide.
 
-The examples of this module use one history. Version 2 turns `load` into a percentage, and version 3 adds `host`:
+The examples of this module use one history. Version 2 turns `load` into a percentage, and version 3 adds `host`. An
+entry of `changes` computes the old value from the new one:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> from pbio_spark.versioning.known import KnownVersions
@@ -53,7 +56,8 @@ class VersionList(NamedTuple):
     """The versions among which `choose_version` chooses.
 
     Attributes:
-        formats: One format for each version. The first wins a tie.
+        formats: One format for each version. The first wins a tie. A table allows any order, but rows that may leave
+            out fields need the latest first, since `filled_fields_decide` takes the last for the oldest.
         list_redefined: A function that lists those of some fields that mean different things in two formats, with at
             least the given certainty.
         extensions: The formats that a write has made by only adding columns to a version, without declaring a change.
@@ -71,8 +75,9 @@ class Preferred:
     Attributes:
         likely: The versions for which the writer's program may have been written.
         meant: The version that the writer's program has used. It decides between two meanings.
-        takes_fullest: True if a table is the version with the most columns among those that it fills, as on a channel.
-            In a folder it is the version with just its columns, and without one, all that it fills must agree.
+        takes_fullest: True if a table is the version with the most columns among those whose fields it has, as on a
+            channel. If False, as in a folder, it is the version with just its columns. If there is no such version, all
+            whose fields it has remain, and must agree in meaning.
     """
 
     likely: Collection[Format] = ()
@@ -99,7 +104,7 @@ class VersionChoice(NamedTuple):
 
     Attributes:
         versions: The versions that the rows can be, the best first. It is empty if no version fits.
-        fitting: The versions that the rows alone allow, whatever the writer prefers.
+        fitting: The versions that the rules about the rows leave. Of `Preferred`, only `takes_fullest` affects them.
         reason: The name of the last rule that left out a version, or "meant" if `Preferred.meant` has decided.
         ambiguity: Two of `versions` that disagree on the meaning of a field, or None if all agree.
     """
@@ -151,7 +156,7 @@ def nothing_contradicts(formats: Sequence[Format], question: _Question) -> Seque
 def names_decide(formats: Sequence[Format], question: _Question) -> Sequence[Format]:
     """Keep the versions that have just the columns of a table, if there are any; or the fullest, if the writer says so.
 
-    A table of `load` and `host` is version 3, although it also fills the others.
+    A table of `load` and `host` is version 3, although it also has the fields of the others.
     """
     if question.preferred.takes_fullest:
         max_columns = max((_count_columns(form.record) for form in formats), default=0)
@@ -163,7 +168,7 @@ def names_decide(formats: Sequence[Format], question: _Question) -> Sequence[For
 
 
 def units_decide(formats: Sequence[Format], question: _Question) -> Sequence[Format]:
-    """Keep the versions that have the units of a dataclass and that it fills completely, if there are any.
+    """Keep the versions that have the units of a dataclass, and no required number that it lacks, if there are any.
 
     A dataclass in metres is a version in metres. If there is none, all versions stay, and its values are converted.
     """
@@ -190,8 +195,9 @@ def complete_rows_decide(formats: Sequence[Format], question: _Question) -> Sequ
 def filled_fields_decide(formats: Sequence[Format], question: _Question) -> Sequence[Format]:
     """Put first the versions with the fewest fields that a default or an `upgrade` fills, if a dict lacks any of these.
 
-    Suppose that version 3 gives `host` a value in the rows of earlier versions. A dict without `host` is then better
-    stored as version 2, where it gets that value, than as version 3, where it would have none.
+    An `upgrade` is an expression in a step that computes a new field for older rows. Suppose that version 3 gives
+    `host` a value in the rows of earlier versions. A dict without `host` is then better stored as version 2, where it
+    gets that value, than as version 3, where it would have none.
     """
     filled = _list_filled(question.versions.formats)
     if filled <= question.paths:
@@ -203,7 +209,7 @@ def filled_fields_decide(formats: Sequence[Format], question: _Question) -> Sequ
     return sorted(formats, key=count_filled)
 
 
-# Tables have the first rules of each pair, and rows that may leave out fields, such as dicts, have the second.
+# The rules run before the preferences. `_ROW_` is for rows that may leave out fields, such as dicts.
 _TABLE_RULES: tuple[Rule, ...] = (fields_fit, nothing_contradicts, names_decide)
 _ROW_RULES: tuple[Rule, ...] = (fields_fit, units_decide)
 
@@ -302,6 +308,7 @@ def _list_required(record: Record) -> frozenset[Path]:
     top = record.structs[0]
     numbers = (field for field in top.fields if isinstance(field.type, Basic) and field.type.kind is not Kind.STRING)
     names = {field.name for field in numbers if not (field.notes.hidden or is_nullable(field))}
+    # `controls` are the names of the fields that hold the length of an array.
     return frozenset((name,) for name in names - top.controls)
 
 

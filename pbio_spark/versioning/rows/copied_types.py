@@ -3,10 +3,16 @@
 Arrow lacks some types of fields. So a read shows an enumeration as a string, a `uint64` as a `DECIMAL(20,0)`, and a
 `char` as a `SMALLINT`. A job may write such rows as a new version, with a *step*: a program that converts the new
 records to the previous version, their *parent*. No step can convert a string back to an enumeration, so that write
-would fail, although the job has not touched the column. Writes to folders and to channels therefore ask here first.
+would fail, although the job has not touched the column. Writes therefore ask here first.
 
-The rule: a column takes the type of the parent's field if the step only copies it there, cannot convert it, and the
-column still looks as a read shows that field. All other columns keep their own types, since IDs depend on them.
+A column takes the type of the parent's field if all of these hold:
+
+- The step asks for a mere copy of the column to that field, under the same name or another.
+- No program can make that copy, because of their types.
+- The column still has the kind of values that a read gives for the field, and no other unit.
+
+All other columns keep their own types. The ID of a format is a hash that covers its types, so a needless change would
+give the job's format another ID.
 
 Here a job has read a `uint64` called `id`, renamed it to `key`, and writes it with the step `{"id": "key"}`:
 
@@ -54,7 +60,8 @@ def keep_copied_types(record: Record, steps: Iterable[tuple[Format, TransformTex
         grafted = graft(record, donors)
         record = Record(tuple(map(_tidy_hidden, grafted.structs)))
         if nulls != "none":
-            # A pointer cannot have the symbols of an enumeration, so these fields always mark their nulls by masks.
+            # A null is stored as a null pointer, or as a bit in a mask. A field that is a pointer cannot list the names
+            # of an enumeration's values, so these fields use masks even with `nulls=pointer`.
             record = with_null_elements(with_null_values(record, donors))
     return record
 
@@ -70,6 +77,7 @@ def _find_donors(record: Record, parent: Record, text: TransformText) -> Iterato
         return
     try:
         fills = parse_fills(text.changes, "changes", record, parent)
+        # `gaps` has the parent's fields that no program can fill from these columns: the second condition of the rule.
         unfilled_paths = ProgramDraft(record, parent, fills).gaps
         handwritten = programs_to_effects([compile_transform(text.ecode, record, parent)]) if text.ecode else {}
     except MorphError:  # `evolve` will report it
@@ -112,8 +120,12 @@ def _is_alike(column: Field, field_as_read: Field) -> bool:
 def _tidy_hidden(struct: Struct) -> Struct:
     """Return a structure without the hidden counts and null marks that served only the replaced fields.
 
-    `graft` gives the counts of new arrays names with a space, which FFS cannot parse. They become `count0`, `count1`
-    and so on.
+    A *count* holds the length of an array, and a *null mark* says which values are null. Reads hide both. `graft`,
+    which has put the parent's types in, leaves the old ones, and names new counts with a space, which FFS cannot parse.
+    These become `count0`, `count1` and so on. Here the column `keys` has taken the type `uint64[n]`:
+
+        before    n, keys_count, "n of keys", keys: uint64[n of keys]
+        after     n, count0, keys: uint64[count0]
     """
     null_marks = {field.notes.null_items for field in struct.fields}
 

@@ -2,13 +2,26 @@
 
 A copy is often stored as a *plain type*: the names, types and units of its columns, without a history. Each of its
 files then notes an *origin*, the version that each column was read as. A read puts that version into the metadata of
-the column, as its *tag*. A *step* is a program that converts a version to an older one.
+the column, as its *tag*. A *step* is a program that converts a version to an older one. A *doubt* is a warning that the
+option `strict` can make an error.
 
 For example, a daily job exports `node@1`, in which `load` is a fraction. The folder stores it as the plain type
 `record`, and `find_origin` notes `node@1`. Then the source evolves, and the job brings percentages, tagged `node@2`.
 `join_origin` cuts the source's history at `node@1`, and gives it the folder's name. The new rows become `record@2`,
-with the step to `record@1`, so every reader converts. If no such history suits the stored rows, the write is refused.
-If they have no origin, `find_unknown_origin` raises the doubt that they may be either version.
+with the step to `record@1`, so every reader converts. The other way round, fractions cannot join a copy of `node@2`,
+since they do not descend from it. `join_origin` then returns None, and its caller refuses the write.
+
+If the stored rows have no origin, `find_unknown_origin` returns the doubt that they may be either version.
+
+These attributes of the tags and of the target are used:
+
+    `tags.formats`       the version of each tagged column, as one of its formats
+    `tags.version`       the version that all tags name, or None if they disagree
+    `tags.meanings`      `tags.formats`, and `tags.version` for its fields whose columns have no tag
+    `tags.known`         the histories of the tags
+    `target.stored`      the formats that have records
+    `target.described`   these, and their ancestors
+    `target.remaining`   the same, but none if the write replaces all files
 """
 
 from __future__ import annotations
@@ -50,12 +63,15 @@ def _find_new_origin(request: WriteRequest, placement: Placement) -> CopyOrigin 
     tags = request.tags
     is_numbered = request.label is not None and not is_end(request.label)
     if not (tags.formats or is_numbered) or placement.exact is not None:
-        return None
+        return None  # Nothing names a source, or the writer has given the very format.
     form = request.to_format(placement)
     if any(map(carries_transforms, (form, *form.history))):
         return None  # The steps say what the rows mean.
+    # PBIO_HISTORY_LOST only says here that no step links the new rows, which does not question what the stored ones
+    # mean.
     if placement.doubt is not None and placement.doubt.code != "PBIO_HISTORY_LOST":
-        # The stored rows may have another meaning, so the tags speak only for the columns that are new.
+        # After any other doubt the stored rows may have another meaning, so the tags speak only for the columns that
+        # are new.
         stored_columns = {field.name for stored in request.target.remaining for field in stored.record.fields}
         return _tags_to_origin(tags, placement.name, without=stored_columns)
     if is_numbered:
@@ -75,20 +91,22 @@ def join_origin(request: WriteRequest, origin: CopyOrigin, conflict: TagConflict
     """Place tagged rows as a later version of the folder's plain records. Return None if they cannot be one.
 
     Args:
-        conflict: a column whose tag has another meaning than its origin, which the steps must convert. Without one,
-            the rows join only a folder that has a part of that history already.
+        conflict: a column whose tag has another meaning than its origin, which the steps must convert. Without one, a
+            plain copy would do, so the rows join only if an earlier write has stored a step of that history.
     """
     tags = request.tags
     target = request.target
     if tags.version is None:
-        return None
+        return None  # The columns were read as several versions.
     source = KnownVersions.across_sources((*origin.history, *origin.columns.values(), *tags.known.formats))
+    # The oldest version among the origins becomes number 1. `renamed` has it and its descendants under the folder's
+    # record name, by their former IDs.
     root = min(map(source.locate, origin.columns.values()), key=lambda version: len(version.ancestors))
     renamed = rename_history(source, origin.name, root)
     if not renamed.keys() >= {form.id for form in (*origin.columns.values(), *tags.formats.values())}:
         return None  # The rows do not descend from the origin, or the history cannot take another name.
     if conflict is None and not any(carries_transforms(form) and form in target.described for form in renamed.values()):
-        return None
+        return None  # Nothing needs converting, and the folder has no step of this history.
 
     known = target.described_versions.adding(*renamed.values())
     columns = Candidates(request.schema, origin.name, known, request.check_encodable, renamed)
@@ -99,10 +117,12 @@ def join_origin(request: WriteRequest, origin: CopyOrigin, conflict: TagConflict
     if columns.find_ambiguity([version, *map(known.locate, meanings.values())]):
         return None  # A computed column has no tag, and may have either meaning.
     if not (columns.has_fields(version) and columns.has_types(version)):
-        return None
+        return None  # The job has dropped a field or changed its type, so the rows are no longer that version.
     placement = columns.place_in([version])
+    # A disturbance is a change that the new history would make to the meaning or the number of the stored rows. The
+    # format is tried without room for nulls, which is `nulls=none`.
     if placement is None or find_disturbance(placement.to_format("none", request.machine), target, meanings):
-        return None
+        return None  # The version cannot take the further columns, or its history does not suit the stored rows.
     return placement
 
 

@@ -1,11 +1,13 @@
 """Finds out whether a new format would change what the rows that a target holds already mean.
 
 A format may carry *steps*: programs that convert its records to an older format. It brings that history to the target.
-Stored rows of a *plain* type, which no step links, then count as the version of the history that is nearest to them.
-So a write can change their meaning, their number, or what `latest` and `oldest` are, without touching their files.
+Stored rows of a *plain* type, which no step links, then count as the version of the history whose fields match theirs
+best. So a write can change their meaning, their version number, or what `latest` and `oldest` are, without touching
+their files.
 
 For example, a folder holds plain records of `node`, and new rows bring a history in which that very type occurs twice,
-once as a fraction and once as a percentage. Nothing says which of the two the stored rows are:
+once as a fraction and once as a percentage. (An entry of `changes` computes the old value from the new one.) Nothing
+says which of the two the stored rows are:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> from pbio_spark.versioning.rows.target import WriteMode
@@ -42,12 +44,16 @@ from pbio_spark.versioning.rows.target import WriteTarget
 
 
 def find_disturbance(form: Format, target: WriteTarget, sources: Mapping[str, Format] | None = None) -> str:
-    """Say how the history of a format would change the meaning of stored rows or of a number. Return "" if not at all.
+    """Say how the history of a format would disturb the target. Return "" if not at all.
+
+    A number may come to mean another version, stored rows may fit two meanings, or a numbered version may lose or
+    narrow columns.
 
     Args:
         sources: for columns of the stored plain records, the formats that they were copied from; by default those that
             the target's files note.
     """
+    # An overwrite of all files leaves no version, unless Spark may yet limit it to some partitions: `may_stay`.
     before = target.described_versions if target.may_stay else target.remaining_versions
     after = before.adding(form)
     old = before.history
@@ -65,10 +71,12 @@ def find_disturbance(form: Format, target: WriteTarget, sources: Mapping[str, Fo
             continue
         label = old.label(version)
         joined = after.find_joined(version.key)  # Readers will take its rows for this version.
+        # A number is fixed if steps count it from a known oldest version, and no other branch has it too.
         has_number = version in old.fixed_numbers
         if has_number and new.fixed_numbers.get(joined) != old.fixed_numbers[version]:
             return f"{label} would mean another version"
-        # Steps fix what a linked version means. A plain type is safe if it stays apart beside an older history.
+        # Steps fix what a linked version means. A plain type is safe too if the target has a history already, and
+        # readers do not join the type to that of `form`.
         if version in old.linked or (old.linked and joined not in family):
             continue
         meant = new.version_of(before.find_joined(version.key).key) if old.linked else root
@@ -102,12 +110,14 @@ def _keeps_meaning(
         meant: the version that they have meant so far.
         origins: for some of their columns, the version that they were copied from.
     """
+    # A change of meaning is POSSIBLE, SHOWN or ESTABLISHED, in rising firmness. Each test also counts the firmer ones.
     for path in record_to_leaves(stored.shape):
         if origin := origins.get(path[0]):
             if known.find_redefined(origin, joined, [path], Certainty.SHOWN):
                 return False
             continue
-        # The column may be any version of that type. No value is known to change, so only an established change counts.
+        # Without an origin the column may be any version of that type. That is only a risk, so it takes the firmest
+        # kind of change.
         for same_type in known.history.equals_of(joined):
             if known.find_redefined(meant, same_type, [path], Certainty.ESTABLISHED):
                 return False
@@ -125,11 +135,14 @@ def suggest_step(name: str, target: WriteTarget) -> str:
 def check_stored_variants(form: Format, target: WriteTarget) -> None:
     """Raise PBIO_HISTORY_CHANGED if a new format would draw stored rows to a version of another meaning.
 
-    Stored rows may have no step of their own, and count as the version that stores nulls in the way that they do.
+    Stored rows may have no step of their own, and count as the version that stores nulls in the way that they do. For
+    example, they are fractions without room for nulls, and count as `node@2`, which has their fields with room for
+    nulls. A new `node@3` in percent has the same fields without that room, so readers would take them for percentages.
     """
     before = target.remaining_versions
     after = before.adding(form)
     for stored in target.stored:
+        # The carriers are the formats that hold the steps of the version as which these rows count so far.
         if prior_ids(stored) or not (carriers := before.find_carriers(stored)):
             continue
         if redefined := after.list_redefined(carriers[0], stored, record_to_leaves(stored.record), Certainty.SHOWN):
@@ -140,7 +153,10 @@ def check_stored_variants(form: Format, target: WriteTarget) -> None:
 
 
 def find_lost_end(form: Format, target: WriteTarget) -> Doubt | None:
-    """Return the doubt if `latest` or `oldest` means a version of the target now, and would mean none with `form`."""
+    """Return the doubt if `latest` or `oldest` means a version of the target now, and would mean none with `form`.
+
+    A *doubt* is a warning that the option `strict` can make an error.
+    """
     keys = [stored.id.hex() for stored in target.stored if stored.name == form.name]
     if not (keys and target.remaining) or form in target.remaining:
         return None

@@ -2,7 +2,7 @@
 
 Rows that are written without a format can tell three things: the names of their fields, the units that they state, and
 their *version tags*. A version tag is metadata that a read puts on a column, and names the version that it was read as.
-Writes to folders and to channels gather these in a `RowEvidence`, and `choose_version` compares it with each version.
+A write gathers these in a `RowEvidence`, and `choose_version` compares it with each version.
 
 A *path* is the tuple of names that leads to a field, such as `("gps", "alt")`. This table has one column, in km, so it
 cannot be a version that has `length` in metres:
@@ -39,7 +39,8 @@ class RowEvidence:
     Attributes:
         paths: The paths of a table's columns or of a dict's keys, and of the fields nested in them.
         units: Each path for which the rows state a unit, with that unit.
-        tags: Each outermost column that has a version tag, with a format of the version that it was read as.
+        tags: Each outermost column that has a version tag, with a format of the version that it was read as. A version
+            has several formats, such as one for each machine.
         is_partial: True if the rows may leave out fields, as a dict, a dataclass or an XML event may. A table has all
             fields of its version, and may have more.
     """
@@ -67,6 +68,7 @@ def record_to_evidence(columns: Record, tags: Mapping[Path, Format] | None = Non
         columns: The record type that is made of the table's columns.
         tags: A format of the version that each tagged column was read as.
     """
+    # These are the pairs of a path and the unit that its column states.
     units = NO_UNITS.stated_by(columns).wanted
     paths = tuple(record_to_fields(columns))
     return RowEvidence(paths, units, tuple((tags or {}).items()))

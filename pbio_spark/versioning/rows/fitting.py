@@ -3,7 +3,11 @@
 A *tag* is the metadata by which a read notes the version of a column. A version *fits* if the columns have all its
 fields, and no unit or tag contradicts it. If all fitting versions agree on what the columns mean, the rows may become
 one that their tags name, or in an append one that the target has. Otherwise they are stored as their *plain type*: the
-names, types and units of the columns, without any history. The answer is a *placement*.
+names, types and units of the columns, without any history. The answer is a *placement*. It may have a *doubt*, a
+warning that the option `strict` can make an error.
+
+A *step* is a program that converts a version to an older one, and a *history* is the versions that steps link. An
+*extension* has further or wider fields than a version, its *base*, and takes no number.
 
 For example, a folder has `node@1` with `load` as a fraction, and `node@2` with `load` as a percentage:
 
@@ -12,7 +16,12 @@ For example, a folder has `node@1` with `load` as a fraction, and `node@2` with 
     `load`, without a tag           both versions        the plain type, with a doubt
     `temperature`                   no version           the plain type
 
-`FittingVersions` has the parts of that decision. `apply_rules` calls them in their order.
+`FittingVersions` has the parts of that decision, which `apply_rules` calls in this order:
+
+1. `continue_stream` keeps a restarted stream in its version, whatever its tags say. If it does, nothing else is asked.
+2. If the versions `have_one_meaning`, `place_in_nearest` takes one of `list_tagged` and `list_appendable`.
+3. If `bring_history` allows that version, `check_version` adds its doubt.
+4. Otherwise `place_as_plain_type` places the rows, and `check_plain_type` adds their doubt.
 """
 
 from __future__ import annotations
@@ -46,7 +55,7 @@ class FittingVersions:
     """The versions that the columns of one write fit.
 
     Attributes:
-        columns: the columns, among the versions of the target and those that they bring.
+        columns: compares the columns with the versions of the target, and with those in the histories of their tags.
     """
 
     def __init__(self, request: WriteRequest) -> None:
@@ -115,17 +124,22 @@ class FittingVersions:
         return [version for version in self._fitting if version in family and self._follows_tags(version)]
 
     def _follows_tags(self, version: Version) -> bool:
-        """Return True if tags alone make the rows a version. A job may have changed the values, so nothing is cast."""
+        """Return True if the tags are reason enough to store the rows as a version, even if the target lacks it.
+
+        A job may have changed the values, so nothing is cast: a float32 column does not become a float64 field.
+        """
         columns = self._restored
         if version not in self._held:
             if not self._target.keeps_formats:
-                return False
-            # A version without steps brings no history. It counts only for an exact copy under a name that is free.
+                return False  # Readers would never get the format with its history.
+            # A version without steps brings no history. So rows that were read as a lone `node@1` stay that version
+            # only if they have no further column, and no format of their record name remains in the target.
             is_name_taken = any(form.name == version.name for form in self._target.remaining)
             is_unlinked = version not in columns.known.history.linked
             if is_unlinked and (is_name_taken or not columns.has_names(version)):
                 return False
-        # A computed column gains no unit that the target lacks.
+        # A `length` that the job has computed anew states no unit. It may become a field in km only if a version of the
+        # target has `length` in km already.
         held_units = {unit for held in self._held for unit in NO_UNITS.stated_by(held.shape).wanted}
         return columns.has_types(version) and columns.list_unstated(version) <= held_units
 
@@ -134,7 +148,10 @@ class FittingVersions:
         return [version for version in self._fitting if version in self._appendable]
 
     def place_in_nearest(self, allowed: Collection[Version]) -> Placement | None:
-        """Place the rows in the nearest of some fitting versions. Return None if none can hold the columns' types."""
+        """Place the rows in the nearest of some fitting versions. Return None if none can hold the columns' types.
+
+        The nearest has the most fields. In a tie, one that holds all values wins, and then the one that all tags name.
+        """
         placement = self._restored.place_in([version for version in self._fitting if version in allowed])
         if placement is None:
             return None
@@ -145,8 +162,10 @@ class FittingVersions:
     def continue_stream(self) -> Placement | None:
         """Keep a restarted stream in the version that it has written so far, if its tags name a new meaning.
 
-        Spark infers columns without the checkpoint. After a restart they may be tagged with a new version of their
-        type, while the rows keep their meaning.
+        For example, a stream has written the fractions of `node@1`, and its source gains `node@2`. At a restart Spark
+        infers the columns anew, and they are tagged `node@2`. But the checkpoint keeps the rows in fractions, so they
+        stay `node@1`, with a doubt. Return None if no stored format has these columns, if no tag conflicts with it, or
+        if the target has the version of that tag.
         """
         columns = self.columns
         alike = [form for form in self._target.stored if are_columns_of(self._request.schema, form.record)]
@@ -182,9 +201,11 @@ class FittingVersions:
         form = self._request.to_format(placement)
         has_model_type = placement.model is not None and is_same_type(placement.model.record, form.record)
         if not (base_id(form) or has_model_type):
-            # The format neither is the version nor names it as its base, so readers see a plain type.
+            # The format has another type than the chosen version, `model`, and could not be made its extension. So
+            # readers see a plain type.
             return self.check_plain_type(placement, doubt)
         if not self._was_read_as(placement):
+            # A column must come back from a read of the target with the values that were written.
             read_back = check_read_back(self.columns, form, self._target)
             doubt = doubt or read_back
         return replace(placement, doubt=doubt or self._doubt_new_type(form))
@@ -217,7 +238,11 @@ class FittingVersions:
         return find_loss(columns, self._target)
 
     def _doubt_new_type(self, form: Format) -> Doubt | None:
-        """Return the doubt if a new type has no clear place among those of the target."""
+        """Return the doubt if a new type has no clear place among those of the target.
+
+        Either `latest` or `oldest` no longer resolves beside it, or it strays: it resembles a stored version to which
+        no step links it, or has floats for that version's integers.
+        """
         return find_lost_end(form, self._target) or find_stray(self.columns, form, self._target)
 
 
@@ -231,13 +256,15 @@ def _find_tagged_name(request: WriteRequest) -> str | None:
 def bring_history(request: WriteRequest, placement: Placement) -> tuple[Placement | None, Doubt | None]:
     """Return the placement, or None and a doubt if its history would change what the stored rows mean.
 
-    If the options describe that history, as they do for a `scan`, it goes along all the same, with a doubt.
+    The history goes along all the same, with a doubt, if all columns have the tag of that version, and the options, the
+    target or the store know it too. The placement that is returned may be widened to the columns' own type.
     """
     target = request.target
     tag_id = find_common_tag(request.schema)
     is_given = tag_id is not None and request.given_versions.by_id.get(tag_id) == placement.model
     keeps_history = is_given and request.brought_versions.has_steps
-    # A writer that cannot change its format later begins in one that holds all values of the columns.
+    # Without `takes_twins` a writer cannot change its format later, so it begins in one that holds all values of the
+    # columns. `nulls=pointer` works only with that type, too.
     if request.nulls == "pointer" or not (target.takes_twins or keeps_history):
         placement = placement.widen()
     change = find_disturbance(request.to_format(placement), target)

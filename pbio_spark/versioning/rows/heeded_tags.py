@@ -1,20 +1,28 @@
 """Decides what happens if the version that the rules choose for some rows contradicts the tags of their columns.
 
-A *tag* is the metadata by which a read notes the version of a column. The rules, `apply_rules`, do not see *plain*
-tags: those of a channel that was read without a number or ID, whose copy is stored without a history. But each tag says
-what its column means. So the answer of the rules, a *placement*, is held against all tags:
+A *tag* is the metadata by which a read notes the version of a column. A *conflict* is a column that has another meaning
+in its tag than in the version that is written. A *doubt* is a warning that the option `strict` can make an error. The
+rules are `apply_rules`, and their answer is a *placement*.
 
-    the case                                              if a tag has another meaning
-    the writer names a version                            that version stays, with a doubt
-    the folder notes the *origin* of its rows, which      the rows join them as a later version, or are refused
-    is the version from which they were copied
-    the folder has a history of versions                  the rows are stored as the version of their tags, or refused
+A *channel* is a stream of records that programs publish and subscribe to. Reading one with `readerFormat=node@2` gives
+ordinary tags. Reading it with `latest`, or without that option, gives *plain* tags. Such rows are to be stored without
+the history of the channel, but the rules would store the history of any tag, so they do not get the plain ones. Each
+tag still says what its column means, so this module compares the placement with all of them.
 
-In the last two cases, a conflict that is not certain, or a tag that cannot be trusted, is only a doubt.
+Suppose that `load` is a fraction in `node@1` and a percentage in `node@2`. These appends have plain tags, and values
+that are known to be as they were read:
 
-For example, a `scan` of a channel has `load` in percent, as `node@2`. It is appended to a folder that has both `node@2`
-and the fractions of `node@1`. The rules see no tag, so to them the column fits both versions, which is a doubt. The
-tags settle it: the rows are stored as `node@2`, without a doubt.
+    read as    the target                            the result
+    `node@1`   is named by `writeFormat=node@2`      `node@2`, with a doubt
+    `node@2`   is a copy of `node@1`                 the next version of that copy, with a step that converts it
+    `node@1`   is a copy of `node@2`                 PBIO_TAG_CONFLICT, since a copy can only get later versions
+    `node@2`   has `node@1` and `node@2`             `node@2`, although to the rules the column fits both
+    `node@2`   has neither a history nor an origin   stored like the others, with a doubt about what those mean
+
+The files of a copy note their *origin*, the version that they were read as. Rows are moved or refused only for a
+*certain* conflict: the column itself has the tag, the two histories share a record name, and the change of meaning is
+more than possible. The tag must also be trusted enough; `_is_binding` and `_heed_history` say how far. Otherwise the
+rows stay where the rules put them, usually with a doubt.
 """
 
 from __future__ import annotations
@@ -36,9 +44,13 @@ from pbio_spark.versioning.rows.tags import NAME_ONE_VERSION, TagConflict
 
 
 def place_named_rows(request: WriteRequest) -> Placement:
-    """Place rows whose writer names a version or a step. That outranks the tags, so a conflict is only a doubt."""
+    """Place rows whose writer names a version or a step. That outranks the tags, so this adds at most a doubt.
+
+    It adds one only for a certain conflict of *believed* tags, whose values are known or presumed to be as they were
+    read. The rules themselves may refuse a label that contradicts an ordinary tag.
+    """
     if request.exact is not None and request.exact.needs_plain_tags:
-        return apply_rules(request)
+        return apply_rules(request)  # The format in `writeFormat` was found only in the history of a plain tag.
     try:
         placement = apply_rules(request.drop_plain_tags())
     except PbioError as error:
@@ -61,6 +73,7 @@ def place_unnamed_rows(request: WriteRequest) -> Placement:
     if is_tagged and target.origin is not None and (placement := _follow_origin(request, target.origin)):
         return placement
     placement = apply_rules(request.drop_plain_tags())
+    # `remaining` has the formats that readers still meet after the write: none if it replaces all files.
     if is_tagged and any(map(carries_transforms, target.remaining)):
         return _heed_history(request, placement)
     if request.has_plain_tags and target.remaining and placement.doubt is None:
@@ -86,16 +99,26 @@ def _follow_origin(request: WriteRequest, origin: CopyOrigin) -> Placement | Non
     joined = join_origin(request, origin, conflict)
     if joined is None and conflict is not None:
         raise conflict.to_doubt(suggest_origin(conflict, origin)).to_error(target.path)
+    # `nulls=pointer` can store nulls only in the columns' own type, which `widen` gives the placement.
     return joined.widen() if joined and request.nulls == "pointer" else joined
 
 
 def _is_binding(conflict: TagConflict, request: WriteRequest) -> bool:
-    """Return True if the tags are true, and the rows will certainly lie beside the stored ones."""
+    """Return True if a conflict with an origin is certain, its tag is not outdated, and the stored rows remain.
+
+    A tag may be outdated if Spark read the rows without fixing their version, as with `latest`. A restarted stream is
+    then tagged with today's version, while its checkpoint may keep the rows in an earlier one.
+    """
     return conflict.is_certain and conflict.trust is not Trust.MAY_BE_OUTDATED and bool(request.target.remaining)
 
 
 def _heed_history(request: WriteRequest, placement: Placement) -> Placement:
-    """Correct a placement in a folder with a history, so that readers take the rows in the meaning of their tags."""
+    """Correct a placement in a folder with a history, so that readers take the rows in the meaning of their tags.
+
+    That needs a certain conflict, and a believed tag: neither one that may be outdated, nor that of an Arrow table,
+    whose values the job may have changed. Raises PBIO_TAG_CONFLICT if the rules, given all tags, still have a doubt or
+    a conflict.
+    """
     conflict = find_stored_conflict(request, placement)
     doubt = placement.doubt
     if doubt is not None and doubt.code == "PBIO_HISTORY_CHANGED":
@@ -133,7 +156,11 @@ def _is_settled_by_plain_tags(request: WriteRequest, placement: Placement) -> bo
 
 
 def _with_conflict(placement: Placement, conflict: TagConflict, hint: str) -> Placement:
-    """Return a placement with a conflict as its doubt. A certain one is excused only by the restart of a stream."""
+    """Return a placement with a conflict as its doubt.
+
+    A certain conflict whose tag may be outdated is also set as `unless_restarted`. Spark's tasks raise that as an error
+    in a batch job and in the first batch of a stream, where no restart can have outdated the tag.
+    """
     doubt = conflict.to_doubt(hint)
     needs_restart = conflict.is_certain and conflict.trust is Trust.MAY_BE_OUTDATED
     return replace(placement, doubt=doubt, unless_restarted=doubt if needs_restart else None)

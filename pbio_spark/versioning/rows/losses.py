@@ -1,18 +1,20 @@
 """Finds the doubt that a write drops a history or a unit which its rows or its target had.
 
-Rows that are written as no version get their *plain type*: the names, types and units of their columns, without the
-*steps* that convert between versions. That is harmless for a table of its own, such as an aggregate. It is a loss if
-later runs of the job may give a column another name or meaning, or if the rows are still the records of their source.
+A *doubt* is a warning that the option `strict` can make an error. Rows that are written as no version get their *plain
+type*: the names, types and units of their columns, without the *steps* that convert between versions. That is harmless
+for a table of its own, such as an aggregate. It is a loss if later runs of the job may give a column another name or
+meaning, or if the rows are still the records of their source.
 
-For example, `order@2` renames `dollars`. These writes to a new folder store a plain type:
+For example, `order@2` replaces `dollars` by `cents`. These writes to a new folder store a plain type:
 
-    the rows                                        read as                 lose
-    cust, sum(dollars) AS total                     any version, or none    nothing: no column differs between versions
+    the rows                                        `readerFormat`          lose
+    cust, sum(dollars) AS total                     any, or not given       nothing: no column differs between versions
     cust, dollars                                   order@1                 nothing: each run gives these columns
-    cust, dollars                                   none, or latest         the history, by which `dollars` may change
-    all fields, with dollars cast to an integer     any version, or none    the history, since they are still orders
+    cust, dollars                                   latest, or not given    the history: a later run may get `cents`
+    all fields, with dollars cast to an integer     any, or not given       the history, since they are still orders
 
-An overwrite of the orders themselves loses their history, whatever the rows are.
+An overwrite of the orders themselves loses their history however the rows were read, if most of the columns are fields
+of an order, or most of its fields are columns.
 
 `find_lost_unit` concerns a single column: `avg(weight) AS weight` keeps the name of a column, but not its unit.
 """
@@ -38,7 +40,11 @@ from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 
 
 def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
-    """Return the doubt if a plain type lacks the history or a unit of a version that the rows had, or replace."""
+    """Return the doubt if a plain type lacks the history or a unit of a version.
+
+    The versions in question are those that the *tags* in the columns' metadata say they were read as, and those that
+    the write replaces.
+    """
     history = columns.known.history
     held = set(map(columns.known.locate, target.described))
     target_stays = target.mode in (WriteMode.APPEND, WriteMode.STORE)
@@ -46,6 +52,8 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
     # A version that the target keeps is not lost, even if these rows are not stored as it.
     tagged = [version for version in columns.tagged_versions.values() if not (target_stays and version in held)]
     replaced = [version for version in reversed(history.versions) if version in removed and columns.is_related(version)]
+    # The read has noted which columns may differ between versions, and `need_history` looks for one of them. The
+    # history also matters if the write removes a version that has one.
     needs_history = need_history(columns.schema) or not removed.isdisjoint(history.linked)
     # The doubt rather names a version that has exactly the columns' names.
     for version in sorted(dict.fromkeys((*tagged, *replaced)), key=columns.has_names, reverse=True):
@@ -53,7 +61,8 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
         lost = []
         if version in history.linked and (needs_history or not is_own_table):
             lost.append("the history")
-        # If the reader has named its version, each run gives a table of its own the same units.
+        # `are_fixed` is true if the reader has named its version by a number, an ID or a type. Each run then gives a
+        # table of its own the same units.
         has_steady_units = is_own_table and are_fixed(columns.schema)
         if not has_steady_units and (unstated := columns.list_unstated(version)):
             path, unit = min(unstated)
@@ -62,7 +71,8 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
             label = history.label(version.stem)
             reason = f"the rows are written without {' and '.join(lost)} of {label}"
             return Doubt(DoubtKind.HISTORY_LOST, reason, _suggest_keeping(columns, version, target), versions=(label,))
-    # The columns may say that they had a history, although the job has dropped those that carried it.
+    # Each column of a read notes that it had a history, which `had_steps` finds. But only up to three carry that
+    # history, and the job may have dropped those.
     if had_steps(columns.schema) and not columns.tags and needs_history:
         reason = "the rows are written without the history that they were read with, which their columns do not hold"
         hint = Remedies(
@@ -87,7 +97,8 @@ def find_lost_unit(schema: pa.Schema, stored: Record, target: WriteTarget) -> Do
         return None  # Either no column tells what was read, or none was computed.
     records = (stored, *(form.record for form in target.remaining if form.name == stored.name))
     stated = {path for record in records for path, _ in NO_UNITS.stated_by(record).wanted}
-    # Each unit is offered as that of a number, so a column that has become text or a time does not take it.
+    # `with_units` gives the unit of a number to no text or time. So these fields are numbers, and a `weight` that the
+    # job has turned into text raises no doubt.
     numbers = {
         path: Field(path[-1], FLOAT64, Notes(units=unit))
         for path, unit in find_read_units(schema).items()
@@ -130,7 +141,7 @@ def _suggest_keeping(columns: Candidates, version: Version, target: WriteTarget)
             "if the values have the meanings of {}, give {}; otherwise read the rows as that version", label, remedy
         )
     if not target.described:
-        # The next number of that name is the sender's.
+        # Under the source's name the rows would take its next number, such as `order@3`, which the source will use too.
         remedy = Remedy("{} and {formatName}={}_table", remedy, version.name)
     own_type = _suggest_own_type(with_units(columns.record, version.shape), target)
     return Remedies(own_type, Remedy("to link them to {}, give {}", label, remedy), by="; or, ")

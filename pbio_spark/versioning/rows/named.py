@@ -1,18 +1,32 @@
 """Places the rows of a writer who says which version they are, and refuses rows that cannot be that version.
 
 A *step* is a program that converts a version to an older one, its *parent*. A *placement* is the answer: the version,
-the types to which the columns are cast, and any doubt. A writer can speak in three ways:
+the types to which the columns are cast, and any *doubt*, a warning that the option `strict` can make an error. A writer
+can speak in three ways:
 
     `writeFormat` is a file, an ID or a type    `place_exactly`     the rows get that very format
     `writeFormat` is a label such as `trip@2`   `place_by_label`    the columns are cast to that version
     `transforms` declares a step                `place_by_steps`    the rows are the result of the step
 
-For example, a folder has `trip@1` with the field `km`, and `trip@2` with `m`. With `writeFormat=trip@2`, a column `m`
-of integers is cast to the floats of that version. A further column `tip` is an error, and so is a column that was read
-as a version in which its name means something else.
+The `request` has three sets of versions:
 
-The rows may bring a version or a parent that the target lacks, in the metadata of their columns. It is used only if its
-history leaves the meanings and the numbers of the stored rows as they are.
+    `lasting_versions`   those of the target and of the format store, which later jobs know too
+    `given_versions`     these, and the formats in the options
+    `brought_versions`   those that the columns were read as, by the *tags* in their metadata, with their histories
+
+A label is sought among the lasting versions, and a parent among the given ones. The brought ones are added if that
+fails. They are refused if their history would change the meanings or the numbers of the stored rows.
+
+For example, `trip@1` has the field `km`, and `trip@2` has `m`. Rows of `m` were read as `trip@2`:
+
+    the folder has   `writeFormat`   the result
+    `trip@2`         `trip@2`        `trip@2`; a further column `tip` would be an error
+    `trip@1`         `trip@2`        `trip@2`, which the rows bring
+    nothing          `latest`        `trip@2`, which the rows bring
+    `trip@1`         `latest`        an error, even in an overwrite: `latest` is `trip@1`, which has no `m`
+
+Of the target, `stored` are the formats that have records, and `described` adds their ancestors. `remaining` is the same
+as `described`, but empty if the write replaces all files.
 """
 
 from __future__ import annotations
@@ -53,11 +67,15 @@ def place_exactly(request: WriteRequest, form: Format) -> Placement:
 
 
 def place_by_label(request: WriteRequest, label: str) -> Placement:
-    """Place the rows in the version `name@N`, `latest` or `oldest`. Unlike an append, this allows no further column."""
+    """Place the rows in the version `name@N`, `latest` or `oldest`. Unlike an append, this allows no further column.
+
+    If the writer also declares steps, these place the rows, and the label must be the `name@N` of their result.
+    """
     name = _find_labelled_name(request, label)
     if request.steps:
         return _confirm_steps(request, label, name)
     lasting = request.lasting_versions
+    # `columns.known` has the lasting versions, and the brought ones under this record name.
     columns = request.compare_tagged(name, lasting)
     _check_record_name(request, name, columns.known)
     form, doubt = find_in_folder(label, name, lasting, columns.known, request.target.stored)
@@ -65,7 +83,8 @@ def place_by_label(request: WriteRequest, label: str) -> Placement:
     _check_columns(columns, version, label)
 
     placement = columns.place_as(version)
-    # Pointers are made only for the columns' own type, so the version must have that type.
+    # `nulls=pointer` stores values behind pointers, which may be null. Those are made only for the columns' own type,
+    # so the version must have that type. If it has, `widen` returns the placement itself.
     if request.nulls == "pointer" and placement.widen() is not placement:
         reason = f"{label} cannot be written with nulls=pointer"
         raise PbioError("PBIO_BAD_OPTION", reason, hint=Remedy("use {nulls}=mask"))
@@ -77,11 +96,16 @@ def place_by_label(request: WriteRequest, label: str) -> Placement:
     # `latest` moves, so the job may have been written for another version that its columns fit.
     rivals = [*columns.list_fitting(), version]
     doubt = ambiguity_to_doubt(columns.find_ambiguity(rivals), columns)
+    # A change of meaning that is merely possible is a minor doubt, which counts only if the write has no other.
     return replace(placement, doubt=doubt, minor_doubt=doubt_possible_ambiguity(columns, rivals))
 
 
 def _find_labelled_name(request: WriteRequest, label: str) -> str:
-    """Return the record name of a label. For `latest` and `oldest`, the first source that has any format decides."""
+    """Return the record name of a label, such as `trip` for `trip@2`.
+
+    The *ends*, `latest` and `oldest`, take the name in `formatName`. Without that option they take the name of that end
+    among the target's formats; if it has none, among the given ones; and if there are none either, the brought ones.
+    """
     if not is_end(label):
         name = label.rpartition("@")[0]
         if request.require_name() not in (None, name):
@@ -110,7 +134,11 @@ def _check_record_name(request: WriteRequest, name: str, known: KnownVersions) -
 
 
 def _check_columns(columns: Candidates, version: Version, label: str) -> None:
-    """Raise an error for a column that was read with another meaning than a version gives it, or is no field of it."""
+    """Raise an error for a column that is no field of a version, or was read with another meaning than it has there.
+
+    Only an *established* change of meaning, the firmest kind, is an error: for example, `load` was read as a fraction,
+    and the version has it in percent. A less firm one is at most a doubt, which a later stage finds.
+    """
     conflict = columns.find_tag_conflict(version)
     if conflict is not None and conflict.is_established:
         reason = f"the column was read as {columns.known.label(conflict.first)}, and has another meaning in {label}"
@@ -144,6 +172,7 @@ def _confirm_steps(request: WriteRequest, label: str, name: str) -> Placement:
     form = request.to_format(placement)
     known = request.given_versions.adding(form)
     version = known.locate(form)
+    # A number is fixed if steps count it from a known oldest version, and no other branch has it too.
     if version not in known.history.fixed_numbers or known.history.label(version) != label:
         reason = f"these columns and the option 'transforms' do not make the version {label} of writeFormat"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
@@ -165,7 +194,11 @@ def _find_parent_name(request: WriteRequest) -> str:
 
 
 def _place_by_steps(request: WriteRequest, name: str) -> Placement:
-    """Place the rows by their steps, under a record name. Parents are sought first among the given versions."""
+    """Place the rows by their steps, under a record name. Parents are sought first among the given versions.
+
+    The steps say what the columns mean, so `compare_untagged` ignores their tags. `compare_tagged` only serves to add
+    the brought versions, under this record name.
+    """
     from pbio_spark.versioning.rows.steps import place_steps  # It loads the compiler, which other writes do not need.
 
     known = request.given_versions
@@ -177,10 +210,12 @@ def _place_by_steps(request: WriteRequest, name: str) -> Placement:
     except PbioError as error:
         if error.code != "PBIO_UNKNOWN_FORMAT" or not request.brought_versions.formats:
             raise
+        # The parent is not among the given versions, but the rows may bring it.
         placement = place_steps(request, request.compare_untagged(name, _add_brought_parents(request, name)))
         _check_brought_history(request, placement, name, "the parent of the step")
     # A strict write fails here if the expressions of a step are in doubt.
     form = request.to_format(replace(placement, strict=request.strict))
+    # An end is lost if readers can resolve `latest` or `oldest` now, but cannot beside the new format.
     return replace(placement, doubt=placement.doubt or find_lost_end(form, request.target))
 
 
@@ -190,5 +225,6 @@ def _add_brought_parents(request: WriteRequest, name: str) -> KnownVersions:
     labels = [step.target for step in request.steps if is_label(step.target)]
     if all(has_format(label, Catalogue(renamed.formats)) for label in labels):
         return renamed
-    # A table with a record name of its own names its parent as the sender does.
+    # With `formatName=trip_table`, a step may lead to `trip@2`. The renamed history has only `trip_table@2`, so the
+    # brought versions keep their own name.
     return request.given_versions.adding(*request.brought_versions.formats)

@@ -1,13 +1,16 @@
 """Finds the doubts of a write about numbers such as `trip@2`: those that its options use, and those that it would move.
 
 A *step* is a program that converts a version to its *parent*. A number counts the steps from the oldest known version,
-so it lasts only while a history grows at its end. These checks run when the version of the rows, their *placement*, is
-decided, and never change it. The first of these cases is the doubt:
+so it lasts only while a history grows at its end. A *doubt* is a warning that the option `strict` can make an error.
+These checks run when the version of the rows, their *placement*, is decided, and never change it. The first of these
+cases that applies gives the doubt:
 
-1. `writeFormat`, or the `to` of a step, is a number that may mean another version to a reader, or on another day.
-2. A step leads to `latest`, and the rows do not state a meaning that depends on which version that is.
+1. `writeFormat`, or the `to` of a step, is a number that may mean another version to a reader, or on another day. For
+   example, only one old file describes the oldest version, so the numbers shift when it is deleted.
+2. A step leads to `latest`, a field's meaning depends on which version that is, and its column states no unit.
 3. The new steps give the oldest version a predecessor, or any version a second successor.
-4. A table adds columns to the records of a sender, and so takes the number of that sender's next version.
+4. A job adds `tip` to the rows of `trip@2` by a step, in a folder of its own. That makes `trip@3`, a number which the
+   *sender*, the program that produces the trips, will give to its own next version.
 
 For example, a job writes `length` without a unit, with a step to `latest`. Today that is a version in km. Once the
 sender has moved on to metres, the same job would have its values taken for metres. That is case 2:
@@ -59,6 +62,7 @@ def _check_names(request: WriteRequest, placement: Placement, form: Format) -> I
         of_reader = request.catalogue.with_formats(target.described)
         return check_number(name, chosen, of_reader, target.stored, target.files)
 
+    # `model` is a format of the version that was chosen for the rows, if there is one.
     def find_model() -> Format:
         return placement.relative_versions.with_ancestors(placement.model or form)
 
@@ -83,10 +87,10 @@ def doubt_latest(parent: Format, columns: pa.Schema) -> Doubt | None:
     fields = record_to_leaves(parent.record)
     unstated = [path for path in fields if path not in with_unit and path[:1] not in tagged]
     redefined = [path for older in parent.history for path in known.list_redefined(parent, older, unstated)]
-    unitless = [path for path in unstated if fields[path].notes.units and path[0] in columns.names]
-    if not (redefined or unitless):
+    needing_unit = [path for path in unstated if fields[path].notes.units and path[0] in columns.names]
+    if not (redefined or needing_unit):
         return None
-    path = (redefined or unitless)[0]
+    path = (redefined or needing_unit)[0]
     column = ".".join(path)
     label = known.label(parent)
     unit = fields[path].notes.units
@@ -110,15 +114,18 @@ def _find_counted(request: WriteRequest) -> KnownVersions:
 def _doubt_added_columns(placement: Placement, form: Format, target: WriteTarget) -> Doubt | None:
     """Return the doubt if a step only adds columns to a version of which the folder has no records.
 
-    The sender of that version then writes elsewhere, and will give the same number to its own next version.
+    The sender of that version then writes elsewhere, and will give the same number to its own next version. There is no
+    doubt if the rows have another record name, or the target has no path.
     """
     known = target.described_versions.adding(form)
     version = known.locate(form)
+    # An extension, which adds fields without a step, takes no number. It has a `base`, and counts as its `stem`.
     with_records = {known.locate(stored).stem for stored in target.stored}
     takes_new_number = version.base is None and version not in with_records
     if target.path is None or not takes_new_number:
         return None
     for parent, step in placement.steps:
+        # An idle step only copies fields by name.
         adds_columns = step.is_idle and record_to_leaves(parent.record).keys() < record_to_leaves(form.record).keys()
         if adds_columns and parent.name == form.name and known.locate(parent).stem not in with_records:
             label = known.label(form)

@@ -1,8 +1,8 @@
 """Finds the *parent* of a writer's step: the older format that the `to` of an entry of `transforms` means.
 
 A *step* says how the fields of the parent follow from the columns that are written. Its `to` is looked up like any name
-of a version, with one exception. The write itself moves `latest`, and makes a plain record name ambiguous. So if the
-step has been taken before, these mean what they meant then, and a job that runs daily adds only one version:
+of a version, unless the step has been taken before. After the first write, `latest` is the new version, and the name
+`trip` has two types. Both keep the meaning that they had in that write, so a job that runs daily adds only one version:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> first = Format.of({"trip": {"km": "float64"}})
@@ -45,9 +45,10 @@ def find_parent(
     """Return the parent of a step from columns of the type `record`, with its whole history.
 
     Args:
-        read: the formats whose history `latest` and `oldest` refer to; none for all.
+        read: the formats whose history `latest` and `oldest` refer to. If it is empty, all formats count.
 
-    Raises what `find_format` raises. A number that no steps fix is reported as a doubt at once.
+    Raises what `find_among` raises. If `to` is a number that only the order of the formats gives, and no chain of
+    steps, that is reported at once as a *doubt*: a warning that `strict` can make an error.
     """
     is_to_latest = step.target.lower() == LATEST
     earlier_parents = find_taken(step, record, known)
@@ -56,22 +57,30 @@ def find_parent(
         parent, doubt = find_among(step.target, known.formats, read)
         if doubt is not None:
             report_doubt(doubt, strict)
-    # A version has one format for each way to store nulls. Only a program, a type or an ID depends on which it is.
+    # A version has one format for each way to store nulls. The one that was found stays if the step has a program of
+    # its own, or its `to` is a type in JSON or an ID. Otherwise `choose_format` picks one.
     needs_this_format = step.ecode is not None or step.is_spelled_out or step.target.lower() == parent.id.hex()
     if not needs_this_format:
         parent = choose_format(known.locate(parent), known)
+    # A carrier is a format of the parent's version that links it to an older one.
     if is_to_latest and not known.find_carriers(parent):
         parent = _link_latest(parent, known)
     return known.with_ancestors(parent) if prior_ids(parent) else inherit_steps(parent, parent, known)
 
 
 def choose_format(version: Version, known: KnownVersions) -> Format:
-    """Return the same format of a version whatever nulls have come since, so that a job keeps the ID of its own."""
+    """Return the same format of a version, even after later writes have added formats with room for nulls.
+
+    The ID of a job's new format depends on that of its parent, and should not change from run to run.
+    """
     newest_first = reversed(known.formats_of(version))
     return min(newest_first, key=lambda form: _FormatRank(not prior_ids(form), count_nullable(form.record)))
 
 
 def _link_latest(latest: Format, known: KnownVersions) -> Format:
-    """Link a type that is the latest only by its fields to the history, lest it become the root of a second one."""
+    """Link a type that is the latest only by its fields to the history, lest it become the root of a second one.
+
+    For example, `trip@2` has `m`, and records without steps have `m` and `tip`. They become an extension of `trip@2`.
+    """
     joined = known.find_joined(latest.id.hex())
     return latest if joined is known.version_of(latest) else extend(latest, choose_format(joined, known))

@@ -2,18 +2,21 @@
 
 A *format* is a record type with its layout in bytes. It may carry *steps*, programs that convert its records to an
 older format. A version has several formats: one for each machine, and for each way to store nulls. So the version is
-decided once, and `to_format` makes the format that a task needs:
+decided once, and `model` is one of its formats. `to_format` then makes the format that each writing process, a *task*,
+needs:
 
-1. The record type is that of the columns, or the version's own where columns cannot show it, as for unsigned numbers.
+1. The record type is that of the columns, or the version's own if the two differ, as for unsigned numbers. The
+   version's may be narrower, in which case `widen` gives a placement in the columns' type.
 2. Each step that the writer has declared is added.
 3. If the type is that of `model`, the format inherits its steps. If it has further or wider fields, it extends `model`.
 
 For example, rows of `trip@2` are written without room for nulls. At the first null, the task asks for a format with
-masks. That has another ID, but a step to `trip@1` too, so it is still `trip@2`:
+*masks*, bits that say which values are null. That has another ID, but a step to `trip@1` too, so it is still `trip@2`:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> second = evolve({"trip": {"km": "float64"}}, {"trip": {"length": "float64"}}, changes={"km": "length"})
->>> placement = Placement(pa.schema({"length": pa.float64()}), "trip", second.record, second, relatives=(second,))
+>>> columns = pa.schema({"length": pa.float64()})
+>>> placement = Placement(columns, "trip", record=second.record, model=second, relatives=(second,))
 >>> masked = placement.to_format("mask", "native")
 >>> placement.to_format("none", "native") == second, masked == second, KnownVersions.of_format(masked).label(masked)
 (True, False, 'trip@2')
@@ -59,11 +62,12 @@ class Placement:
         record: their type, if a version decides it. Columns do not show unsigned numbers, fixed arrays and so on.
         model: a format of the version that the rows are, or extend if they have another type.
         relatives: the formats of the model's history.
-        steps: the declared parents, each with the changes from it.
+        steps: the declared parents, each with the step that leads to it.
         exact: the format itself, if the writer gave its file, ID or type.
         doubt: what the caller must hear, if anything.
-        unless_restarted: that doubt, if it must be an error unless the rows come from a stream that may have restarted.
-        minor_doubt: one that has no say in the placement or its origin, and counts only if there is no other.
+        unless_restarted: that doubt again, if only the restart of a stream can excuse it. Spark's tasks raise it as an
+            error in a batch job, and in the first batch of a stream.
+        minor_doubt: a weaker doubt. `place_rows` makes it `doubt` if there is no other, after it has set `origin`.
         origin: the versions from which the rows were copied, which each file notes for later writes.
         strict: whether a doubt about the expressions of `steps` is an error.
     """
@@ -96,6 +100,7 @@ class Placement:
         record = self._make_record(nulls)
         if self.record is not None and not is_same_type(self.record, record):
             record = with_masks(self.record) if nulls == "mask" else self.record
+        # A column that a step only copies may need the type of the parent's field, such as an enumeration.
         record = keep_copied_types(record, self.steps, nulls)
         form = record_to_format(record, machine)
         for parent, text in self.steps:

@@ -3,14 +3,15 @@
 A *format* is a record type with its layout in bytes. It may carry *steps*, programs that convert its records to an
 older format, which make it a version such as `trip@2`. A read *tags* each column with its version, in the metadata.
 
-What a number means depends on the formats that count, so the sets of a write differ on purpose:
+The *format store* keeps formats apart from any file, for all jobs that name it. What a number means depends on the
+formats that count, so the sets of a write differ on purpose:
 
     set                          its formats                                 its use
     `target.described_versions`  those of the target                         which versions an append can join
     `target.remaining_versions`  the same, unless all files are replaced     what readers will meet
     `lasting_versions`           those of the target and the format store    what a number means to later jobs
     `given_versions`             these, and the formats in the options       the parent of a declared step
-    `brought_versions`           those that the tags name, with ancestors    what the columns mean
+    `brought_versions`           those in the tags and in their histories    what the columns mean
 
 Here rows that were read as `trip@2` go to an empty folder, so only they know that version:
 
@@ -53,7 +54,8 @@ class ExactFormat(NamedTuple):
     """The format that `writeFormat` gives by a file, an ID or a type.
 
     Attributes:
-        needs_plain_tags: whether only the history in a plain tag has it. `WriteRequest.has_plain_tags` explains those.
+        needs_plain_tags: whether the format was found only in the history of a plain tag. `WriteRequest.has_plain_tags`
+            explains those.
     """
 
     format: Format
@@ -66,14 +68,19 @@ class WriteRequest:
 
     Attributes:
         schema: the columns, with their units and tags.
+        target: what the folder, file or store holds.
         check_encodable: raises PbioError if some columns cannot be encoded in a format.
         label: `name@N`, `latest` or `oldest`, if `writeFormat` has that form.
         exact: the format, if `writeFormat` has another form.
         steps: the option `transforms`.
         name: the record name that `formatName` gives.
         name_error: the error if that option has several names. It is raised when a rule needs the name.
+        nulls: the way in which nulls are stored.
+        machine: the machine whose layout the records get.
+        strict: which doubts, the warnings about meanings, are errors.
         option_formats: the formats that came with the options, such as a result of `evolve` in `transforms`.
-        store: the format store. Few writes need it, so its provider lists it at the first use, and only once.
+        store: the format store. Few writes need it, so the caller gives one that reads its formats at the first use,
+            and only once.
         gaps: the values of the columns that may be floats only because pandas has no other type with nulls.
     """
 
@@ -124,7 +131,9 @@ class WriteRequest:
     def has_plain_tags(self) -> bool:
         """True if a column comes from a channel that was read without a number or ID.
 
-        Such a *plain* tag says what the column means, but not which version a copy of it is stored as.
+        A channel is a stream of published records. Reading it as `node@2` gives ordinary tags, and a new folder gets
+        the history of that version. Reading it as `latest` gives *plain* tags: the new folder gets only the types of
+        the columns, and the tags serve to keep later writes from mixing two meanings.
         """
         return not without_plain_tags(self.schema).equals(self.schema, check_metadata=True)
 
@@ -173,8 +182,8 @@ class WriteRequest:
         brought = self.brought_versions
         brought_names = {form.name for form in brought.formats}
         known_names = {name, *(form.name for form in known.formats)}
-        # A history in which a step renames the records stays as it is if its other names are known, or its rows
-        # have this name already.
+        # A step may have renamed `node` to `host`. Written as `host`, that history keeps both names if `node` is known
+        # too, or if the rows were read as `host`: `formats[0]` is the version of their first tag.
         keeps_names = name in brought_names and (brought_names <= known_names or brought.formats[0].name == name)
         by_tag = brought.by_id if keeps_names else rename_history(brought, name)
         return Candidates(self.schema, name, known.adding(*by_tag.values()), self.check_encodable, by_tag)

@@ -1,6 +1,6 @@
 """Decides which version the rows of a write to a folder, a file or a store are.
 
-`apply_rules` runs the rows of the manual's table "Which version a write stores". The first that applies decides:
+`apply_rules` runs the rules of the manual's table "Which version a write stores". The first that applies decides:
 
     if                                              the rows are
     1. `writeFormat` names a version                that version
@@ -10,12 +10,17 @@
     5. the fields fit two meanings                  the plain type of their columns, with a doubt
     6. nothing fits                                 the plain type of their columns
 
+A version *fits* if the columns have all its fields, and no unit or tag contradicts it. Rules 3 and 4 are one choice:
+both need all fitting versions to agree in meaning, and the nearest version that either allows wins. Before them, a
+restarted stream whose tags name a new meaning stays in the version that it has written so far.
+
 A *step* is a program that converts a version to an older one. A *tag* is the metadata by which a read notes the version
 of a column. A *plain type* has only the names, types and units of the columns, and no step. The answer is a
 *placement*: the version, the types to which the columns are cast, and the *doubt* of which the user is warned.
 
 For example, `load` is a fraction in `node@1` and a percentage in `node@2`, and a folder has both. An untagged column
-`load` fits two meanings, so row 5 applies, unless the writer names the version:
+`load` fits two meanings, so rule 5 applies, unless the writer names the version. The entry of `changes` computes the
+old value from the new one:
 
 >>> import pyarrow as pa
 >>> from dataclasses import replace

@@ -2,16 +2,25 @@
 
 A *step* such as `{"to": "trip@1", "changes": {"km": "m / 1000"}}` says how the fields of an older version, the
 *parent*, follow from the columns. The rows are its *result*. A job declares the same step each time it runs, so a step
-that exists must not make a new version. The answer, a *placement*, is the first of these that applies:
+that exists must not make a new version. Columns *fill* a version if they have all its fields. A step is *idle* if it
+only copies fields by name.
 
+For a single step the answer, a *placement*, is the first of these that applies:
+
+    the step is new, and to a `latest` that has the columns' type       the parent if the step is idle, or else an error
     the parent has a result of these changes, which the columns fill    that version, or an extension of it
-    the step has no changes, and the parent has a successor already     an extension of the parent
-    the step is to `latest`, which is itself a result of these changes  that result, unless the changes can apply again
+    the step is idle, and the columns fill a parent with a successor    an extension of the parent
+    the step is to `latest`, and they fill an earlier result of it      that result, unless the changes can apply again
     otherwise                                                           a new version, with the next number
 
 An *extension* has further or wider fields than a version, and takes no number. For example, the step above makes
 `trip@2` on the first day. On the second day the rows are `trip@2` again. On the third the job also has a column `tip`,
 so the rows extend `trip@2`, and make no second successor of `trip@1`.
+
+With `"to": "latest"` the third day is the same, since `trip@2` has no `km` that the changes could compute.
+But `{"t": "t / 1000"}` can apply again, so a further column then makes a new version, with a warning.
+
+If there are several steps, the first case is always an error. Otherwise the rows get all of them, as they are declared.
 """
 
 from __future__ import annotations
@@ -98,7 +107,11 @@ def _restore_types(request: WriteRequest, columns: Candidates) -> pa.Schema:
 def _find_parents(
     request: WriteRequest, record: Record, known: KnownVersions, name: str
 ) -> tuple[tuple[Format, TransformText], ...]:
-    """Pair each step with its parent. `latest` is that of the target's records, and of their name if there are any."""
+    """Pair each step with its parent.
+
+    `latest` is sought among the target's formats with the record name `name`, or among all its formats if none has that
+    name. If the target is empty, the known formats take its place.
+    """
     described = request.target.described
     read = [form for form in described or known.formats if form.name == name] or described
     try:
@@ -122,14 +135,17 @@ def _place_step(parent: Format, step: TransformText, columns: Candidates, gaps: 
         return _place_as_result(parent, step, columns, _choose_child(children, record))
 
     if not _is_to_latest(step):
-        # Copied columns regain the types and units that a frame has dropped. `latest` moves, so it lends none.
+        # A column that the step only copies takes the unit of the parent's field, which a DataFrame may have dropped.
+        # If it is among the `gaps`, which pandas may have made floats for a null, it also takes its type. A step to
+        # `latest` takes neither, since that may be another version in the next run.
         copies = list_copies(step, record, parent.record)
         copied_gaps = {name: gaps[name] for name in gaps if (name,) in copies and copies[name,].name == name}
         columns = columns.with_schema(columns.close_gaps(copied_gaps, [parent_version]))
         record = with_units(columns.record, copies)
     as_new_version = Placement(columns.schema, record.name, record, steps=((parent, step),))
 
-    # A copied column may be stored in its field's type, such as an enumeration, and only then fill an existing result.
+    # A copied column may be stored in its field's type, such as a `char`, and only then fill an existing result.
+    # For example, the int16 `grade` was stored as the parent's `char` yesterday, and today there is also `tip`.
     stored = keep_copied_types(record, [(parent, step)])
     for result, prior in list_results(
         step, known, lambda result: stored is not record and extends(stored, result.shape)
@@ -137,6 +153,7 @@ def _place_step(parent: Format, step: TransformText, columns: Candidates, gaps: 
         if known.version_of(prior) is parent_version and result.base is None and not has_type(stored, result.shape):
             return replace(as_new_version, model=choose_format(result, known), relatives=known.formats)
     if step.is_idle:
+        # `stem` is the parent itself or, if that is an extension, the version from which it starts.
         extends_superseded = parent_version.stem in known.history.superseded and extends(record, parent.record)
         extension = columns.place_in([parent_version]) if extends_superseded else None
         return extension or as_new_version
@@ -166,7 +183,8 @@ def _place_as_result(parent: Format, step: TransformText, columns: Candidates, r
     assert widened is not None
     record = with_units(widened.record, result.shape)
     placement = Placement(widened.schema, columns.record.name, record, steps=((parent, step),))
-    # Rows of the result's own type need a model only if that result is itself an extension.
+    # `model` is the version that the rows extend. Rows of the result's own type need one only if that result is itself
+    # an extension.
     base = result.base if has_type(widened.record, result.shape) else result
     if base is None:
         return placement

@@ -1,12 +1,18 @@
 """Finds the doubts that the tags of columns raise about the version in which their rows are written.
 
 A *tag* is the metadata by which a read notes the version of a column. A *step* is a program that converts a version to
-an older one. A tag *conflicts* with a version in which its column has another meaning. The version of the write, its
-*placement*, is decided already, and these doubts do not change it:
+an older one. A *doubt* is a warning that the option `strict` can make an error. A tag *conflicts* with a version in
+which its column has another meaning. The version of the write, its *placement*, is decided already, and these doubts do
+not change it:
 
     `doubt_conversion`          readers will convert the rows by their tags, but the job may have done so already
     `doubt_suspected_conflict`  a step may have changed the meaning of a column, though that is not established
-    `find_lost_correction`      the reader has corrected a step, but the rows store the uncorrected one
+    `find_lost_correction`      the reader has replaced a step by `transforms`, but the rows store the old one
+
+A change of meaning is `POSSIBLE`, `SHOWN` or `ESTABLISHED`, in rising firmness. It is only possible if the step cannot
+be analysed, for example. A conflict has that as its `change`. It `is_certain` if the change is at least shown, the
+column itself has the tag, and both histories share a record name. The other public functions find such conflicts and
+spell a hint, also for other modules.
 
 For example, a folder has the fractions of `node@1`. A job reads percentages as `node@2` into an Arrow table, divides
 them by 100, and appends them with the old schema. The tags still say `node@2`, so readers would divide once more.
@@ -46,7 +52,7 @@ def find_stored_conflict(request: WriteRequest, placement: Placement) -> TagConf
 
 
 def doubt_suspected_conflict(request: WriteRequest, placement: Placement) -> Doubt | None:
-    """Return the doubt about a conflict that is not established. The rules have dealt with those that are."""
+    """Return the doubt about a conflict that is not established. The placement has dealt with those that are."""
     tags = request.tags
     if request.steps or (request.is_named and not tags.are_believed):
         return None  # The writer has said what the columns mean now.
@@ -57,7 +63,10 @@ def doubt_suspected_conflict(request: WriteRequest, placement: Placement) -> Dou
 
 
 def doubt_conversion(request: WriteRequest, form: Format) -> Doubt | None:
-    """Return the doubt if only their tags make readers convert rows of `form`. The rows of a `scan` raise none."""
+    """Return the doubt if readers will convert rows of `form`, and nothing but their tags says that they should.
+
+    There is none if the values are known to be untouched, as when the lazy result of `scan` is written directly.
+    """
     tags = request.tags
     target = request.target
     if not (tags.formats and target.remaining) or tags.are_untouched:
@@ -65,6 +74,7 @@ def doubt_conversion(request: WriteRequest, form: Format) -> Doubt | None:
     known = target.described_versions.adding(form)
     family = known.history.find_family([known.locate(form)])
     relatives = [stored for stored in target.stored if known.find_joined(stored.id.hex()) in family]
+    # The origin is the version from which the stored rows were copied, if their files note one.
     if (
         relatives
         and target.origin is not None
@@ -73,6 +83,7 @@ def doubt_conversion(request: WriteRequest, form: Format) -> Doubt | None:
         return doubt
 
     conflicts = {stored: tags.find_conflict(stored, known.formats) for stored in relatives}
+    # Plain tags come from a channel that was read without a number or ID. For these, one conflict is enough.
     if not (request.has_plain_tags or all(conflicts.values())):
         return None  # The job has read a version of which the folder holds rows.
     for stored, conflict in conflicts.items():
@@ -105,7 +116,7 @@ def suggest_origin(conflict: TagConflict, origin: CopyOrigin) -> str:
 
 
 def find_lost_correction(request: WriteRequest, placement: Placement) -> Doubt | None:
-    """Return the doubt if the reader has replaced a step, and the rows bring the replaced one to a new target."""
+    """Return the doubt if the reader has replaced a step, and the rows bring a step that the target lacks."""
     if not were_corrected(request.schema) or placement.exact is not None:
         return None
     if not request.to_format(placement).history:

@@ -8,7 +8,7 @@ The rule: if steps link a column's tag to the target's version, and they change 
 differs, the two conflict. If no steps link them, the histories are compared as if their records had one name, since a
 copy may be stored under another. Where that links nothing either, there is no conflict.
 
-Here percentages meet a target of fractions:
+Here percentages meet a target of fractions. The entry of `changes` computes the old value from the new one:
 
 >>> from pbio_spark.formats.arrow.tags import with_tags
 >>> from pbio_spark.formats.evolve import evolve
@@ -67,10 +67,13 @@ class TagConflict(NamedTuple):
         tag: A format of the version that the column was read as.
         read_as: The version of `tag`, as `name@N`.
         stored_as: The version of the target, as `name@N`.
-        trust: The degree to which the column's values are known to be unchanged since the read.
-        is_certain: False if the column has no tag and only stands beside tagged ones, if the two histories have
-            different record names, or if the change of meaning is only possible.
-        change: The certainty that the field differs between the two versions.
+        trust: The degree to which the column's values are known to be unchanged since the read: `UNTOUCHED`,
+            `PRESUMED_UNTOUCHED`, `MAY_BE_CHANGED` or `MAY_BE_OUTDATED`.
+        is_certain: False if the column has no tag and only stands beside tagged ones, if the two histories share no
+            record name, or if the change of meaning is only possible. The default names `record` and `event` count as
+            one.
+        change: The certainty that the field differs between the two versions: `POSSIBLE`, `SHOWN` or, the firmest,
+            `ESTABLISHED`.
     """
 
     path: Path
@@ -116,6 +119,7 @@ class TagConflict(NamedTuple):
             ),
             by="; or, ",
         )
+        # `outcome` is the sentence by which the warning says what happens all the same.
         return replace(self.to_doubt(hint), kind=DoubtKind.CONVERTED_BY_TAG, outcome="Its values are converted")
 
 
@@ -267,6 +271,7 @@ class ColumnTags:
                 tagged.append((path, tag))
             else:
                 computed.append((path, tag))
+        # `find_tag_conflict` uses only the tags and the comparing function, so the formats and the paths stay empty.
         versions = VersionList((), joined.known.list_redefined)
         conflicts = []
         for tags in (tagged, computed):

@@ -2,8 +2,9 @@
 
 A *step* says how the fields of an older format, the *parent*, follow from those of a newer one, its *result*. A writer
 spells it as `changes` or as a program, and the result stores it as a program. Two steps are the same if their programs
-have the same effects, however they are spelled. The parent that the writer names is not compared, since a name such as
-`latest` may have moved:
+have the same *effects*, which say what each field of the parent gets. Copies and linear formulas are compared by their
+result, so `m * 0.001` is `m / 1000`. If a program computes anything else, the two must have the same tokens. The parent
+that the writer names is not compared, since a name such as `latest` may have moved:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> first = Format.of({"trip": {"km": "float64"}})
@@ -49,10 +50,15 @@ class TakenStep(NamedTuple):
 
 
 def find_taken(step: TransformText, record: Record, known: KnownVersions) -> Iterator[Format]:
-    """Yield the parents to which the same step leads from known versions of the type `record`, the latest first."""
+    """Yield the parents to which the same step leads from known versions of the type `record`.
+
+    They come in three groups, each with the latest first: results whose units the columns state, results whose units
+    the step gives them, and results in which a copied column has its field's type.
+    """
     for taken in list_reached(step, record, known, lambda version: has_type(record, version.shape)):
         yield taken.parent
-    # A copied column may be stored in its field's type, such as an enumeration, so the result can have another type.
+    # A read shows an enumeration as text. If the step only copies that column, it is stored as the enumeration again,
+    # so the result can have another type than the columns.
     for taken in list_results(step, known, lambda version: not has_type(record, version.shape)):
         if has_type(keep_copied_types(record, [(taken.parent, step)]), taken.result.shape):
             yield taken.parent
@@ -79,10 +85,14 @@ def list_results(
 def list_reached(
     step: TransformText, record: Record, known: KnownVersions, is_wanted: Callable[[Version], bool]
 ) -> Iterator[TakenStep]:
-    """Yield those of `list_results` whose units `record` states, and then those whose units the step gives it."""
+    """Yield the same stored steps as `list_results`, but only if the columns `record` have the units of the result.
+
+    First come the results whose units the columns state. Then come those whose units they get from the parent: a `fare`
+    without a unit, which the step copies to a `fare` in dollars, is in dollars too.
+    """
     yield from list_results(step, known, lambda version: not lacks_units(record, version) and is_wanted(version))
     if step.is_idle and step.target.lower() == LATEST:
-        return  # Neither the changes nor the parent identify such a step, so it must not lend units.
+        return  # A step without changes to a parent that moves would match any such step, and take its units.
     for taken in list_results(step, known, lambda version: lacks_units(record, version) and is_wanted(version)):
         with_copied_units = with_units(record, list_copies(step, record, taken.parent.record))
         if not lacks_units(with_copied_units, taken.result):
@@ -96,7 +106,10 @@ def lacks_units(record: Record, version: Version) -> bool:
 
 
 def list_copies(step: TransformText, record: Record, parent: Record) -> dict[Path, Field]:
-    """Return the parent's field for each column that `changes` copies or renames, unless it fills several units."""
+    """Return the parent's field for each column that `changes` copies or renames.
+
+    A column is left out if it is copied to several fields with different units.
+    """
     if step.ecode is not None:
         return {}
     try:
@@ -125,7 +138,7 @@ def _is_program_of(step: TransformText, stored: str, new: Record, old: Record) -
 
 
 def _describe_program(program: Program) -> object:
-    """Return what two spellings of a step share: its effects if they tell all, or else its tokens."""
+    """Return what two spellings of a step share: its effects, or its tokens if any effect is an opaque computation."""
     effects = programs_to_effects([program])
     if any(isinstance(effect, Computed) for effect in effects.values()):
         return [lexeme.text for lexeme in Lexer(program.source, (), Limits().nesting)]

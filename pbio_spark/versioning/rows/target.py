@@ -69,9 +69,10 @@ class WriteTarget:
         path: the folder, for messages.
         described: all formats of the target, the oldest first.
         stored: those that have records.
-        takes_twins: whether the writer can go on in another format of the version when a value needs that.
-        keeps_formats: whether readers get the new format from the target.
-        may_stay: whether Spark's session may yet limit an overwrite of all files to some partitions.
+        takes_twins: whether the writer can go on in another format of the version, for example at the first null.
+        keeps_formats: whether readers get the new format from the target. They do not from `to_pbio` without a store.
+        may_stay: whether Spark's dynamic partition overwrite may yet limit an overwrite of all files to some
+            partitions.
         continues_stream: whether the rows are a batch of a stream, and a stream has written there before.
         origin: the versions from which the stored rows were copied, if the files note that and the write needs it.
         files: the formats of each file.
@@ -113,7 +114,8 @@ class WriteTarget:
     def find_name(self, schema: pa.Schema, steps: Sequence[TransformText]) -> str | None:
         """Return the record name that new rows take from the stored ones, if the writer gives none.
 
-        An overwrite of all files takes none, unless one of its steps continues the history that it replaces.
+        An overwrite of all files takes none, unless the stored rows have a single name, and a step continues their
+        history. A step whose `to` is spelled out as a type in JSON needs nothing of the target, so it does not count.
 
         Raises PBIO_SEVERAL_FORMATS if the rows would join records of several names that no history links.
         """

@@ -10,8 +10,9 @@ OPENING = """\
 # Doubts
 
 A *doubt* is a case in which a value may not mean what your job expects, or records may be left out. By default it is
-one warning for each query, and the job goes on. Under `strict` it is an error, before the rows are stored or delivered.
-Here a sender has changed from kilometres to metres, and the read does not say which it wants:
+one warning for each query, and the job goes on. `strict=true` makes some doubts errors, and `strict=all` nearly all.
+The error comes before the rows are stored or delivered. Here a sender has changed from kilometres to metres, and the
+read does not say which it wants:
 
 ```python
 import pbio_spark as pbio

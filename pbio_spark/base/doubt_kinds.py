@@ -170,8 +170,8 @@ class DoubtKind(Enum):
         DoubtSubject.NUMBERS,
         "PBIO_UNSTABLE_NUMBER",
         "true",
-        "`record@1` or `oldest` has no records, and other names or meanings than the stored rows. The folder may be a "
-        "copy that brought its history, or have lost its first files.",
+        "The records are called `record`, and `record@1` or `oldest` has none, and other names or meanings than the "
+        "stored rows. The folder may be a copy that brought its history, or have lost its first files.",
         "Name an ID, or the copy's own number.",
     )
     SUSPECTED_FIRST_VERSION_WITHOUT_RECORDS = _suspected(FIRST_VERSION_WITHOUT_RECORDS)
@@ -179,7 +179,8 @@ class DoubtKind(Enum):
         DoubtSubject.NUMBERS,
         "PBIO_UNSTABLE_NUMBER",
         "true",
-        "A number had another meaning before its channel evolved without a declared step.",
+        "No declared step leads to a channel's first type, so its number has passed to a later type, in which a field "
+        "has another meaning.",
         "Name the ID.",
     )
     SUSPECTED_NUMBER_SKIPS_IMPLIED_STEP = _suspected(NUMBER_SKIPS_IMPLIED_STEP)
@@ -188,14 +189,15 @@ class DoubtKind(Enum):
         "PBIO_UNSTABLE_NUMBER",
         "all",
         "A write, a handler, a handle or a Kafka serializer names a number that a read would doubt, or would take for "
-        "another type.",
+        "another type. A write to a folder whose number no history fixes has the first doubt of this group instead.",
         "Name the type or its ID.",
     )
     ROOT_BEFORE_CHANNEL = DoubtRow(
         DoubtSubject.NUMBERS,
         "PBIO_UNSTABLE_NUMBER",
         "all",
-        "A number counts from a version that the space has put before the channel's first.",
+        "Another channel of the space has stored a predecessor of this channel's first type, so numbers and `oldest` "
+        "count from that.",
         "Name the type or its ID.",
     )
     STEP_TO_LATEST = DoubtRow(
@@ -235,7 +237,8 @@ class DoubtKind(Enum):
         DoubtSubject.WRITING,
         "PBIO_AMBIGUOUS_VERSION",
         "true",
-        "A copied column has had two meanings, and the rows that the target has already do not say which they have.",
+        "Rows of a channel that was read without a number or ID are appended to a folder without a history. A column "
+        "has had two meanings, and the stored rows do not say which they have.",
         "Read as the version that they have, or confirm the new one once with `writeFormat`.",
     )
     SUSPECTED_STORED_ROWS_OF_UNKNOWN_VERSION = _suspected(STORED_ROWS_OF_UNKNOWN_VERSION)
@@ -257,7 +260,8 @@ class DoubtKind(Enum):
         DoubtSubject.WRITING,
         "PBIO_TAG_CONFLICT",
         "true",
-        "A column's tag names a version in which it has another meaning than in the version that is written.",
+        "A column's tag names a version in which it has another meaning than in the version that is written, and the "
+        "write neither [converts nor refuses it](versions.md#version-tags).",
         "Give the same version as `readerFormat` and `writeFormat`.",
     )
     SUSPECTED_TAG_CONFLICT = _suspected(TAG_CONFLICT)
@@ -265,14 +269,16 @@ class DoubtKind(Enum):
         DoubtSubject.WRITING,
         "PBIO_TAG_CONFLICT",
         "true",
-        "Columns were read as several versions, and together make a version in which one has another meaning.",
+        "Columns that were read as several versions overwrite a whole folder, or go to a format store, as a version "
+        "of it in which one has another meaning. An append fails instead.",
         "Read them as one version, with `readerFormat`.",
     )
     CONVERTED_BY_TAG = DoubtRow(
         DoubtSubject.WRITING,
         "PBIO_TAG_CONFLICT",
         "all",
-        "Only its tag converts a column, which the job may have converted already.",
+        "A write [converts a column by its tag](versions.md#version-tags), although the job may have converted it "
+        "already.",
         "Follow the remedy in the hint that fits the rows.",
     )
     HISTORY_LOST = DoubtRow(
@@ -286,7 +292,7 @@ class DoubtKind(Enum):
         DoubtSubject.WRITING,
         "PBIO_HISTORY_LOST",
         "true",
-        "Written rows resemble a version in the target, but become an unlinked type.",
+        "Written rows share most of their field names with a version in the target, but become an unlinked type.",
         "Link them with `writeFormat` or `transforms`.",
     )
     COMPUTED_WITHOUT_UNIT = DoubtRow(
@@ -701,7 +707,8 @@ class DoubtKind(Enum):
         DoubtSubject.CHANNELS,
         "PBIO_TWO_MEANINGS",
         "true",
-        "A modulator sees a version with other units or meanings than the type of its handler.",
+        "The type of a modulator's handler is no version of the channel, and has other units or meanings than the "
+        "version that the modulator sees.",
         "Give the handler that version, or use `filter` in place of the modulator.",
     )
     NEW_CODE_SEES_OTHER_MEANING = DoubtRow(
@@ -742,7 +749,7 @@ class DoubtKind(Enum):
         "PBIO_VERSION_MOVED",
         "true",
         "A subscription gets other meanings than its handle names, as after another program's evolution.",
-        "Give the handler its type, or subscribe on a handle that names the version.",
+        "Give the handler its type, or open the channel again with `create_channel` and the version that you mean.",
     )
     SUSPECTED_HANDLE_SUPERSEDED = _suspected(HANDLE_SUPERSEDED)
     SUBSCRIBER_MOVED = DoubtRow(

@@ -1,4 +1,7 @@
-"""Resolves the options of a write into a `WriteRequest`, from which `place_rows` decides the version without I/O."""
+"""Resolves the options of a write into a `WriteRequest`, from which `place_rows` decides the version.
+
+All I/O of that decision is here. The format store is read only when a rule first asks for it.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,9 @@ from pbio_spark.versioning.rows.target import NO_VERSIONS, WriteMode, WriteTarge
 def resolve_write(
     options: Options, schema: pa.Schema, target: WriteTarget, gaps: Mapping[str, pa.Array] = NOTHING
 ) -> WriteRequest:
-    """Return the request for a write of some columns. This reads the file that `writeFormat` names, if any.
+    """Return the request for a write of some columns.
+
+    If `writeFormat` names a file, this reads it. If it is an ID, this looks for it in the store and the target folder.
 
     Args:
         gaps: the values of the columns that may be floats only because pandas has no other type with nulls.

@@ -1,4 +1,7 @@
-"""Decides which version some rows are written as. Nothing here touches a disk or a bucket.
+"""Decides which version some rows are written as. The rules open no file: all that they know is in their request.
+
+Two parts of a request are lazy, since few writes need them: the listing of the format store, and the formats of the
+files beyond a sample. The maker of the request supplies both, and a test may give plain values.
 
 A write to a folder, a file or a store calls `place_rows` with a `WriteRequest`, and gets a `Placement`:
 

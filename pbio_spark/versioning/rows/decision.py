@@ -10,9 +10,10 @@ first doubt:
 3. Rows that are stored without a history get an *origin*: a note for later writes on the version that they came from.
 4. If there is no doubt yet, `_find_lesser_doubt` seeks five more. They come last since they have no say in the origin.
 
-For example, a folder has `node@1` with `load` as a fraction, and gets an Arrow table that was read as `node@2`, in
-percent. Stage 1 stores the rows as `node@2`, so that readers convert them. But the job may have converted them already,
-since Arrow keeps a tag when the values change. Stage 4 finds that doubt, and `strict=all` makes it an error.
+For example, a folder is a copy of a read of `node@1`, with `load` as a fraction. It gets an Arrow table that was read
+as `node@2`, in percent. Stage 1 stores the rows as the copy's next version, so that readers convert them. But the job
+may have converted them already, since Arrow keeps a tag when the values change. Stage 4 finds that doubt, and
+`strict=all` makes it an error.
 """
 
 from __future__ import annotations

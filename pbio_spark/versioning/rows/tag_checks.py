@@ -14,8 +14,9 @@ be analysed, for example. A conflict has that as its `change`. It `is_certain` i
 column itself has the tag, and both histories share a record name. The other public functions find such conflicts and
 spell a hint, also for other modules.
 
-For example, a folder has the fractions of `node@1`. A job reads percentages as `node@2` into an Arrow table, divides
-them by 100, and appends them with the old schema. The tags still say `node@2`, so readers would divide once more.
+For example, a folder is a copy of the fractions of `node@1`. A job reads percentages as `node@2` into an Arrow table,
+divides them by 100, and appends them with the old schema. The tags still say `node@2`, so readers would divide once
+more.
 """
 
 from __future__ import annotations

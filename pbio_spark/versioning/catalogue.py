@@ -155,7 +155,7 @@ class Catalogue:
 
 
 def _guess_formats(keys: set[str], records: Sequence[Record]) -> list[Format]:
-    """List the layouts of some record types that have one of some IDs. An ID is a hash, so a match is certain."""
+    """List the layouts of some record types that have one of some IDs. The ID of a layout is its hash."""
     found = []
     for record, machine in product(records, dict.fromkeys(MACHINES.values())):
         with suppress(PbioError):  # The machine cannot hold the type.

@@ -6,7 +6,8 @@ its *lineage*, the list of the types that it has had, says which type came first
 one history asks here.
 
 The rule: if no stored steps link a type to the earlier ones, it gets an *implied step* to the type before it, which
-copies fields by name. If the type has a history of its own, the oldest format of that history gets the step.
+copies fields by name. If the type has a history of its own, the oldest format of that history gets the step. So
+does a type that stored steps link only as an ancestor of an earlier one. A step that cannot be made is left out.
 
 Suppose that a channel has `{a}`, and evolves to `{a, b}` without a step. The implied step makes them versions 1 and 2:
 
@@ -58,7 +59,8 @@ def link_lineage(lineage: Sequence[Format]) -> tuple[Format, ...]:
         version = history.version_of(new.id.hex())
         root = find_root(new)
         # Stored steps can link a type at the wrong place. If a later step returns from it to the channel's first type,
-        # it seems to be an ancestor of that type. And its root may be the previous type under the name `record`.
+        # it seems to be an ancestor of that type: in the lineage A, B, A, the first A is taken for the second, whose
+        # step leads to B. And its root may be the previous type under the name `record`.
         is_misplaced = version in earlier_ancestors or has_type(root, old)
         if version not in linked or (is_misplaced and _is_new_type(root, lineage[:place])):
             linked.update(history.find_family([version]))

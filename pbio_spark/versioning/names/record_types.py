@@ -2,8 +2,8 @@
 
 Only formats have conversions to other versions, so the format is worth finding even if the type says less than it:
 
-    `record_to_known`  allows other *notes*: the units, defaults and comments of fields
-    `list_alike`       also allows another storage of nulls, which a format holds in pointers or in a mask of bits
+    `record_to_known`  allows that a *note* of a field, such as its unit, is missing; a different unit does not fit
+    `list_alike`       needs the same units, but allows another storage of nulls: in pointers, or in a mask of bits
     `settle_name`      finds the record name for a type that has none of its own
 
 Here the user leaves out the unit, and exactly one known type fits:
@@ -36,7 +36,7 @@ def record_to_known(record: Record, known: Sequence[Format]) -> Format:
     just in its notes, and contradicts none. Otherwise it is a new format, whose layout is the same on every machine
     that runs this, so that its ID is too.
     """
-    meaning = record_to_meaning(record)
+    meaning = record_to_meaning(record)  # This drops the order of fields, and notes such as defaults.
     if same := [form for form in known if record_to_meaning(form.record) == meaning]:
         history = link_formats(known)
         return min(same, key=lambda form: len(history.version_of(form.id.hex()).ancestors))
@@ -74,6 +74,7 @@ def settle_name(record: Record, known: Sequence[Format], read: Iterable[Format])
         known: all formats that the job knows.
         read: the formats whose records are read.
     """
+    # The name of a class that has defaults ends in `??`.
     own_name = record.name.removesuffix(OF_CLASS if record.name.endswith(OF_CLASS) else ANY_NAME)
     read_names = list({form.name for form in read})
     renamed = {name: _as_version(with_name(record, name)) for name in {form.name for form in known}}
@@ -90,7 +91,8 @@ def settle_name(record: Record, known: Sequence[Format], read: Iterable[Format])
 
 
 def as_programs_see(record: Record) -> Record:
-    """Return a type as a step sees it: without its storage of nulls, and with only the notes that affect values."""
+    """Return a type as a conversion sees it: without its storage of nulls, and with only the notes that affect
+    values."""
 
     def keep_meaning(field: Field) -> Field:
         return replace(field, notes=replace(NO_NOTES, logical=field.notes.logical, units=field.notes.units))

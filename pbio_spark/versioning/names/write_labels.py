@@ -1,14 +1,16 @@
 """Decides which version a writer means by a label such as `trip@2`, in the option `writeFormat` or `format=`.
 
 A writer has several sources of formats, which may count differently: its target, and the history that the rows have
-brought from their own read. So it asks them in order, and takes the first in which that number is *fixed*, which means
-that a chain of declared conversions leads from the first version to it. A folder asks:
+brought from their own read, in the metadata of their columns. So it asks them in order, and takes the first in which
+that number is *fixed*, which means that a chain of declared conversions leads from the first version to it. A folder
+asks:
 
 1. its own formats and the format store;
 2. these, with what the rows bring.
 
-It takes `latest` and `oldest` from the first of the two that has records of the name. A *channel*, a named stream of
-events, shares one store with the other channels of its *space*, and asks:
+For `latest` and `oldest`, the first of the two decides that has any format of the records' name.
+
+A *channel*, a named stream of events, shares one store with the other channels of its *space*, and asks:
 
 1. that store;
 2. the history of the channel's own type;

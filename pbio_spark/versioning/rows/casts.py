@@ -25,7 +25,10 @@ from pbio_spark.versioning.rows.evidence import read_as
 
 
 def cast_schema(columns: Iterable[pa.Field], wanted: Iterable[pa.Field]) -> pa.Schema:
-    """Give numbers and untyped nulls, at any depth, the types of their namesakes. Other columns keep their types."""
+    """Give numbers and untyped nulls the types of their namesakes, also inside structures, maps and plain lists.
+
+    Other columns keep their types.
+    """
     types = {field.name: field.type for field in wanted}
     return pa.schema(field.with_type(_cast_type(field.type, types.get(field.name, field.type))) for field in columns)
 

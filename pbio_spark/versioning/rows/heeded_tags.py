@@ -1,28 +1,32 @@
-"""Decides what happens if the version that the rules choose for some rows contradicts the tags of their columns.
+"""Decides what happens if the version that is chosen for some rows contradicts the tags of their columns.
 
-A *tag* is the metadata by which a read notes the version of a column. A *conflict* is a column that has another meaning
-in its tag than in the version that is written. A *doubt* is a warning that the option `strict` can make an error. The
-rules are `apply_rules`, and their answer is a *placement*.
+A *tag* is the metadata by which a read notes the version of a column. `apply_rules` has made a first choice, a
+*placement*, by the writer's options, the tags, and the names and units of the columns. A *conflict* is a column that
+means something else in its tag than in that version, as `load` does if it is a fraction in `node@1` and a percentage in
+`node@2`. A *doubt* is a warning that the option `strict` can make an error.
 
-A *channel* is a stream of records that programs publish and subscribe to. Reading one with `readerFormat=node@2` gives
-ordinary tags. Reading it with `latest`, or without that option, gives *plain* tags. Such rows are to be stored without
-the history of the channel, but the rules would store the history of any tag, so they do not get the plain ones. Each
-tag still says what its column means, so this module compares the placement with all of them.
+The first choice does not see all tags. A read of a *channel*, a stream of events, gives *plain* tags unless it names a
+number or an ID. These are removed before that choice, so that a copy does not store the channel's history. They still
+say what a column means, so this module compares the placement with every tag.
 
-Suppose that `load` is a fraction in `node@1` and a percentage in `node@2`. These appends have plain tags, and values
-that are known to be as they were read:
+If the writer names a version, that stays, and a conflict adds at most a doubt. Otherwise the outcome of a conflict
+depends on the target, and on how far the tag can be trusted. A *copy* is a folder whose files note their *origin*: the
+version that their rows were read as.
 
-    read as    the target                            the result
-    `node@1`   is named by `writeFormat=node@2`      `node@2`, with a doubt
-    `node@2`   is a copy of `node@1`                 the next version of that copy, with a step that converts it
-    `node@1`   is a copy of `node@2`                 PBIO_TAG_CONFLICT, since a copy can only get later versions
-    `node@2`   has `node@1` and `node@2`             `node@2`, although to the rules the column fits both
-    `node@2`   has neither a history nor an origin   stored like the others, with a doubt about what those mean
+    the rows come from                      the target is a copy    the target has a history
+    a scan or Spark, as they were read      moved                   moved
+    an Arrow table, which may be changed    moved                   stay, with a doubt
+    Spark, read as `latest`                 stay, with a doubt      stay, with a doubt
 
-The files of a copy note their *origin*, the version that they were read as. Rows are moved or refused only for a
-*certain* conflict: the column itself has the tag, the two histories share a record name, and the change of meaning is
-more than possible. The tag must also be trusted enough; `_is_binding` and `_heed_history` say how far. Otherwise the
-rows stay where the rules put them, usually with a doubt.
+*Moved* rows are stored as the version of their tags, with the steps by which readers convert them. If that cannot be
+done, the write fails with PBIO_TAG_CONFLICT. So rows of `node@2` become the second version of a copy of `node@1`. Rows
+of `node@1` are refused by a copy of `node@2`, since a copy can only get later versions. The doubt of the last row is an
+error, except in the later batches of a stream.
+
+The table holds for a *certain* conflict: the column itself has the tag, both histories have one record name, and a unit
+or an analysis of the steps shows the change. With any other conflict the rows stay, usually with a doubt.
+
+Tags can also remove a doubt. If a folder has both versions, `load` fits both by its name, and a plain tag says which.
 """
 
 from __future__ import annotations
@@ -96,6 +100,7 @@ def _follow_origin(request: WriteRequest, origin: CopyOrigin) -> Placement | Non
         return None  # The rows are one more copy with the same meaning.
     if conflict is not None and not _is_binding(conflict, request):
         return _with_conflict(apply_rules(request.drop_plain_tags()), conflict, suggest_origin(conflict, origin))
+    # This is None if the rows are no descendant of the origin, or if their columns were read as several versions.
     joined = join_origin(request, origin, conflict)
     if joined is None and conflict is not None:
         raise conflict.to_doubt(suggest_origin(conflict, origin)).to_error(target.path)
@@ -126,7 +131,7 @@ def _heed_history(request: WriteRequest, placement: Placement) -> Placement:
     if conflict is None:
         return replace(placement, doubt=None) if _is_settled_by_plain_tags(request, placement) else placement
     if not (request.has_plain_tags or conflict.is_certain):
-        return placement  # The rules have seen these tags, and have judged the computed columns.
+        return placement  # The first choice has seen these tags, and has judged the columns that have none.
 
     hint = Remedies(
         Remedy("give {writeFormat}={} if the values are as they were read", request.tags.known.name(conflict.tag)),
@@ -146,7 +151,10 @@ def _heed_history(request: WriteRequest, placement: Placement) -> Placement:
 
 
 def _is_settled_by_plain_tags(request: WriteRequest, placement: Placement) -> bool:
-    """Return True if the rules have found two meanings for a column whose tag is of the history that is written."""
+    """Return True if the rules have found two meanings for a column whose tag is of the history that is written.
+
+    The caller has found no conflict, so that tag confirms the meaning in which the column is stored.
+    """
     doubt = placement.doubt
     if not request.has_plain_tags or doubt is None or doubt.code != "PBIO_AMBIGUOUS_VERSION":
         return False

@@ -15,7 +15,8 @@ The `request` has three sets of versions:
     `brought_versions`   those that the columns were read as, by the *tags* in their metadata, with their histories
 
 A label is sought among the lasting versions, and a parent among the given ones. The brought ones are added if that
-fails. They are refused if their history would change the meanings or the numbers of the stored rows.
+fails, and are then refused if their history would change the meanings or the numbers of the stored rows. If no given
+version has the name of the records, a step may lead to a brought one without that check.
 
 For example, `trip@1` has the field `km`, and `trip@2` has `m`. Rows of `m` were read as `trip@2`:
 

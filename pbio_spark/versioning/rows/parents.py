@@ -1,15 +1,24 @@
 """Finds the *parent* of a writer's step: the older format that the `to` of an entry of `transforms` means.
 
-A *step* says how the fields of the parent follow from the columns that are written. Its `to` is looked up like any name
-of a version, unless the step has been taken before. After the first write, `latest` is the new version, and the name
-`trip` has two types. Both keep the meaning that they had in that write, so a job that runs daily adds only one version:
+A *step* says how the fields of the parent follow from the columns that are written. A job that runs daily declares its
+step each time, but must add only one version. That is at risk, because its first write changes what two kinds of `to`
+mean: `latest` is then the job's own version, and a record name such as `trip` has two types.
+
+The rule: if the step was *taken before*, these two keep the parent that they had then. A step was taken before if a
+known format has the type of the columns, and a step that computes the same. Another spelling of a copy or of a linear
+formula is the same step. In all other cases, `to` is looked up like any name of a version.
+
+Here the first write has made `second`. A run with the same formula gets the old parent. A run with another formula
+declares a new step, which starts from the latest version:
 
 >>> from pbio_spark.formats.evolve import evolve
->>> first = Format.of({"trip": {"km": "float64"}})
->>> second = evolve(first, {"trip": {"m": "float64"}}, changes={"km": "m / 1000"})
->>> step = TransformText(target="latest", changes={"km": "m / 1000"})
->>> find_parent(step, second.record, KnownVersions.of_format(second), (), strict=False) == first
-True
+>>> first = Format.of({"trip": {"length": "float64"}})
+>>> second = evolve(first, first, changes={"length": "length / 1000"})
+>>> def find(formula):
+...     step = TransformText(target="latest", changes={"length": formula})
+...     return find_parent(step, second.record, KnownVersions.of_format(second), (), strict=False)
+>>> find("length * 0.001") == first, find("length / 100") == second
+(True, True)
 """
 
 from __future__ import annotations
@@ -65,22 +74,27 @@ def find_parent(
     # A carrier is a format of the parent's version that links it to an older one.
     if is_to_latest and not known.find_carriers(parent):
         parent = _link_latest(parent, known)
-    return known.with_ancestors(parent) if prior_ids(parent) else inherit_steps(parent, parent, known)
+    if prior_ids(parent):
+        return known.with_ancestors(parent)
+    # The parent has no step itself. It gets those that another format of its own version carries, if there is one.
+    return inherit_steps(parent, parent, known)
 
 
 def choose_format(version: Version, known: KnownVersions) -> Format:
-    """Return the same format of a version, even after later writes have added formats with room for nulls.
+    """Choose a format of a version: one with steps, then with the fewest nullable fields, then the newest.
 
-    The ID of a job's new format depends on that of its parent, and should not change from run to run.
+    The ID of a job's new format depends on that of its parent. So the choice should stay when later writes add formats
+    with room for nulls.
     """
     newest_first = reversed(known.formats_of(version))
     return min(newest_first, key=lambda form: _FormatRank(not prior_ids(form), count_nullable(form.record)))
 
 
 def _link_latest(latest: Format, known: KnownVersions) -> Format:
-    """Link a type that is the latest only by its fields to the history, lest it become the root of a second one.
+    """Link a parent without steps to the version whose fields it has, so that it does not begin a second history.
 
-    For example, `trip@2` has `m`, and records without steps have `m` and `tip`. They become an extension of `trip@2`.
+    For example, `trip@2` has `m`, and records without steps have `m` and `tip`. They count as `latest` since they have
+    more fields. Their format gets a note that it extends `trip@2`, the version as which readers take them.
     """
     joined = known.find_joined(latest.id.hex())
     return latest if joined is known.version_of(latest) else extend(latest, choose_format(joined, known))

@@ -8,7 +8,8 @@ needs:
 1. The record type is that of the columns, or the version's own if the two differ, as for unsigned numbers. The
    version's may be narrower, in which case `widen` gives a placement in the columns' type.
 2. Each step that the writer has declared is added.
-3. If the type is that of `model`, the format inherits its steps. If it has further or wider fields, it extends `model`.
+3. If the type is that of `model`, the format inherits its steps. Any other type, such as the columns' own with further
+   or wider fields, is noted as an extension of `model`.
 
 For example, rows of `trip@2` are written without room for nulls. At the first null, the task asks for a format with
 *masks*, bits that say which values are null. That has another ID, but a step to `trip@1` too, so it is still `trip@2`:
@@ -64,8 +65,9 @@ class Placement:
         relatives: the formats of the model's history.
         steps: the declared parents, each with the step that leads to it.
         exact: the format itself, if the writer gave its file, ID or type.
-        doubt: what the caller must hear, if anything.
-        unless_restarted: that doubt again, if only the restart of a stream can excuse it. Spark's tasks raise it as an
+        doubt: a warning about the meaning of the rows, which the option `strict` can make an error.
+        unless_restarted: that doubt again, if it is about a tag that a restart can make wrong: Spark tags a restarted
+            stream with today's version, although its checkpoint keeps an earlier one. Spark's tasks raise it as an
             error in a batch job, and in the first batch of a stream.
         minor_doubt: a weaker doubt. `place_rows` makes it `doubt` if there is no other, after it has set `origin`.
         origin: the versions from which the rows were copied, which each file notes for later writes.

@@ -21,8 +21,8 @@ A *step* is a stored program that converts a format's records to an older format
 schemas come from `evolve`, so they attach to the `record`, and not to the `event`. A channel that adopts such a version
 adds an `event` whose parent is that `record`.
 
-`are_aliases` compares two formats exactly. `has_type` asks whether a channel can take a format for its own type, and so
-ignores the hidden fields in which the stored formats of one schema may differ.
+`are_aliases` compares two formats exactly. `has_type` asks whether a channel can take a format for its own type, which
+is not symmetric: a `record` also fits a channel of `event`s, even if their hidden fields differ.
 """
 
 from __future__ import annotations

@@ -6,7 +6,8 @@ So whoever adds a format to a folder, a store or a channel asks here, and gets a
 `strict` can turn into an error.
 
 The rule: an addition is doubted if it puts a version before a known one, which moves numbers, or if it gives a version
-a second successor, so that two types share a number. Here `trip@1` is in km, and `trip@2` in metres:
+a second successor of the same record name, so that two types share a number. Here `trip@1` is in km, and `trip@2` in
+metres:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> km, m, ft = ({"trip": {"length": {"type": "float64", "units": unit}}} for unit in ("km", "m", "ft"))

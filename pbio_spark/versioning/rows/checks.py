@@ -17,6 +17,9 @@ take the fractions for percentages. `check_read_back` finds that out by planning
     `load` has           the planned reader asks for      it gets        so the write
     the tag `node@1`     `load` as it is in `node@1`      `load / 100`   fails; if it replaces all files, it has a doubt
     no tag and no unit   the target, without a version    `load / 100`   has a doubt
+
+Of the `target`, `stored` are the formats that have rows, and `described` adds their ancestors. `remaining` is the same
+as `described`, but empty if the write replaces all files.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ better ones first. The first rules look at the rows: their fields, their units, 
 by which a read notes the version of each column. The later rules look at what the writer has said.
 
 The versions that remain must agree on what each field means, or else the answer holds an `Ambiguity`. Nothing here
-guesses between two meanings: only the version that the writer has meant can decide.
+guesses between two meanings: only what the writer has said, in `Preferred`, can decide.
 
 The examples of this module use one history. Version 2 turns `load` into a percentage, and version 3 adds `host`. An
 entry of `changes` computes the old value from the new one:

@@ -17,6 +17,9 @@ says which of the two the stored rows are:
 'the stored rows of node@1 would fit two meanings'
 >>> find_disturbance(evolve(plain, {"node": {"percent": "float64"}}, changes={"load": "percent / 100"}), folder)
 ''
+
+Of the `target`, `described` are all its formats, and `remaining` those that outlast the write. `find_disturbance`
+returns words for its caller's doubt or error. The two other checks are narrower, and say what they look for.
 """
 
 from __future__ import annotations
@@ -79,6 +82,8 @@ def find_disturbance(form: Format, target: WriteTarget, sources: Mapping[str, Fo
         # readers do not join the type to that of `form`.
         if version in old.linked or (old.linked and joined not in family):
             continue
+        # Until now the rows have meant the version that readers joined them to. In a target without steps, they are
+        # taken for the oldest version of the new history. `joined` must have kept that meaning.
         meant = new.version_of(before.find_joined(version.key).key) if old.linked else root
         if joined not in family or not _keeps_meaning(version, meant, joined, origins, after):
             return f"the stored rows of {label} would fit two meanings"

@@ -22,6 +22,9 @@ For example, a folder has `node@1` with `load` as a fraction, and `node@2` with 
 2. If the versions `have_one_meaning`, `place_in_nearest` takes one of `list_tagged` and `list_appendable`.
 3. If `bring_history` allows that version, `check_version` adds its doubt.
 4. Otherwise `place_as_plain_type` places the rows, and `check_plain_type` adds their doubt.
+
+Of the `target`, `stored` are the formats that have rows, and `described` adds their ancestors. `remaining` is the same
+as `described`, but empty if the write replaces all files.
 """
 
 from __future__ import annotations

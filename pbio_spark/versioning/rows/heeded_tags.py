@@ -27,6 +27,9 @@ The table holds for a *certain* conflict: the column itself has the tag, both hi
 or an analysis of the steps shows the change. With any other conflict the rows stay, usually with a doubt.
 
 Tags can also remove a doubt. If a folder has both versions, `load` fits both by its name, and a plain tag says which.
+
+Of the `target`, `stored` are the formats that have rows, and `described` adds their ancestors. `remaining` is the same
+as `described`, but empty if the write replaces all files.
 """
 
 from __future__ import annotations

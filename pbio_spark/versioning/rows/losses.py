@@ -17,6 +17,9 @@ An overwrite of the orders themselves loses their history however the rows were 
 of an order, or most of its fields are columns.
 
 `find_lost_unit` concerns a single column: `avg(weight) AS weight` keeps the name of a column, but not its unit.
+
+Of the `target`, `stored` are the formats that have rows, and `described` adds their ancestors. `remaining` is the same
+as `described`, but empty if the write replaces all files.
 """
 
 from __future__ import annotations

@@ -2,16 +2,16 @@
 
 A *step* is a program that converts a version to its *parent*. A number counts the steps from the oldest known version,
 so it lasts only while a history grows at its end. A *doubt* is a warning that the option `strict` can make an error.
-These checks run when the version of the rows, their *placement*, is decided, and never change it. The first finding
-gives the doubt, and each step is checked for the first two cases in turn:
+These checks run when the version of the rows, their *placement*, is decided, and never change it. These are the
+cases, and the first that is found gives the doubt:
 
 1. `writeFormat`, or the `to` of a step, is a number that may mean another version to a reader, or on another day. For
    example, only one old file describes the oldest version, so the numbers shift when it is deleted.
 2. A step leads to `latest`, a field's meaning depends on which version that is, and its column has neither a unit
    nor the note that it was read as that version.
 3. The new steps give the oldest version a predecessor, or any version a second successor.
-4. A job adds `tip` to the rows of `trip@2` by a step, and keeps their record name. That makes `trip@3`, a number which
-the *sender*, the program that produces the trips, will give to its own next version.
+4. A job adds `fare` to `trip@2` by a step, in a folder that has no rows of `trip@2` itself. That makes `trip@3`, a
+   number which the *sender*, the program that produces the trips, will give to its own next version.
 
 For example, a job writes `length` without a unit, with a step to `latest`. Today that is a version in km. Once the
 sender has moved on to metres, the same job would have its values taken for metres. That is case 2:
@@ -19,6 +19,9 @@ sender has moved on to metres, the same job would have its values taken for metr
 >>> in_km = Format.of({"trip": {"length": {"type": "float64", "units": "km"}}})
 >>> print(doubt_latest(in_km, pa.schema({"length": pa.float64()})).reason)
 "to": "latest" now means trip@1, in which 'length' is in km, and the rows do not state theirs
+
+Of the `target`, `stored` are the formats that have rows, and `described` adds their ancestors. `remaining` is the same
+as `described`, but empty if the write replaces all files.
 """
 
 from __future__ import annotations

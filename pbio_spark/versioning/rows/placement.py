@@ -5,11 +5,14 @@ older format. A version has several formats: one for each machine, and for each 
 decided once, and `model` is one of its formats. `to_format` then makes the format that each writing process, a *task*,
 needs:
 
-1. The record type is that of the columns, or the version's own if the two differ, as for unsigned numbers. The
-   version's may be narrower, in which case `widen` gives a placement in the columns' type.
-2. Each step that the writer has declared is added.
-3. If the type is that of `model`, the format inherits its steps. Any other type, such as the columns' own with further
-   or wider fields, is noted as an extension of `model`.
+    the placement has               the format has
+    `exact`                         nothing of its own: it is that very format
+    no `model`                      the type of the columns or `record`, and the `steps` that the writer declares
+    `record`, the type of `model`   that type, and the steps of the version
+    `record`, with more fields      that type, and a note that it extends `model`
+
+Whoever makes the placement chooses `record`, and it has a field for each column. It may say more than the columns do,
+such as that a number is unsigned or narrow.
 
 For example, rows of `trip@2` are written without room for nulls. At the first null, the task asks for a format with
 *masks*, bits that say which values are null. That has another ID, but a step to `trip@1` too, so it is still `trip@2`:
@@ -21,6 +24,14 @@ For example, rows of `trip@2` are written without room for nulls. At the first n
 >>> masked = placement.to_format("mask", "native")
 >>> placement.to_format("none", "native") == second, masked == second, KnownVersions.of_format(masked).label(masked)
 (True, False, 'trip@2')
+
+With a further column, the format extends that version. It gets no number of its own:
+
+>>> wider = pa.schema({"length": pa.float64(), "fare": pa.float64()})
+>>> placement = Placement(wider, "trip", record=columns_to_record(wider, "trip"), model=second, relatives=(second,))
+>>> extension = placement.to_format("none", "native")
+>>> [field.name for field in extension.record.fields], KnownVersions.of_format(extension).label(extension)
+(['length', 'fare'], 'trip@2')
 """
 
 from __future__ import annotations
@@ -66,10 +77,9 @@ class Placement:
         steps: the declared parents, each with the step that leads to it.
         exact: the format itself, if the writer gave its file, ID or type.
         doubt: a warning about the meaning of the rows, which the option `strict` can make an error.
-        unless_restarted: that doubt again, if it is about a tag that a restart can make wrong: Spark tags a restarted
-            stream with today's version, although its checkpoint keeps an earlier one. Spark's tasks raise it as an
-            error in a batch job, and in the first batch of a stream.
-        minor_doubt: a weaker doubt. `place_rows` makes it `doubt` if there is no other, after it has set `origin`.
+        unless_restarted: a doubt that the tasks raise as an error, except in the later batches of a stream. It says
+            that the metadata of a column names another version, for which only a restart is an innocent cause.
+        minor_doubt: a weaker doubt, which is reported only if no other one is found.
         origin: the versions from which the rows were copied, which each file notes for later writes.
         strict: whether a doubt about the expressions of `steps` is an error.
     """
@@ -117,7 +127,7 @@ class Placement:
         return extend(form, known.with_ancestors(self.model))
 
     def warn(self, place: str) -> None:
-        """Report the doubt of a write that has succeeded. A strict one has failed in `place_rows`."""
+        """Report the doubt of a write that has succeeded. A strict one has failed before it stored a row."""
         if self.doubt is not None:
             report_doubt(self.doubt, strict=False, place=place, log=log)
 
@@ -135,7 +145,7 @@ class Placement:
 
 
 def extend(form: Format, base: Format) -> Format:
-    """Return a format as an *extension* of another: one with further or wider fields, which takes no number.
+    """Return a format as an *extension* of another: one with further or wider fields, and no `@N` of its own.
 
     If no program can copy its fields to the base, it stays as it is, and readers match them by name.
     """

@@ -1,22 +1,38 @@
-"""Finds the doubts that the tags of columns raise about the version in which their rows are written.
+"""Warns when a write has believed the tags of its columns, although these may no longer be true.
 
-A *tag* is the metadata by which a read notes the version of a column. A *step* is a program that converts a version to
-an older one. A *doubt* is a warning that the option `strict` can make an error. A tag *conflicts* with a version in
-which its column has another meaning. The version of the write, its *placement*, is decided already, and these doubts do
-not change it:
+A *tag* is the metadata by which a read notes the version of a column. It *conflicts* with a version in which the column
+has another meaning. A *step* is a program that converts a version to an older one. The version of the write is decided
+already, so this module only finds *doubts*: warnings that the option `strict` can make errors.
 
-    `doubt_conversion`          readers will convert the rows by their tags, but the job may have done so already
-    `doubt_suspected_conflict`  a step may have changed the meaning of a column, though that is not established
-    `find_lost_correction`      the reader has replaced a step by `transforms`, but the rows store the old one
+The main rule is that of `doubt_conversion`. Readers will convert the new rows if their tags conflict with the stored
+rows of the same history. That is wrong if the job has converted the values itself and kept the metadata. So it is a
+doubt, unless the values are known to be untouched, or the target has rows in the meaning of the tags already.
 
-A change of meaning is `POSSIBLE`, `SHOWN` or `ESTABLISHED`, in rising firmness. It is only possible if the step cannot
-be analysed, for example. A conflict has that as its `change`. It `is_certain` if the change is at least shown, the
-column itself has the tag, and both histories share a record name. The other public functions find such conflicts and
-spell a hint, also for other modules.
+For example, `load` is a fraction in `node@1` and a percentage in `node@2`. An Arrow table, whose values a job may have
+changed, is tagged as `node@2`. That is a doubt in a folder of fractions, and none in a folder that has both:
 
-For example, a folder is a copy of the fractions of `node@1`. A job reads percentages as `node@2` into an Arrow table,
-divides them by 100, and appends them with the old schema. The tags still say `node@2`, so readers would divide once
-more.
+>>> import pyarrow as pa
+>>> from pbio_spark.formats.arrow.tags import with_tags
+>>> from pbio_spark.formats.evolve import evolve
+>>> from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
+>>> fraction = Format.of({"node": {"load": "float64"}})
+>>> percent = evolve(fraction, fraction, changes={"load": "load / 100"})
+>>> columns = with_tags(pa.schema({"load": pa.float64()}), {"load": percent})
+>>> def append_to(*stored):
+...     folder = WriteTarget(WriteMode.APPEND, described=(fraction, percent), stored=stored)
+...     return doubt_conversion(WriteRequest(columns, folder, check_encodable=lambda form, schema: None), percent)
+>>> append_to(fraction).code, append_to(fraction, percent)
+('PBIO_TAG_CONFLICT', None)
+
+There are two more doubts:
+
+- `doubt_suspected_conflict`: the rows are stored in another version than their tag, and the step between the two
+  changes the column in a way that is only suspected, such as `x - 2e-12`, which is nearly a copy.
+- `find_lost_correction`: the reader has replaced a faulty step by the option `transforms`, but the rows would store the
+  faulty one with their history.
+
+Of the `target`, `stored` are the formats that have rows, and `described` adds their ancestors. `remaining` is the same
+as `described`, but empty if the write replaces all files.
 """
 
 from __future__ import annotations
@@ -39,6 +55,7 @@ def find_stored_version(request: WriteRequest, placement: Placement) -> tuple[Fo
     """Return a format of the version as which readers will take the rows, and all formats that these readers know."""
     form = request.to_format(placement)
     known = request.target.remaining_versions.adding(form)
+    # Readers take a format without steps for the version whose fields match it best.
     joined = known.formats_of(known.find_joined(form.id.hex()))[0]
     # Only its steps tie a format to its version, so one that carries them is preferred.
     carriers = known.find_carriers(joined)
@@ -84,7 +101,8 @@ def doubt_conversion(request: WriteRequest, form: Format) -> Doubt | None:
         return doubt
 
     conflicts = {stored: tags.find_conflict(stored, known.formats) for stored in relatives}
-    # Plain tags come from a channel that was read without a number or ID. For these, one conflict is enough.
+    # A job whose read named no number or ID of a channel gets "plain" tags. Its version may have changed since its last
+    # run, so rows that agree with these tags excuse nothing.
     if not (request.has_plain_tags or all(conflicts.values())):
         return None  # The job has read a version of which the folder holds rows.
     for stored, conflict in conflicts.items():
@@ -117,7 +135,10 @@ def suggest_origin(conflict: TagConflict, origin: CopyOrigin) -> str:
 
 
 def find_lost_correction(request: WriteRequest, placement: Placement) -> Doubt | None:
-    """Return the doubt if the reader has replaced a step, and the rows bring a step that the target lacks."""
+    """Return the doubt if the reader has replaced a step, and the rows bring a step that the target lacks.
+
+    There is none if the writer has given an exact format, since that brings its own steps.
+    """
     if not were_corrected(request.schema) or placement.exact is not None:
         return None
     if not request.to_format(placement).history:

@@ -6,8 +6,8 @@ its *lineage*, the list of the types that it has had, says which type came first
 one history asks here.
 
 The rule: if no stored steps link a type to the earlier ones, it gets an *implied step* to the type before it, which
-copies fields by name. If the type has a history of its own, the oldest format of that history gets the step. So
-does a type that stored steps link only as an ancestor of an earlier one. A step that cannot be made is left out.
+copies fields by name. If the type has a history of its own, the oldest format of that history gets the step.
+It also gets one if the stored steps would put it before an earlier type. A step that cannot be made is left out.
 
 Suppose that a channel has `{a}`, and evolves to `{a, b}` without a step. The implied step makes them versions 1 and 2:
 

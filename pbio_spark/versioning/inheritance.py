@@ -15,10 +15,10 @@ older version. Readers who meet only this format could not convert its records. 
 The first of these that applies decides what the new format gets:
 
 1. Nothing, if its version is the first of its history.
-2. A note of the *base*, if its version only extends that format by some fields; and the steps of a carrier that fits.
+2. A note of the *base*, if its version only adds fields to another known format; and the steps of rule 3, if any.
 3. The steps of a carrier that *fits*: one that has the same type, and stores nulls in the same way.
 4. Nothing, if its type alone tells readers the version.
-5. The steps of another carrier, if these only copy fields, and so keep nulls.
+5. The steps of another carrier, if these only copy or scale fields, and so keep nulls.
 6. A new step to a carrier, which changes nothing.
 """
 
@@ -55,7 +55,7 @@ def inherit_steps(bare: Format, model: Format, known: KnownVersions) -> Format:
 
     if not fitting and _is_told_by_type(bare.record, model, known):
         return known.with_ancestors(bare)
-    donors = fitting or [carrier for carrier in carriers if _only_copies(carrier, bare.record, known)]
+    donors = fitting or [carrier for carrier in carriers if _keeps_nulls(carrier, bare.record, known)]
     if donors:
         return with_transforms(bare, donors[0].transforms, known.with_ancestors(donors[0]).history)
     return evolve(known.with_ancestors(carriers[0]), bare, changes={})
@@ -72,10 +72,10 @@ def _is_told_by_type(record: Record, model: Format, known: KnownVersions) -> boo
     return all(other is version or version in other.ancestors for other in known.history.equals_of(version))
 
 
-def _only_copies(carrier: Format, record: Record, known: KnownVersions) -> bool:
-    """Return True if the programs of a carrier compile for a type with nulls, and compute nothing from its fields.
+def _keeps_nulls(carrier: Format, record: Record, known: KnownVersions) -> bool:
+    """Return True if the programs of a carrier compile for a type with nulls, and only copy or scale its fields.
 
-    A program that computes would take the nulls for zeros.
+    A program that computes anything else from them would take the nulls for zeros.
     """
     if not known.by_id.keys() >= {*prior_ids(carrier)}:
         return False

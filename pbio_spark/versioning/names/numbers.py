@@ -86,8 +86,8 @@ def _choose_fixed(
     """Choose among the formats of a version whose number is fixed.
 
     Releases up to 1.1.0 numbered record types by their position, and programs of that time still run. So the format at
-    that position, `by_position`, is preferred; and if it has another type, the reader is told, unless the
-    formats are too new for such a program.
+    that position, `by_position`, is taken if it is of this version. If it has another type, the reader is told
+    that the number has changed, unless the formats are too new for such a program.
     """
     if by_position in version.keys:
         return by_position, None

@@ -5,7 +5,8 @@ mean what readers will take them for; `strict=true` makes some kinds of doubts e
 *history* is the versions that stored conversions link. The answer, a *placement*, is made in four stages, and keeps the
 first doubt:
 
-1. `apply_rules` chooses a version. A tag that contradicts it corrects the choice, is a doubt, or refuses the write.
+1. `place_named_rows` or `place_unnamed_rows` chooses a version by `apply_rules`. A tag that contradicts it corrects the
+   choice, is a doubt, or refuses the write.
 2. It is a doubt if the reader has replaced a conversion by the option `transforms`, and the rows store the old one.
 3. Rows that are stored without a history get an *origin*: a note for later writes on the version that they came from.
 4. If there is no doubt yet, `_find_lesser_doubt` seeks five more. They come last since they have no say in the origin.

@@ -9,18 +9,40 @@ warning that the option `strict` can make an error.
 A *step* is a program that converts a version to an older one, and a *history* is the versions that steps link. An
 *extension* has further or wider fields than a version, its *base*, and takes no number.
 
-For example, a folder has `node@1` with `load` as a fraction, and `node@2` with `load` as a percentage:
+Columns beyond those of the chosen version make an extension of it. An overwrite joins no stored version by the fields
+alone, so only tags can choose one there. For example, a folder has `node@1` with `load` as a fraction, and `node@2`
+with `load` as a percentage:
 
-    the appended columns            fit                  and are stored as
-    `load`, tagged as `node@2`      `node@2`             `node@2`
-    `load`, without a tag           both versions        the plain type, with a doubt
-    `temperature`                   no version           the plain type
+>>> import pyarrow as pa
+>>> from pbio_spark.formats.arrow.tags import with_tags
+>>> from pbio_spark.formats.evolve import evolve
+>>> from pbio_spark.versioning.rows.rules import apply_rules
+>>> from pbio_spark.versioning.rows.target import WriteTarget
+>>> fraction = Format.of({"node": {"load": "float64"}})
+>>> percent = evolve(fraction, fraction, changes={"load": "load / 100"})
+>>> def write(names, mode, **tags):
+...     columns = with_tags(pa.schema(dict.fromkeys(names, pa.float64())), tags)
+...     folder = WriteTarget(mode, described=(fraction, percent), stored=(fraction, percent))
+...     request = WriteRequest(columns, folder, check_encodable=lambda form, schema: None, name="node")
+...     placement = apply_rules(request)
+...     is_extension = base_id(request.to_format(placement)) is not None
+...     chosen = "plain type" if placement.model != percent else "extension of node@2" if is_extension else "node@2"
+...     print(chosen, placement.doubt and placement.doubt.code)
+>>> write(["load"], WriteMode.APPEND, load=percent)
+node@2 None
+>>> write(["load"], WriteMode.APPEND)
+plain type PBIO_AMBIGUOUS_VERSION
+>>> write(["load", "heat"], WriteMode.REPLACE_ALL, load=percent)
+extension of node@2 None
+>>> write(["load"], WriteMode.REPLACE_ALL)
+plain type PBIO_HISTORY_LOST
 
-`FittingVersions` has the parts of that decision, which `apply_rules` calls in this order:
+This module has the parts of that decision, and `apply_rules` calls them in this order:
 
-1. `continue_stream` keeps a restarted stream in its version, whatever its tags say. If it does, nothing else is asked.
-2. If the versions `have_one_meaning`, `place_in_nearest` takes one of `list_tagged` and `list_appendable`.
-3. If `bring_history` allows that version, `check_version` adds its doubt.
+1. `continue_stream` keeps a restarted stream in its version, if its tags now name a meaning that the target lacks.
+2. If the versions `have_one_meaning`, `place_in_nearest` takes one of `list_tagged` and `list_appendable`. If they do
+   not, `doubt_meanings` gives the doubt.
+3. If `bring_history` allows the chosen version, `check_version` adds its doubt.
 4. Otherwise `place_as_plain_type` places the rows, and `check_plain_type` adds their doubt.
 
 Of the `target`, `stored` are the formats that have rows, and `described` adds their ancestors. `remaining` is the same
@@ -59,6 +81,9 @@ class FittingVersions:
 
     Attributes:
         columns: compares the columns with the versions of the target, and with those in the histories of their tags.
+            It `has_names` of a version if they are exactly its fields, and `has_types` if these need no cast.
+            `list_unstated` gives the version's units that the columns lack. `place_as` casts the columns to one
+            version, and `place_in` picks the nearest of several, or extends it.
     """
 
     def __init__(self, request: WriteRequest) -> None:
@@ -135,8 +160,8 @@ class FittingVersions:
         if version not in self._held:
             if not self._target.keeps_formats:
                 return False  # Readers would never get the format with its history.
-            # A version without steps brings no history. So rows that were read as a lone `node@1` stay that version
-            # only if they have no further column, and no format of their record name remains in the target.
+            # Rows may have been read from a folder that has just one type, `node@1`. They keep that type in a new
+            # folder, unless they have gained a column. Beside other `node`s it would only be one more unlinked type.
             is_name_taken = any(form.name == version.name for form in self._target.remaining)
             is_unlinked = version not in columns.known.history.linked
             if is_unlinked and (is_name_taken or not columns.has_names(version)):
@@ -193,7 +218,8 @@ class FittingVersions:
         version = columns.known.history.find_version(columns_to_record(request.schema, name, request.nulls))
         if version is not None and version.parents:
             return columns.place_as(version)
-        # Restoring integers could choose between two meanings, by giving the rows the type of one.
+        # Pandas turns integers with nulls into floats: the `gaps`. They are turned back, unless the versions differ in
+        # meaning, since an integer type could then make the rows one of them by accident.
         gaps = NOTHING if request.gaps and columns.find_ambiguity(columns.versions) else request.gaps
         return Placement(columns.close_gaps(gaps, columns.versions), name)
 

@@ -8,7 +8,7 @@ needs:
     the placement has               the format has
     `exact`                         nothing of its own: it is that very format
     no `model`                      the type of the columns or `record`, and the `steps` that the writer declares
-    `record`, the type of `model`   that type, and the steps of the version
+    `record` equal to the model's   that type, and the steps of the version
     `record`, with more fields      that type, and a note that it extends `model`
 
 Whoever makes the placement chooses `record`, and it has a field for each column. It may say more than the columns do,

@@ -15,8 +15,8 @@ versions. Here a step gives old readers `load / 100`, which shows that a fractio
 ('node@2', [('load',)])
 
 What `node@2` means depends on which formats are in the set. So prefer the sets that the class methods and a job's
-`Catalogue` give, and derive others with `adding`. Steps *fix* a number: it then lasts when other formats come. Two
-types without steps are numbered only by their order, so a version has three spellings:
+`Catalogue` give, and derive others with `adding`. Steps *fix* a number, which then does not depend on the order of
+formats. Two types without steps are numbered only by their order, so a version has three spellings:
 
     method   for                    a fixed number   any other
     `label`  reasons in messages    node@2           node@2
@@ -171,7 +171,7 @@ class KnownVersions:
         return self.history.label(self.locate(form).stem)
 
     def name(self, form: Format) -> str:
-        """Return what an option can call a known format: `name@N` if declared steps fix that number, or else its ID."""
+        """Return what an option can call a known format: `name@N` if stored steps alone fix that, or else its ID."""
         relatives = self.select_relatives([form]).formats
         # A channel links its types in memory, by implied steps, and calls a schema `event`. A reader of the stored
         # formats alone may count such a history differently.
@@ -197,12 +197,12 @@ class KnownVersions:
     ) -> list[Path]:
         """List those of some fields that have one name and two meanings in two known formats.
 
-        Two units show a change of meaning, and so does a step that computes the field. Between versions that no
-        steps link, only the units are compared.
+        Two different units show a change of meaning, and so does a step that computes the field. Between versions that
+        no steps link, only the units are compared.
 
         Args:
-            certainty: how firmly the steps must show a change: from POSSIBLE, which includes steps that cannot be
-                analysed, over SHOWN to ESTABLISHED.
+            certainty: how firmly the steps must show a change: POSSIBLE includes steps that cannot be analysed,
+                SHOWN a near copy such as `x - 2e-12`, and ESTABLISHED only a plain change such as `x / 100`.
             counts_gaps: whether a field that was dropped and added again has another meaning, too.
         """
         return self._list_redefined(self.locate(first), self.locate(second), paths, certainty, counts_gaps=counts_gaps)

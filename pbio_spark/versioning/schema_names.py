@@ -69,6 +69,8 @@ def are_aliases(first: Format, second: Format) -> bool:
 def drop_aliases(ends: Sequence[Version], *, is_latest: bool) -> list[Version]:
     """Return the candidates for `latest` or `oldest` without each `event` that only repeats a `record`.
 
+    For `latest`, such an `event` is dropped only if another candidate has evolved from its `record`.
+
     Steps attach to the `record`, so its alias can look like a further end of the history. If no candidate would be
     left, all are returned.
 

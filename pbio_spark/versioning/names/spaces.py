@@ -45,8 +45,9 @@ def doubt_in_store(name: str, chosen: Format, store: FormatStore) -> Doubt | Non
 def doubt_number(name: str, chosen: Format, lineage: tuple[str, ...], store: FormatStore) -> Doubt | None:
     """Return a doubt if a publisher or subscriber has got `chosen` by a number that is unsafe on its channel.
 
-    A number is unsafe if nothing fixes it, if a read of the channel would get another version by it, or if it counts
-    from before the channel's first type. The answer is kept for each opening of a space, which has its own `store`.
+    A number is unsafe if no chain of conversions gives it, if a read of the channel would get another version by it, or
+    if it counts from before the channel's first type. The answer is kept for each opening of a space, which has its own
+    `store`.
 
     Args:
         lineage: the lineage of the channel; empty if the channel does not exist yet.

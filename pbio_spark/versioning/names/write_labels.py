@@ -90,7 +90,8 @@ def find_in_space(label: str, types: Sequence[Format], store: FormatStore, carri
         for known in map(KnownVersions, ([*store], types, [*types, *carried], carried)):
             if find_fixed(label, known.history) is not None:
                 return known.with_stored_ancestors(find_among(label, known.formats).format)
-    # What the rows bring must not take part in the numbering of the space. It counts only if an ID names it.
+    # No source fixes the number, so it means what it does to readers of the space. What the rows bring would shift
+    # that, and so counts here only if an ID names it.
     is_carried_id = any(form.id.hex() == label for form in carried)
     catalogue = Catalogue(carried if is_carried_id else (), store)
     return catalogue.all_versions().with_stored_ancestors(find_format(label, catalogue, types))

@@ -1,21 +1,31 @@
 """Finds out whether a new format would change what the rows that a target holds already mean.
 
 A format may carry *steps*: programs that convert its records to an older format. It brings that history to the target.
-Stored rows of a *plain* type, which no step links, then count as the version of the history whose fields match theirs
-best. So a write can change their meaning, their version number, or what `latest` and `oldest` are, without touching
-their files.
+Stored rows of a *plain* type, which no step links, then count as the version of that history which has their type, or
+else the nearest one by the names of its fields. So a write can change their meaning, their version number, or what
+`latest` and `oldest` are, without touching their files.
 
-For example, a folder holds plain records of `node`, and new rows bring a history in which that very type occurs twice,
-once as a fraction and once as a percentage. (An entry of `changes` computes the old value from the new one.) Nothing
-says which of the two the stored rows are:
+The rule: a history disturbs a target in three cases.
+
+1. A number such as `node@1` would mean another version, since the history has an older one.
+2. Stored plain rows would fit two meanings, since the history has their type twice, with a change between.
+3. Stored plain rows would count as a version that lacks one of their columns, or has it in a narrower type.
+
+Here a folder holds plain records of `node`. `evolve(old, new, changes)` makes a history, in which each entry of
+`changes` computes an old field from the new ones. After the three cases comes a rename, which is harmless:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> from pbio_spark.versioning.rows.target import WriteMode
 >>> plain = Format.of({"node": {"load": "float64"}})
 >>> folder = WriteTarget(WriteMode.APPEND, described=(plain,), stored=(plain,))
+>>> find_disturbance(evolve({"node": {"n": "float64"}}, plain, changes={"n": "load"}), folder)
+'node@1 would mean another version'
 >>> find_disturbance(evolve(plain, plain, changes={"load": "load / 100"}), folder)
 'the stored rows of node@1 would fit two meanings'
->>> find_disturbance(evolve(plain, {"node": {"percent": "float64"}}, changes={"load": "percent / 100"}), folder)
+>>> narrow = {"node": {"load": "float32"}}
+>>> find_disturbance(evolve(narrow, {"node": {"share": "float32"}}, changes={"load": "share"}), folder)
+'node@1 would lose or narrow columns'
+>>> find_disturbance(evolve(plain, {"node": {"share": "float64"}}, changes={"load": "share"}), folder)
 ''
 
 Of the `target`, `described` are all its formats, and `remaining` those that outlast the write. `find_disturbance`
@@ -56,7 +66,8 @@ def find_disturbance(form: Format, target: WriteTarget, sources: Mapping[str, Fo
         sources: for columns of the stored plain records, the formats that they were copied from; by default those that
             the target's files note.
     """
-    # An overwrite of all files leaves no version, unless Spark may yet limit it to some partitions: `may_stay`.
+    # An overwrite of all files leaves nothing to disturb. But a setting of Spark that is not known yet may limit it to
+    # some partitions, and then the stored rows `may_stay`.
     before = target.described_versions if target.may_stay else target.remaining_versions
     after = before.adding(form)
     old = before.history
@@ -115,14 +126,15 @@ def _keeps_meaning(
         meant: the version that they have meant so far.
         origins: for some of their columns, the version that they were copied from.
     """
-    # A change of meaning is POSSIBLE, SHOWN or ESTABLISHED, in rising firmness. Each test also counts the firmer ones.
+    # A change of meaning is ESTABLISHED if it is as plain as `load / 100`. It is only SHOWN if the step is nearly a
+    # copy, as `load - 2e-12` is. A test for the second also counts the first.
     for path in record_to_leaves(stored.shape):
         if origin := origins.get(path[0]):
             if known.find_redefined(origin, joined, [path], Certainty.SHOWN):
                 return False
             continue
-        # Without an origin the column may be any version of that type. That is only a risk, so it takes the firmest
-        # kind of change.
+        # Without an origin the column may be any version of that type. That is only a risk, so only an ESTABLISHED
+        # change counts.
         for same_type in known.history.equals_of(joined):
             if known.find_redefined(meant, same_type, [path], Certainty.ESTABLISHED):
                 return False

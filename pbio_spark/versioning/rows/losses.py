@@ -1,17 +1,24 @@
-"""Finds the doubt that a write drops a history or a unit which its rows or its target had.
+"""Warns when a write drops a history or a unit that its rows or its target had.
 
-A *doubt* is a warning that the option `strict` can make an error. Rows that are written as no version get their *plain
-type*: the names, types and units of their columns, without the *steps* that convert between versions. That is harmless
-for a table of its own, such as an aggregate. It is a loss if later runs of the job may give a column another name or
-meaning, or if the rows are still the records of their source.
+Rows whose version a write does not know get their *plain type*: the names, types and units of their columns, without
+the *history*, which is the conversions between versions. A warning about that is a *doubt*, and the option `strict` can
+make it an error.
 
-For example, `order@2` replaces `dollars` by `cents`. These writes to a new folder store a plain type:
+`find_loss` looks at each version that the rows were read as, or that the write replaces. The rows are *a table of their
+own*, such as an aggregate, if they lack a field of that version and do not replace it. Then:
 
-    the rows                                        `readerFormat`          lose
-    cust, sum(dollars) AS total                     any, or not given       nothing: no column differs between versions
-    cust, dollars                                   order@1                 nothing: each run gives these columns
-    cust, dollars                                   latest, or not given    the history: a later run may get `cents`
-    all fields, with dollars cast to an integer     any, or not given       the history, since they are still orders
+- The version's history is lost, unless the rows are a table of their own in which no column differs between versions.
+- Its unit is lost if a column of that name lacks it, unless the rows are a table of their own and their read has named
+  its version, so that each run gives the same unit.
+
+For example, `order@1` has `dollars`, and `order@2` has `cents` in its place. These writes to a new folder store a plain
+type:
+
+    the rows                                      `readerFormat`   lose
+    cust, sum(dollars) AS total                   any              nothing: no column differs between versions
+    cust, dollars                                 order@1          nothing: each run gives these columns
+    cust, cents                                   latest           the history: a later version may replace `cents` too
+    all fields, with dollars cast to an integer   any              the history, since they are still orders
 
 An overwrite of the orders themselves loses their history however the rows were read, if most of the columns are fields
 of an order, or most of its fields are columns.
@@ -45,12 +52,14 @@ from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
     """Return the doubt if a plain type lacks the history or a unit of a version.
 
-    The versions in question are those that the *tags* in the columns' metadata say they were read as, and those that
-    the write replaces.
+    Args:
+        columns: the columns of the write among the known versions. `tagged_versions` are those that their metadata says
+            they were read as. Of a version, the columns may have all fields (`has_fields`), exactly these
+            (`has_names`), or most in common (`is_related`). `list_unstated` gives its units that they lack.
     """
     history = columns.known.history
     held = set(map(columns.known.locate, target.described))
-    target_stays = target.mode in (WriteMode.APPEND, WriteMode.STORE)
+    target_stays = target.mode in (WriteMode.APPEND, WriteMode.STORE)  # A store of formats only grows.
     removed = set() if target_stays else held
     # A version that the target keeps is not lost, even if these rows are not stored as it.
     tagged = [version for version in columns.tagged_versions.values() if not (target_stays and version in held)]
@@ -74,8 +83,8 @@ def find_loss(columns: Candidates, target: WriteTarget) -> Doubt | None:
             label = history.label(version.stem)
             reason = f"the rows are written without {' and '.join(lost)} of {label}"
             return Doubt(DoubtKind.HISTORY_LOST, reason, _suggest_keeping(columns, version, target), versions=(label,))
-    # Each column of a read notes that it had a history, which `had_steps` finds. But only up to three carry that
-    # history, and the job may have dropped those.
+    # Each column of a read notes that it had a history, which `had_steps` finds. To keep schemas small, only a few
+    # columns carry that history itself, and the job may have dropped those.
     if had_steps(columns.schema) and not columns.tags and needs_history:
         reason = "the rows are written without the history that they were read with, which their columns do not hold"
         hint = Remedies(

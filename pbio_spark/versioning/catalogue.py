@@ -11,7 +11,7 @@ that count, so the sets differ on purpose:
     `met_versions`       those that the job has met                    the columns of a read without `readerFormat`
     `all_versions`       these, and the whole store                    tagging columns; the parent of a writer's step
     `history_of_names`   the same, and any steps that are passed       what `trip@2` and `latest` mean
-    `history_of_routes`  those met, and their ancestors in the store   how each record reaches the reader's columns
+    `history_of_routes`  those met, and the ancestors that are found   how each record reaches the reader's columns
 
 For example, a store has three versions of `trip`, and the files of a read have only the second one. `trip@3` is a
 valid name, but no record needs a route through that version:
@@ -182,6 +182,8 @@ def order_versions(
     earlier: Sequence[Format], formats: Sequence[Format], known: Sequence[Format], own_steps: Iterable[Transform] = ()
 ) -> tuple[Format, ...]:
     """Return the formats of `earlier` in their order, and then the other `formats` from old to new.
+
+    Formats that no steps order stay in the order in which they are given.
 
     Args:
         known: further formats, through which steps may lead.

@@ -58,9 +58,9 @@ def link_lineage(lineage: Sequence[Format]) -> tuple[Format, ...]:
         earlier_ancestors |= history.version_of(old.id.hex()).ancestors
         version = history.version_of(new.id.hex())
         root = find_root(new)
-        # Stored steps can link a type at the wrong place. If a later step returns from it to the channel's first type,
-        # it seems to be an ancestor of that type: in the lineage A, B, A, the first A is taken for the second, whose
-        # step leads to B. And its root may be the previous type under the name `record`.
+        # Stored steps can link a type at the wrong place, in two ways. In the lineage A, B, A, the first A is taken for
+        # the second, whose step leads to B, so B seems to be an ancestor of the type before it. Or the history of the
+        # new type begins with the previous type, but under the record name `record`.
         is_misplaced = version in earlier_ancestors or has_type(root, old)
         if version not in linked or (is_misplaced and _is_new_type(root, lineage[:place])):
             linked.update(history.find_family([version]))

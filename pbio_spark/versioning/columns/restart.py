@@ -6,7 +6,8 @@ channels store in their offsets which version and unit each column has. They rea
 here at a restart. The answers are `Doubt`s: warnings that the option `strict` can turn into errors.
 
 The rule: a column is doubted if its unit changes, or if the *steps* between its old and its new version, the stored
-programs that convert one to the other, change its meaning. A column that only moves to another version is not:
+programs that convert one to the other, change its meaning. Here both columns move to version 2, and only
+`load` is doubted, since the step divides it by 100 for readers of version 1:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> v1 = Format.of({"node": {"id": "int32", "load": "float64"}})

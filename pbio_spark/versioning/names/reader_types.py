@@ -1,8 +1,9 @@
 """Turns the entries of the option `readerFormat` into the record types that a reader gets.
 
 An entry is a name such as `trip@2`, an ID, a format, or a record type that was made of JSON, a class or a schema. The
-first three also say which *version* the reader means; a record type alone leaves that open. The resulting type may get
-room for nulls in its lists and maps, if the records that are read can have such.
+first three also say which *version* the reader means; a record type alone leaves that open. A version has several
+formats, which differ in their layout or in their nulls. The resulting type may get room for nulls in its lists and
+maps, if the records that are read can have such.
 
 A class called `Load` gives a type called `Load?`. The `?` lets it match records of another name, since a class need not
 be called as the records are. Here the records that are read are called `node`, so the type gets that name:

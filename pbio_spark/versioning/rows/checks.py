@@ -1,22 +1,37 @@
 """Checks whether readers may take the rows of a write for a version that the job does not mean.
 
-A *doubt* is a warning that the option `strict` can make an error. A *step* is a program that converts a version to an
-older one. A *tag* is the metadata by which a read notes the version of a column. An *extension* is a version to which a
-write has added or widened fields without a step. Its `base` is the version that it extends, and its `stem` is the first
-in that chain. Any other version is its own `stem`. The checks are these:
+The checks get the `columns` of the write, and the format `form` in which they will be stored. They return a *doubt*, a
+warning that the option `strict` can make an error. A *step* is a program that converts a version to an older one, and a
+*tag* is the metadata by which a read notes the version of a column.
 
-    `ambiguity_to_doubt`    a doubt: the columns fit two versions in which one of them has different meanings
-    `check_read_back`       a doubt or an error: the columns have the names of one version, but the meanings of several
-    `check_stored_schema`   an error: a stream keeps its columns while its source evolves, and one has two meanings
-    `find_stray`            a doubt: no step links the rows to a version that they resemble, or an integer becomes float
+    `check_read_back`           a column would not come back as it was written
+    `find_stray`                the rows resemble a version but have no step to it, or turn its integers into floats
+    `doubt_possible_ambiguity`  the columns have the fields of two versions, in which one column has two meanings
+    `check_stored_schema`       that is so for a stream that has a stored schema, which is an error
 
-For example, `node@2` turns `load` into a percentage, and adds `host`. A read of both versions without `readerFormat`
-may give `load` as a fraction beside `host`. Written back, these columns have the names of `node@2`, so readers would
-take the fractions for percentages. `check_read_back` finds that out by planning a read of the new rows:
+`check_read_back` plans a read of the new rows: of a tagged column in the version of its tag, and of a column without
+tag or unit as a read without `readerFormat` would. The plan must copy the column, and not convert it. Here `node@2` has
+turned `load` into a percentage and added `host`. A read without `readerFormat` gives the fractions of `node@1` beside
+`host`. Written back, these columns have the names of `node@2`, so readers would divide them by 100 once more:
 
-    `load` has           the planned reader asks for      it gets        so the write
-    the tag `node@1`     `load` as it is in `node@1`      `load / 100`   fails; if it replaces all files, it has a doubt
-    no tag and no unit   the target, without a version    `load / 100`   has a doubt
+>>> import pyarrow as pa
+>>> from pbio_spark.formats.evolve import evolve
+>>> v1 = Format.of({"node": {"load": "float64"}})
+>>> v2 = evolve(v1, {"node": {"load": "float64", "host": "string"}}, changes={"load": "load / 100"})
+>>> folder = WriteTarget(WriteMode.APPEND, described=(v1, v2), stored=(v1, v2))
+>>> def compare(**types):
+...     return Candidates(pa.schema(types), "node", folder.described_versions, lambda form, schema: None)
+>>> check_read_back(compare(load=pa.float64(), host=pa.string()), v2, folder).reason
+"the column 'load' is written as node@2, but has another meaning in a read without readerFormat"
+>>> print(check_read_back(compare(load=pa.float64()), v1, folder))
+None
+>>> find_stray(compare(host=pa.string()), Format.of({"node": {"host": "string"}}), folder).reason
+'the rows are not node@2 but a type of their own, which later versions may leave behind'
+
+`Candidates` compares the columns with versions. They may have all fields of one (`has_fields`), exactly these
+(`has_names`), or most in common (`is_related`). An *extension* is a version to which a write has added or widened
+fields without a step. Its `base` is the version that it extends, and its `stem` is the numbered one at which that
+began.
 
 Of the `target`, `stored` are the formats that have rows, and `described` adds their ancestors. `remaining` is the same
 as `described`, but empty if the write replaces all files.

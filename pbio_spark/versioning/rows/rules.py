@@ -50,7 +50,7 @@ def apply_rules(request: WriteRequest) -> Placement:
 
     Raises:
         PbioError: PBIO_CANNOT_MERGE if a column would change its meaning; PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS and
-            PBIO_NO_SCHEMA for a version that is not found; PBIO_BAD_OPTION; what `place_steps` and
+            PBIO_NO_SCHEMA for a version that is not found; PBIO_BAD_OPTION; what `place_by_steps` and
             `Placement.to_format` raise.
     """
     # 1. `writeFormat` names a version.

@@ -5,7 +5,7 @@ candidates, these are narrowed in turn:
 
 1. by the steps that the reader has given in the option `transforms`;
 2. by *extension*: a type that has all fields of another one is the later one. This is not tried if the steps branch, or
-   if a field has two units or meanings among the candidates;
+   if a type fits two meanings, or if no candidate has steps and a field has two units;
 3. by dropping a candidate that repeats another: one Arrow schema may be stored both as `event` and as `record`.
 
 If several still remain, that is an error. Here no step links two types, and the second rule decides:

@@ -1,19 +1,36 @@
 """`Candidates` compares the columns of a write with some versions, and makes them one of these versions.
 
 A *version* is a record type at one place in a history, such as `trip@2`. *Steps*, programs that convert a version to an
-older one, link the history. A *tag* is the metadata by which a read notes the version of a column. `choose_version`
-says which versions some columns can be. This class adds what a write to a folder of files needs: it casts the columns
-to a version, or makes them an *extension* of it, which has further or wider fields and takes no number. The result is a
-*placement*: its `schema` has the types after the cast, and its `model` is a format of the chosen version.
+older one, link the history. A *tag* is the metadata by which a read notes the version of a column. A write to a folder
+asks two questions here:
 
-Here a version has a 64-bit `n`. A 32-bit column is cast to that, and the further column `tip` makes an extension:
+1. Which versions *fit*? Those of which the columns have all fields, by name, and which no unit or tag contradicts.
+   If some have exactly the columns' names, only those fit.
+2. Which of them is *nearest*? The one with the most fields; in a tie, one whose types hold all values of the columns.
 
->>> first = Format.of({"trip": {"n": "int64"}})
->>> schema = pa.schema({"n": pa.int32(), "tip": pa.float64()})
->>> columns = Candidates(schema, "trip", KnownVersions.of_format(first), check_encodable=lambda form, schema: None)
->>> placement = columns.place_in(columns.list_fitting())
->>> placement.model == first, placement.schema.types
-(True, [DataType(int64), DataType(double)])
+The columns are then cast to that version. Further or wider columns make an *extension* of it, which takes no number.
+The result is a *placement*: its `schema` has the types after the cast, and its `model` is a format of the version.
+
+Here `trip@1` has a 64-bit `n`, and `trip@2` adds `km`. Columns with just these two fit only the second version. With a
+further column they fit both, and are nearest to the second. Columns without `km` fit only the first: their 32-bit `n`
+is cast, and `fare` makes an extension.
+
+>>> from pbio_spark.formats.evolve import evolve
+>>> second = evolve({"trip": {"n": "int64"}}, {"trip": {"n": "int64", "km": "float64"}}, changes={})
+>>> known = KnownVersions.of_format(second)
+>>> def place(**types):
+...     columns = Candidates(pa.schema(types), "trip", known, check_encodable=lambda form, schema: None)
+...     fitting = columns.list_fitting()
+...     placement = columns.place_in(fitting)
+...     print(sorted(map(known.history.label, fitting)), known.label(placement.model), *placement.schema.types)
+>>> place(n=pa.int64(), km=pa.float64())
+['trip@2'] trip@2 int64 double
+>>> place(n=pa.int64(), km=pa.float64(), paid=pa.bool_())
+['trip@1', 'trip@2'] trip@2 int64 double bool
+>>> place(n=pa.int32(), fare=pa.float64())
+['trip@1'] trip@1 int64 double
+
+The other methods compare the columns with one version, for the checks that explain a doubtful write.
 """
 
 from __future__ import annotations
@@ -51,6 +68,7 @@ class _Nearness(NamedTuple):
     """How near a version is to some columns. The greatest wins, and an earlier part counts before all later ones.
 
     Attributes:
+        column_count: the number of the version's fields.
         is_earliest_of_that_type: whether no earlier version has the type of the columns too. Readers take records
             without steps for that one.
     """
@@ -137,7 +155,10 @@ class Candidates:
         return 2 * len(paths & self.paths) > min(len(paths), len(self.paths))
 
     def list_exact(self, versions: Iterable[Version]) -> list[Version]:
-        """List the versions with exactly the columns' names. Extensions alone do not count: any version may get one."""
+        """List the versions with exactly the columns' names, unless all of these are extensions.
+
+        A job may add a column to the rows of any version, so the names of an extension do not tell which one it was.
+        """
         exact = list(filter(self.has_names, versions))
         return exact if any(version.base is None for version in exact) else []
 
@@ -231,7 +252,7 @@ class Candidates:
             version for version in versions if declared_paths.isdisjoint(self.paths - self.list_paths(version))
         ]
         for version in sorted(extensible, key=self._rank, reverse=True):
-            with suppress(PbioError):  # Their types do not go together.
+            with suppress(PbioError):  # The types cannot be merged, or the result cannot be encoded.
                 return self._extend(version)
         return None
 

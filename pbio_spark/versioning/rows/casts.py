@@ -70,8 +70,8 @@ def _restore_type(column: pa.Field, values: pa.Array, types: Sequence[pa.DataTyp
     """Return a column of floats in the type that it had, given the types of the fields that it may be.
 
     If any of them is a float, the column stays. Otherwise a column of nulls alone takes the first. If all are integers,
-    it takes the first that holds its values, or else int64: 300 for an int8 field gives int64. In all other cases it
-    stays.
+    it takes the first that holds its values, or else int64 if that does: 300 for an int8 field gives int64. In all
+    other cases it stays.
     """
     if any(map(pa.types.is_floating, types)):
         return column

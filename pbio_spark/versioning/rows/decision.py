@@ -1,20 +1,37 @@
 """`place_rows` gives the whole answer for a write to a folder, a file or a store: its version, and at most one doubt.
 
 A *tag* is the metadata by which a read notes the version of a column. A *doubt* is a warning that the values may not
-mean what readers will take them for; `strict=true` makes some kinds of doubts errors, and `strict=all` makes more. A
-*history* is the versions that stored conversions link. The answer, a *placement*, is made in four stages, and keeps the
-first doubt:
+mean what readers will take them for; `strict=true` makes some kinds of doubts errors, and `strict=all` makes more. This
+module has no rule of its own on versions. It decides in which order they are asked, which of several doubts the user
+gets, and whether that one stops the write. The first doubt wins:
 
-1. `place_named_rows` or `place_unnamed_rows` chooses a version by `apply_rules`. A tag that contradicts it corrects the
-   choice, is a doubt, or refuses the write.
-2. It is a doubt if the reader has replaced a conversion by the option `transforms`, and the rows store the old one.
-3. Rows that are stored without a history get an *origin*: a note for later writes on the version that they came from.
-4. If there is no doubt yet, `_find_lesser_doubt` seeks five more. They come last since they have no say in the origin.
+1. The version is chosen: the one that the writer names, or else one that the tags or the fields fit, or else a new type
+   of just these columns. That choice may have a doubt, as when the columns fit two meanings.
+2. A job may have read its rows with a corrected conversion, from the option `transforms`. If the write would store the
+   faulty conversion with them, that is a doubt.
+3. Rows that are stored without conversions get an *origin*: a note on the version that each column was read as, by
+   which a later write can tell whether it means the same. A column whose meaning is in doubt by now gets no such note.
+4. Last come the five lesser doubts of `_find_lesser_doubt`, which therefore never affect the origin.
 
-For example, a folder is a copy of a read of `node@1`, with `load` as a fraction. It gets an Arrow table that was read
-as `node@2`, in percent. Stage 1 stores the rows as the copy's next version, so that readers convert them. But the job
-may have converted them already, since Arrow keeps a tag when the values change. Stage 4 finds that doubt, and
-`strict=all` makes it an error.
+For example, `load` is a fraction in `node@1` and a percentage in `node@2`, and a folder has both. An untagged column
+fits both in stage 1. That is a doubt, an error under `strict`, and no problem if the writer names the version:
+
+>>> import pyarrow as pa
+>>> from pbio_spark.formats.evolve import evolve
+>>> from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
+>>> node = {"node": {"load": "float64"}}
+>>> percent = evolve(node, node, changes={"load": "load / 100"})
+>>> folder = WriteTarget(WriteMode.APPEND, described=(*percent.history, percent), stored=(percent,))
+>>> request = WriteRequest(pa.schema({"load": pa.float64()}), folder, check_encodable=lambda form, schema: None)
+>>> place_rows(replace(request, strict=False)).doubt.code
+'PBIO_AMBIGUOUS_VERSION'
+>>> try:
+...     place_rows(replace(request, strict=True))
+... except Exception as error:
+...     print(error.code)
+PBIO_AMBIGUOUS_VERSION
+>>> print(place_rows(replace(request, strict=True, label="node@2")).doubt)
+None
 """
 
 from __future__ import annotations
@@ -47,10 +64,10 @@ def place_rows(request: WriteRequest) -> Placement:
 
 
 def _find_lesser_doubt(request: WriteRequest, placement: Placement) -> Doubt | None:
-    """Return the first of these doubts, which have no say in the placement.
+    """Return the first of these doubts, which affect neither the version nor the origin.
 
     1. Readers will convert the rows by their tags, but the job may have converted them already.
-    2. A number such as `trip@2` may move.
+    2. A number such as `trip@2` may come to mean another version.
     3. The columns may fit two meanings, though that is not established. This is `minor_doubt`.
     4. A tag may contradict the version, though that is not established.
     5. A computed column has lost the unit that it was read with.

@@ -3,8 +3,8 @@
 A *tag* is the metadata by which a read notes the version of a column. A version *fits* if the columns have all its
 fields, and no unit or tag contradicts it. If all fitting versions agree on what the columns mean, the rows may become
 one that their tags name, or in an append one that the target has. Otherwise they are stored as their *plain type*: the
-names, types and units of the columns, without any history. The answer is a *placement*. It may have a *doubt*, a
-warning that the option `strict` can make an error.
+names, types and units of the columns, without the history that they were read with. The answer is a *placement*. It may
+have a *doubt*, a warning that the option `strict` can make an error.
 
 A *step* is a program that converts a version to an older one, and a *history* is the versions that steps link. An
 *extension* has further or wider fields than a version, its *base*, and takes no number.

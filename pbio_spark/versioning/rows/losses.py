@@ -1,24 +1,26 @@
 """Warns when a write drops a history or a unit that its rows or its target had.
 
-Rows whose version a write does not know get their *plain type*: the names, types and units of their columns, without
-the *history*, which is the conversions between versions. A warning about that is a *doubt*, and the option `strict` can
-make it an error.
+Rows that cannot be stored as a version, for example since the job has dropped a field, get their *plain type*: the
+names, types and units of their columns, without the *history*, which is the conversions between versions. A warning
+about that is a *doubt*, and the option `strict` can make it an error.
 
 `find_loss` looks at each version that the rows were read as, or that the write replaces. The rows are *a table of their
-own*, such as an aggregate, if they lack a field of that version and do not replace it. Then:
+own*, such as an aggregate, if they lack a field of that version and do not replace it. Other rows always lose the
+version's history, and each of its units that their columns lack. A table of its own loses only what a later run of the
+job could get differently:
 
-- The version's history is lost, unless the rows are a table of their own in which no column differs between versions.
-- Its unit is lost if a column of that name lacks it, unless the rows are a table of their own and their read has named
-  its version, so that each run gives the same unit.
+    the read named            it loses the history if a column                  it loses a unit
+    a number, an ID or type   has had two meanings, and states no unit          never
+    `latest`, or nothing      has had two meanings, two names or two types      if a column lacks it
 
-For example, `order@1` has `dollars`, and `order@2` has `cents` in its place. These writes to a new folder store a plain
-type:
+For example, `order@1` has `id`, `cust` and `dollars`, and `order@2` has `cents` in place of `dollars`. These writes to
+a new folder store a plain type:
 
-    the rows                                      `readerFormat`   lose
-    cust, sum(dollars) AS total                   any              nothing: no column differs between versions
-    cust, dollars                                 order@1          nothing: each run gives these columns
-    cust, cents                                   latest           the history: a later version may replace `cents` too
-    all fields, with dollars cast to an integer   any              the history, since they are still orders
+    the rows                               `readerFormat`   lose
+    cust, sum(dollars) AS total            any              nothing: `cust` is the same in both, and `total` is new
+    cust, dollars                          order@1          nothing: `dollars` has had only one meaning
+    cust, cents                            latest           the history: `cents` has had another name
+    id, cust, dollars cast to an integer   any              the history, since they are still orders
 
 An overwrite of the orders themselves loses their history however the rows were read, if most of the columns are fields
 of an order, or most of its fields are columns.

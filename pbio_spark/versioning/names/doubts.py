@@ -16,6 +16,27 @@ A format may carry a *step*, a program that converts its records to its parent. 
 5. *Another answer.* A writer also counts the history that its rows bring, so it may get another version by a number
    than a read of its target would.
 
+The doubt of case 1 is returned as it is. Cases 2 and 3 are sought only for a version that steps link, and case 4 only
+on a channel. Here a read meets two unlinked types, so a number is in doubt, while an ID never is:
+
+>>> from pbio_spark.formats.evolve import evolve
+>>> km, m = Format.of({"trip": {"km": "float64"}}), Format.of({"trip": {"m": "float64"}})
+>>> def doubt(name, *formats):
+...     return [found.kind.name for found in find_name_doubts(name, Catalogue(formats), formats, NO_FILES)]
+>>> doubt("trip@2", km, m), doubt(m.id.hex(), km, m)
+(['UNFIXED_NUMBER'], [])
+
+A step fixes the number. But a writer that has taken `trip@2` for the first type gets the doubt of case 5:
+
+>>> linked = evolve(km, m, changes={"km": "m / 1000"})
+>>> doubt("trip@2", linked)
+[]
+>>> check_number("trip@2", km, Catalogue([linked])).reason[:45]
+'trip@2 means another type here than in a read'
+
+A *key* is the hexadecimal ID of a format. `strict=all` makes all these doubts errors, apart from mere notices, and
+`strict=true` only some.
+
 Reads call `find_name_doubts`. Writes and subscriptions, which have looked the name up already, call `check_number`.
 """
 
@@ -127,7 +148,8 @@ def check_number(
         doubts.append(Doubt(DoubtKind.NUMBER_OUTSIDE_READ, reason, "", versions=(name,)))
     if not doubts:
         return None
-    # A read's hint names the options of reads, and its kind may stop `strict=true`. Neither suits another caller.
+    # A read's hint names the options of reads, and its kind may stop `strict=true`. Neither suits a writer or
+    # subscriber.
     return replace(doubts[0], kind=DoubtKind.NUMBER_OUTSIDE_READ, hint=suggest_ids(chosen.id.hex(), history))
 
 
@@ -211,7 +233,7 @@ def _find_cuts(formats: Sequence[Format], continuing: Iterable[Format], history:
 
 
 def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> list[Doubt]:
-    """List the doubt if a name means the root of a history called `record`, and all rows are of later versions.
+    """List the doubt if a name means the root of a history called `record`, and all its rows are of later versions.
 
     A copy in a new folder is called `record`, and brings its history. Up to release 1.2.0 it brought none, so its rows
     were `record@1`. Nothing tells such a copy from a history of that name whose first records have expired.
@@ -248,9 +270,10 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
 
 
 def _is_established(history: History, route: Route) -> bool:
-    """Return True if `seems_same` sees a change of meaning along some steps, or cannot analyse them.
+    """Return True if some steps plainly change a meaning, as `x / 100` does, or cannot be analysed.
 
-    Only such a change may stop a job under `strict=true`. No release changes that test, so no upgrade stops more jobs.
+    Only such a change may stop a job under `strict=true`. No release changes `seems_same`, so no upgrade stops more
+    jobs.
     """
     with suppress(MorphError):
         return not history.meanings.seems_same(route)

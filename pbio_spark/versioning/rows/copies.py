@@ -11,9 +11,25 @@ For example, a daily job exports `node@1`, in which `load` is a fraction. The fo
 with the step to `record@1`, so every reader converts. The other way round, fractions cannot join a copy of `node@2`,
 since they do not descend from it. `join_origin` then returns None, and its caller refuses the write.
 
-If the stored rows have no origin, `find_unknown_origin` returns the doubt that they may be either version.
+If the stored rows have neither an origin nor a unit, `find_unknown_origin` returns the doubt that they may be either
+version.
 
-These attributes of the tags and of the target are used:
+`find_origin` notes each tagged column, and keeps what the folder has noted already. It notes nothing new if the rows
+are stored with steps, or in a format that the writer has given. Here only `load` has a tag:
+
+>>> import pyarrow as pa
+>>> from pbio_spark.formats.arrow.tags import with_tags
+>>> from pbio_spark.versioning.rows.target import WriteMode
+>>> node = Format.of({"node": {"load": "float64", "free": "int64"}})
+>>> columns = with_tags(pa.schema({"load": pa.float64(), "day": pa.int32()}), {"load": node})
+>>> request = WriteRequest(columns, WriteTarget(WriteMode.APPEND), check_encodable=lambda form, schema: None)
+>>> find_origin(request, Placement(columns, "record")).columns == {"load": node}
+True
+>>> print(find_origin(request, Placement(columns, "node", exact=node)))
+None
+
+A `request` has the columns of a write, its options and its `target`. A `placement` says how the rows will be stored. A
+version has several *formats*, such as one for each machine, and any of them stands for it. The main attributes are:
 
     `tags.formats`       the version of each tagged column, as one of its formats
     `tags.version`       the version that all tags name, or None if they disagree
@@ -61,14 +77,13 @@ def find_origin(request: WriteRequest, placement: Placement) -> CopyOrigin | Non
 def _find_new_origin(request: WriteRequest, placement: Placement) -> CopyOrigin | None:
     """Return the origin of the rows that are written, from their tags or from the number in `writeFormat`."""
     tags = request.tags
-    is_numbered = request.label is not None and not is_end(request.label)
+    is_numbered = request.label is not None and not is_end(request.label)  # `node@2`, and not `latest` or `oldest`
     if not (tags.formats or is_numbered) or placement.exact is not None:
         return None  # Nothing names a source, or the writer has given the very format.
     form = request.to_format(placement)
     if any(map(carries_transforms, (form, *form.history))):
         return None  # The steps say what the rows mean.
-    # PBIO_HISTORY_LOST only says here that no step links the new rows, which does not question what the stored ones
-    # mean.
+    # The doubt that a copy drops its source's history is the usual one for a copy, and leaves its meaning clear.
     if placement.doubt is not None and placement.doubt.code != "PBIO_HISTORY_LOST":
         # After any other doubt the stored rows may have another meaning, so the tags speak only for the columns that
         # are new.

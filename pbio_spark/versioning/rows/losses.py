@@ -5,9 +5,9 @@ names, types and units of their columns, without the *history*, which is the con
 about that is a *doubt*, and the option `strict` can make it an error.
 
 `find_loss` looks at each version that the rows were read as, or that the write replaces. The rows are *a table of their
-own*, such as an aggregate, if they lack a field of that version and do not replace it. Other rows always lose the
-version's history, and each of its units that their columns lack. A table of its own loses only what a later run of the
-job could get differently:
+own*, such as an aggregate, if they lack a field of that version and do not replace it. Other rows lose the
+version's history, and each of its units that their columns lack, unless the target keeps that version. A table of its
+own loses only what a later run of the job could get differently:
 
     the read named            it loses the history if a column                  it loses a unit
     a number, an ID or type   has had two meanings, and states no unit          never

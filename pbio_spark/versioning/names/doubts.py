@@ -8,16 +8,19 @@ A format may carry a *step*, a program that converts its records to its parent. 
    leaves that doubt in `catalogue.warnings`.
 2. *A cut history.* An old file describes the versions 1 and 2, and a new one only 2 and 3. Once the old file is
    deleted, `trip@2` means the third version.
-3. *A copy.* Rows of `trip@2` were copied to a new folder, where their records are called `record`, and brought their
-   history along. `record@1` is then an ancestor without rows, although the job may mean the rows as they were written.
+3. *A copy.* A copy of `trip@2` in a new folder brings its history along, renamed to `record@1` and `record@2`. All rows
+   are `record@2`, but a job that reads `record@1` may mean these rows. That is a doubt if the two versions differ in
+   the name or the meaning of a field.
 4. *An implied step.* A *channel*, a stream of events whose type can evolve, went from A to B without a step, and then
-   to C with a step to B. By the channel's order A is version 1. A read counts only declared steps, and so takes B for
-   version 1. That is a doubt if a field means something else in B than in A.
+   to C with a step to B. The channel links B to A in memory, by an *implied* step, so in its order A is version 1. A
+   read counts only declared steps, and so takes B for version 1. That is a doubt if a field means something else in B
+   than in A.
 5. *Another answer.* A writer also counts the history that its rows bring, so it may get another version by a number
    than a read of its target would.
 
-The doubt of case 1 is returned as it is. Cases 2 and 3 are sought only for a version that steps link, and case 4 only
-on a channel. Here a read meets two unlinked types, so a number is in doubt, while an ID never is:
+On a channel, case 4 comes first, and case 1 does not count if the channel's own steps fix the number. Cases 2 and 3 are
+sought only for a version that steps link. Here a read meets two unlinked types, so a number is in doubt, while an ID
+never is:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> km, m = Format.of({"trip": {"km": "float64"}}), Format.of({"trip": {"m": "float64"}})
@@ -34,8 +37,19 @@ A step fixes the number. But a writer that has taken `trip@2` for the first type
 >>> check_number("trip@2", km, Catalogue([linked])).reason[:45]
 'trip@2 means another type here than in a read'
 
-A *key* is the hexadecimal ID of a format. `strict=all` makes all these doubts errors, apart from mere notices, and
-`strict=true` only some.
+In case 4, A has `length` in km and B in metres:
+
+>>> from pbio_spark.formats.store import MemoryStore
+>>> from pbio_spark.versioning.lineage import ChannelVersions
+>>> a, b, c = (Format.of({"trip": {"length": {"type": "float64", "units": unit}}}) for unit in ("km", "m", "ft"))
+>>> c = evolve(b, c, changes={})
+>>> store = MemoryStore([a, b, c])
+>>> known = Catalogue(ChannelVersions([a, b, c], store).describe(), store)
+>>> find_name_doubts("trip@1", known, [c], NO_FILES, channel=c)[0].reason
+'trip@1 counts only declared steps, and has had another meaning before the channel evolved'
+
+A `Catalogue` holds the formats that a job has met, and its store of further ones. A *key* is the hexadecimal ID of a
+format. `strict=all` makes all these doubts errors, apart from mere notices, and `strict=true` only some.
 
 Reads call `find_name_doubts`. Writes and subscriptions, which have looked the name up already, call `check_number`.
 """
@@ -110,7 +124,7 @@ def find_name_doubts(
         return []
     if channel is not None and (moved := _doubt_implied_step(name, key, catalogue)):
         return moved
-    doubts = list(as_read.warnings.values())
+    doubts = list(as_read.warnings.values())  # Case 1, which the lookup has left there.
     if doubts and channel is not None and _is_fixed_by_channel(name, key, channel, as_read):
         return []
     history, _ = as_read.history_of_names()

@@ -1,14 +1,16 @@
-"""Finds out whether a new format would change what the rows that a target holds already mean.
+"""Finds out whether a new format would change what the stored rows of a write's *target*, such as a folder, mean.
 
 A format may carry *steps*: programs that convert its records to an older format. It brings that history to the target.
 Stored rows of a *plain* type, which no step links, then count as the version of that history which has their type, or
 else the nearest one by the names of its fields. So a write can change their meaning, their version number, or what
 `latest` and `oldest` are, without touching their files.
 
-The rule: a history disturbs a target in three cases.
+The rule has three cases. The first and the third concern only a version whose number jobs can rely on: one that steps
+count, or the only type of its name.
 
 1. A number such as `node@1` would mean another version, since the history has an older one.
-2. Stored plain rows would fit two meanings, since the history has their type twice, with a change between.
+2. Stored plain rows would have no clear meaning. Either they match no version of the history, or their type occurs in
+   it twice with a change between, or they would count as another version than the one they were copied from.
 3. Stored plain rows would count as a version that lacks one of their columns, or has it in a narrower type.
 
 Here a folder holds plain records of `node`. `evolve(old, new, changes)` makes a history, in which each entry of
@@ -28,8 +30,19 @@ Here a folder holds plain records of `node`. `evolve(old, new, changes)` makes a
 >>> find_disturbance(evolve(plain, {"node": {"share": "float64"}}, changes={"load": "share"}), folder)
 ''
 
-Of the `target`, `described` are all its formats, and `remaining` those that outlast the write. `find_disturbance`
-returns words for its caller's doubt or error. The two other checks are narrower, and say what they look for.
+Rows whose version steps link already keep their meaning, so only case 1 can disturb them. In a folder that has the
+renamed version, a third one is harmless, even if it changes a meaning. A second successor of `node@1` is not:
+
+>>> second = evolve(plain, {"node": {"share": "float64"}}, changes={"load": "share"})
+>>> folder = WriteTarget(WriteMode.APPEND, described=(plain, second), stored=(plain, second))
+>>> find_disturbance(evolve(second, {"node": {"share": "float64"}}, changes={"share": "share / 100"}), folder)
+''
+>>> find_disturbance(evolve(plain, {"node": {"cpu": "float64"}}, changes={"load": "cpu * 2"}), folder)
+'node@2 would mean another version'
+
+Of the `target`, `stored` are the formats with rows, `described` adds their ancestors, and `remaining` has those that
+outlast the write. `find_disturbance` returns words for its caller's doubt or error. The two other checks are narrower,
+and say what they look for.
 """
 
 from __future__ import annotations
@@ -66,8 +79,8 @@ def find_disturbance(form: Format, target: WriteTarget, sources: Mapping[str, Fo
         sources: for columns of the stored plain records, the formats that they were copied from; by default those that
             the target's files note.
     """
-    # An overwrite of all files leaves nothing to disturb. But a setting of Spark that is not known yet may limit it to
-    # some partitions, and then the stored rows `may_stay`.
+    # An overwrite of all files leaves nothing to disturb. But Spark's `partitionOverwriteMode`, which is not known yet,
+    # may limit it to some partitions, and then the stored rows `may_stay`.
     before = target.described_versions if target.may_stay else target.remaining_versions
     after = before.adding(form)
     old = before.history
@@ -85,7 +98,7 @@ def find_disturbance(form: Format, target: WriteTarget, sources: Mapping[str, Fo
             continue
         label = old.label(version)
         joined = after.find_joined(version.key)  # Readers will take its rows for this version.
-        # A number is fixed if steps count it from a known oldest version, and no other branch has it too.
+        # A number is fixed if it counts from a known oldest version, and no other type could have it too.
         has_number = version in old.fixed_numbers
         if has_number and new.fixed_numbers.get(joined) != old.fixed_numbers[version]:
             return f"{label} would mean another version"
@@ -127,7 +140,7 @@ def _keeps_meaning(
         origins: for some of their columns, the version that they were copied from.
     """
     # A change of meaning is ESTABLISHED if it is as plain as `load / 100`. It is only SHOWN if the step is nearly a
-    # copy, as `load - 2e-12` is. A test for the second also counts the first.
+    # copy, as `load - 2e-12` is. A test for SHOWN finds both.
     for path in record_to_leaves(stored.shape):
         if origin := origins.get(path[0]):
             if known.find_redefined(origin, joined, [path], Certainty.SHOWN):

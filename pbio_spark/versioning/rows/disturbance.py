@@ -8,7 +8,7 @@ else the nearest one by the names of its fields. So a write can change their mea
 The rule has three cases. The first and the third concern only a version whose number jobs can rely on: one that steps
 count, or the only type of its name.
 
-1. A number such as `node@1` would mean another version, since the history has an older one.
+1. A number such as `node@1` would mean another version, since the history has an older one, or a second branch.
 2. Stored plain rows would have no clear meaning. Either they match no version of the history, or their type occurs in
    it twice with a change between, or they would count as another version than the one they were copied from.
 3. Stored plain rows would count as a version that lacks one of their columns, or has it in a narrower type.
@@ -30,7 +30,7 @@ Here a folder holds plain records of `node`. `evolve(old, new, changes)` makes a
 >>> find_disturbance(evolve(plain, {"node": {"share": "float64"}}, changes={"load": "share"}), folder)
 ''
 
-Rows whose version steps link already keep their meaning, so only case 1 can disturb them. In a folder that has the
+If steps already link a version, its rows keep their meaning, and only case 1 applies. In a folder that has the
 renamed version, a third one is harmless, even if it changes a meaning. A second successor of `node@1` is not:
 
 >>> second = evolve(plain, {"node": {"share": "float64"}}, changes={"load": "share"})

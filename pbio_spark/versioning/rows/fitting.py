@@ -9,7 +9,8 @@ have a *doubt*, a warning that the option `strict` can make an error.
 A *step* is a program that converts a version to an older one, and a *history* is the versions that steps link. An
 *extension* has further or wider fields than a version, its *base*, and takes no number.
 
-Columns beyond those of the chosen version make an extension of it. An overwrite joins no stored version by the fields
+A column that is narrower than its field is cast to it, so a float32 `load` joins a float64 one. Wider or further
+columns make an extension of the chosen version. An overwrite joins no stored version by the fields
 alone, so only tags can choose one there. For example, a folder has `node@1` with `load` as a fraction, and `node@2`
 with `load` as a percentage:
 
@@ -128,7 +129,7 @@ class FittingVersions:
 
     @property
     def have_one_meaning(self) -> bool:
-        """True if any version fits, and all that do agree on what the columns mean."""
+        """True if any version fits, and all `_rivals` agree on what the columns mean."""
         return bool(self._fitting) and self._ambiguity is None
 
     def doubt_meanings(self) -> Doubt | None:

@@ -2,9 +2,9 @@
 
 A *step* says how the fields of an older format, the *parent*, follow from those of a newer one, its *result*. A writer
 spells it as `changes` or as a program, and the result stores it as a program. Two steps are the same if their programs
-have the same *effects*, which say what each field of the parent gets. Copies and linear formulas are compared by their
-result, so `m * 0.001` is `m / 1000`. If a program computes anything else, the two must have the same tokens. The parent
-that the writer names is not compared, since a name such as `latest` may have moved:
+have the same *effects*, which say what each field of the parent gets. Copies and linear formulas are compared by factor
+and offset, so `m * 0.001` is `m / 1000`. If a program computes anything else, the two must have the same tokens. The
+parent that the writer names is not compared, since a name such as `latest` may have moved:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> first = Format.of({"trip": {"km": "float64"}})

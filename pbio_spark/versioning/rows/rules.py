@@ -38,10 +38,13 @@ True
 
 from __future__ import annotations
 
+from pbio_spark.versioning.rows.brought_history import bring_history
 from pbio_spark.versioning.rows.checks import check_stored_schema
-from pbio_spark.versioning.rows.fitting import FittingVersions, bring_history
+from pbio_spark.versioning.rows.fitting import FittingVersions
 from pbio_spark.versioning.rows.named import place_by_label, place_by_steps, place_exactly
 from pbio_spark.versioning.rows.placement import Placement
+from pbio_spark.versioning.rows.placement_doubts import PlacementDoubts
+from pbio_spark.versioning.rows.plain_type import place_as_plain_type
 from pbio_spark.versioning.rows.request import WriteRequest
 
 
@@ -69,6 +72,7 @@ def apply_rules(request: WriteRequest) -> Placement:
     if request.target.continues_stream and (continued := fitting.continue_stream()):
         return continued
 
+    doubts = PlacementDoubts(request, fitting.columns)
     doubt = None
     if fitting.have_one_meaning:
         # 3. The columns have version tags.
@@ -79,10 +83,10 @@ def apply_rules(request: WriteRequest) -> Placement:
         if nearest := fitting.place_in_nearest({*by_tags, *by_fields}):
             placement, doubt = bring_history(request, nearest)
             if placement is not None:
-                return fitting.check_version(placement, doubt)
+                return doubts.check_version(placement, doubt)
     else:
         # 5. The fields fit two meanings.
         doubt = fitting.doubt_meanings()
 
     # 6. Nothing fits. The rows of 5 are stored in the same way, and so are those that cannot bring their history.
-    return fitting.check_plain_type(fitting.place_as_plain_type(), doubt)
+    return doubts.check_plain_type(place_as_plain_type(request), doubt)

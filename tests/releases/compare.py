@@ -105,8 +105,9 @@ def list_hard_steps(folder, seed):
     for result in (*jobs.read_versions(), *jobs.read_table()):
         for name, binding in result.columns.items():
             is_wrong = result.error or jobs.list_wrong(replace(result, columns={name: binding}))
-            is_right = not (result.is_doubted or is_wrong or is_undecided(jobs.history))
             values = {id_: row.get(name) for id_, row in sorted(result.rows.items())}
+            is_wrong = is_wrong or (name.startswith("price") and may_lack_old_decimals(jobs.history, values))
+            is_right = not (result.is_doubted or is_wrong or is_undecided(jobs.history))
             yield f"{result.label}, {name}", {"is_right": is_right, "is_refused": result.is_doubted, "values": values}
 
 
@@ -118,6 +119,17 @@ def is_undecided(history):
     dropped = {quantity for quantity in history.quantities if any(quantity not in own for own in history.versions)}
     computed = {quantity for step in history.moves for quantity, move in step.items() if move.text}
     return bool(dropped & {"volts", *computed})
+
+
+def may_lack_old_decimals(history, values):
+    """Releases up to 1.7.0 could give nulls for the records before a step that only adds decimals.
+
+    The oracle lets those nulls pass, but the changelog calls them wrong.
+    """
+    import pbio_spark
+
+    adds_decimals = any(step["price"].text == "(long) @ / 100" for step in history.moves if "price" in step)
+    return Version(pbio_spark.__version__) <= Version("1.7.0") and adds_decimals and None in values.values()
 
 
 def start_runs(code, seeds):

@@ -53,7 +53,8 @@ def are_one_name(first: str, second: str) -> bool:
 def is_event(form: Format) -> bool:
     """Return True if `form` has the name that a channel gives a schema.
 
-    The number of such a format, as in `event@1`, may not last: a later step between schemas would take it.
+    The number of such a format, as in `event@1`, may not last: once a step links two schemas of the channel,
+    the numbers count those.
     """
     return form.name == EVENT_NAME
 

@@ -16,7 +16,8 @@ target fills the column, while its source has another field instead. So with the
     {id, humidity}          the source of a split: it loses rh, and brings humidity
     {id, humidity, site}    no further one: the version before it has left rh null already
 
-A format that only drops `rh` makes no split, since it brings no field to which the values could have gone.
+A format that only drops `rh` makes no split, since it brings no field to which the values could have gone. Nor
+does one whose loss an entry explains. `_is_lost` has a rarer case, in which a declared rename follows the missing step.
 
 Formats are given by their *keys*, which are their IDs, and fields by their *paths*, the names that lead to them.
 """

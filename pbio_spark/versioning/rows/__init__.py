@@ -23,7 +23,7 @@ placement         the answer, and the formats in which its rows are stored
 
 These find the doubts of such a write:
 
-placement_doubts  which of the others are looked for, if the writer names no version
+placement_doubts  which of the next three apply, if the writer names no version
 checks            the rows may be taken for another version
 disturbance       the write would change what the stored rows mean
 losses            the rows lose a history or a unit

@@ -1,7 +1,8 @@
 """Decides whether rows may bring the history of their version into a target, such as a folder, that has other rows.
 
-A version's *history* is the programs that convert it to older versions. It is stored with the rows, and readers apply
-it to the whole target. So it can *disturb* the stored rows: change their meaning or their version number. The rule is:
+A version's *history* is its older versions, with the programs that convert to them. It is stored with the rows, and
+readers apply it to the whole target. So it can *disturb* the stored rows: change their meaning or their version number,
+or make them lose or narrow a column. The rule is:
 
     the history              and                                                  the rows
     disturbs nothing                                                              bring it
@@ -51,15 +52,16 @@ from pbio_spark.versioning.rows.request import WriteRequest
 def bring_history(request: WriteRequest, placement: Placement) -> tuple[Placement | None, Doubt | None]:
     """Return the placement, or None if the rows must go without its history, and the doubt if there is one.
 
-    A version may have narrower fields than the columns, such as no room for nulls. The placement that is returned is
-    widened to the columns' own type if the writer could not change to that type later.
+    A field may be narrower than its column, as a uint8 under an int16. The placement that is returned may then be
+    widened to the columns' own type.
     """
     target = request.target
     tag_id = find_common_tag(request.schema)
     is_given = tag_id is not None and request.given_versions.by_id.get(tag_id) == placement.model
     keeps_history = is_given and request.brought_versions.has_steps
-    # Without `takes_twins` a writer cannot change its format later, so it begins in one that holds all values of the
-    # columns. `nulls=pointer` works only with that type, too.
+    # Most writers begin in the version's type, and change their format when a value does not fit. One that cannot do
+    # so (`takes_twins` is False) begins in the columns' type, unless it must keep the history. The option
+    # `nulls=pointer` always needs the columns' type.
     if request.nulls == "pointer" or not (target.takes_twins or keeps_history):
         placement = placement.widen()
     change = find_disturbance(request.to_format(placement), target)

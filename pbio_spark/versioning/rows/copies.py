@@ -15,7 +15,9 @@ If the stored rows have neither an origin nor a unit, `find_unknown_origin` retu
 version.
 
 `find_origin` notes each tagged column, and keeps what the folder has noted already. It notes nothing new if the rows
-are stored with steps, or in a format that the writer has given. Here only `load` has a tag:
+are stored with steps, or in a format that the writer has given. If the write has a doubt about the meaning, it notes
+only new columns. A number such as `writeFormat=node@2` stands in for tags that are missing or contradict it. Here only
+`load` has a tag:
 
 >>> import pyarrow as pa
 >>> from pbio_spark.formats.arrow.tags import with_tags
@@ -66,7 +68,7 @@ from pbio_spark.versioning.rows.target import WriteTarget
 
 
 def find_origin(request: WriteRequest, placement: Placement) -> CopyOrigin | None:
-    """Return what the new files note: the origin of the stored rows, and that of further columns if it is certain."""
+    """Return what the new files note: the origin of the stored rows, and what this write adds to it."""
     target = request.target
     new = _find_new_origin(request, placement)
     if target.remaining and target.origin is not None and target.origin.name == placement.name:
@@ -83,7 +85,7 @@ def _find_new_origin(request: WriteRequest, placement: Placement) -> CopyOrigin 
     form = request.to_format(placement)
     if any(map(carries_transforms, (form, *form.history))):
         return None  # The steps say what the rows mean.
-    # The doubt that a copy drops its source's history is the usual one for a copy, and leaves its meaning clear.
+    # PBIO_HISTORY_LOST says that the rows go without their source's steps. A copy does so, and its meaning is clear.
     if placement.doubt is not None and placement.doubt.code != "PBIO_HISTORY_LOST":
         # After any other doubt the stored rows may have another meaning, so the tags speak only for the columns that
         # are new.

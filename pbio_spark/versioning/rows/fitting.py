@@ -1,14 +1,16 @@
 """Finds the versions that the rows of a write may be stored as, if their writer names none.
 
-A version *fits* if the columns have all its fields, and no unit or tag contradicts it. A *tag* is the metadata by which
-a read notes the version of a column. The rule is:
+A version *fits* if the columns have all its fields, and no unit or tag contradicts it. If some versions have exactly
+the names of the columns, only they can fit. A *tag* is the metadata by which a read notes the version of a column. The
+caller takes three steps:
 
-1. All fitting versions must agree on what the columns mean. If they do not, none is chosen, and the user gets a
-   *doubt*: a warning that the option `strict` can make an error.
-2. If they agree, the rows may become a version that their tags name. In an append, they may also become one that the
-   *target*, such as the folder, has. An overwrite does not choose a version by the fields alone.
-3. Of those, the one with the most fields is taken. A narrower column is cast to its field, as a float32 to a float64.
-   Wider or further columns make an *extension*: the version with those changes, which takes no number of its own.
+1. `have_one_meaning`: all fitting versions must agree on what the columns mean. Otherwise none is chosen. If other rows
+   outlast the write, `doubt_meanings` then gives a *doubt*: a warning that the option `strict` can make an error.
+2. `list_tagged`: the rows may become a version of their tags' history, if the columns have its very types.
+   `list_appendable`: in an append they may also become one that the *target*, such as the folder, has.
+3. `place_in_nearest`: of those, the one with the most fields is taken. Further columns make an *extension*: the version
+   with those changes, which takes no number of its own. For an appendable version the types may differ, too. A narrower
+   column is cast to its field, as a float32 to a float64, and a wider one makes an extension.
 
 For example, a folder has `node@1` with `load` as a fraction, and `node@2` with `load` as a percentage:
 
@@ -39,9 +41,9 @@ If the folder has only `node@1`, an append needs no tag to join it. An overwrite
 [1, 0]
 
 The answer is a `Placement`, whose `model` is a format of the chosen version. A *step* is a program that converts a
-version to an older one, and a *history* is the versions that steps link. Of the `target`, `stored` are the formats that
-have rows, and `described` adds their ancestors. `remaining` is the same as `described`, but empty if the write replaces
-all files.
+version to an older one. A *history*, or *family*, is the versions that steps link, and `known.locate` finds the version
+of a format. Of the `target`, `stored` are the formats that have rows, and `described` adds their ancestors. `remaining`
+is the same as `described`, but empty if the write replaces all files.
 """
 
 from __future__ import annotations
@@ -98,7 +100,7 @@ class FittingVersions:
 
     @cached_property
     def _rivals(self) -> list[Version]:
-        """The fitting versions, and the others whose meaning the columns may have."""
+        """The versions that must agree in meaning: the fitting ones, and those of the tags or of a renamed record."""
         columns = self.columns
         if columns.tags or self._request.name is not None:
             return [*self._fitting, *columns.tagged_versions.values()]
@@ -147,7 +149,7 @@ class FittingVersions:
             if not self._target.keeps_formats:
                 return False  # Readers would never get the format with its history.
             # Rows may have been read from a folder that has just one type, `node@1`. They keep that type in a new
-            # folder, unless they have gained a column. Beside other `node`s it would only be one more unlinked type.
+            # folder, unless they have gained a column. Beside other `node`s, no step would link it to them.
             is_name_taken = any(form.name == version.name for form in self._target.remaining)
             is_unlinked = version not in columns.known.history.linked
             if is_unlinked and (is_name_taken or not columns.has_names(version)):

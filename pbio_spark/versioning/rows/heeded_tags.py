@@ -16,12 +16,15 @@ version that their rows were read as.
     the rows come from                      the target is a copy    the target has a history
     a scan or Spark, as they were read      moved                   moved
     an Arrow table, which may be changed    moved                   stay, with a doubt
-    Spark, read as `latest`                 stay, with a doubt      stay, with a doubt
+    Spark, read as `latest`                 error                   error
 
 *Moved* rows are stored as the version of their tags, with the steps by which readers convert them. If that cannot be
 done, the write fails with PBIO_TAG_CONFLICT. So rows of `node@2` become the second version of a copy of `node@1`. Rows
-of `node@1` are refused by a copy of `node@2`, since a copy can only get later versions. The doubt of the last row is an
-error, except in the later batches of a stream.
+of `node@1` are refused by a copy of `node@2`, since a copy can only get later versions. In the later batches of a
+stream, the error of the last row is only a doubt, and the rows stay.
+
+A copy may have gained steps. It then counts as a copy until its own history has the versions of the tags. The table
+does not apply to an overwrite of all files, which moves no rows.
 
 The table holds for a *certain* conflict: the column itself has the tag, both histories have one record name, and a unit
 or an analysis of the steps shows the change. With any other conflict the rows stay, usually with a doubt.
@@ -54,7 +57,7 @@ def place_named_rows(request: WriteRequest) -> Placement:
     """Place rows whose writer names a version or a step. That outranks the tags, so this adds at most a doubt.
 
     It adds one only for a certain conflict of *believed* tags, whose values are known or presumed to be as they were
-    read. The rules themselves may refuse a label that contradicts an ordinary tag.
+    read. The rules themselves may refuse a label that contradicts a tag which is not plain.
     """
     if request.exact is not None and request.exact.needs_plain_tags:
         return apply_rules(request)  # The format in `writeFormat` was found only in the history of a plain tag.

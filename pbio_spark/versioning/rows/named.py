@@ -4,7 +4,7 @@ A *step* is a program that converts a version to an older one, its *parent*. A *
 the types to which the columns are cast, and any *doubt*, a warning that the option `strict` can make an error. A writer
 can speak in three ways:
 
-    `writeFormat` is a file, an ID or a type    `place_exactly`     the rows get that very format
+    `writeFormat` is a file, an ID or a type    `place_exactly`     the rows get that format
     `writeFormat` is a label such as `trip@2`   `place_by_label`    the columns are cast to that version
     `transforms` declares a step                `place_by_steps`    the rows are the result of the step
 

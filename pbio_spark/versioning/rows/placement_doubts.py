@@ -11,7 +11,9 @@ which a read notes the version of a column. The placement gets the first of thes
     4. the rows lose a history or a unit                           a plain type
     5. the type has no clear place among those of the target       both
 
-Other modules find each doubt. This one says only which are looked for, and in which order.
+Other modules find each doubt. This one says only which are looked for, and in which order. Check 2 can also raise
+PBIO_CANNOT_MERGE, even if there is an earlier doubt. Rows for which no version was chosen get the checks of a plain
+type, also if readers will take that type for a version.
 
 For example, a folder has `node@1` with `load` as a fraction, and `node@2` with `load` as a percentage. A column `load`
 without a tag is stored as a plain type. In an append it fits both meanings, which is doubt 3. If it replaces all files,

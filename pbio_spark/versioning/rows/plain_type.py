@@ -1,10 +1,11 @@
 """Places the rows of a write for which no version was chosen.
 
-They are stored as their *plain type*: the names, types and units of their columns. It has no *history*, which is the
-programs that convert a version to older ones.
+They are stored as their *plain type*: the names, types and units of their columns. It has no *step*, which is a program
+that converts a version to an older one. An append has two exceptions:
 
-An append has one exception. Readers take a plain type for the earliest version in the folder that has that type. If
-that version has a history, the rows are stored as that version, so that they carry its history on.
+- Readers take a plain type for the earliest version in the folder that has that type. If that version has steps, the
+  rows are stored as that version, so that they carry its steps on.
+- Pandas makes floats of integers that have a null. Such a column becomes an integer again if the folder has it as one.
 
 For example, `node@2` has renamed `load` to `share`. A column `heat` is a plain type. A column `share` is `node@2` in an
 append, and a plain type in an overwrite. The `model` of the answer is the version's format, or None:

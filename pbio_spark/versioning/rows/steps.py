@@ -7,11 +7,14 @@ only copies fields by name.
 
 For a single step the answer, a *placement*, is the first of these that applies:
 
-    the step is new, and to a `latest` that has the columns' type       the parent if the step is idle, or else an error
-    the parent has a result of these changes, which the columns fill    that version, or an extension of it
-    the step is idle, and the columns fill a parent with a successor    an extension of the parent
-    the step is to `latest`, and they fill an earlier result of it      that result, unless the changes can apply again
-    otherwise                                                           a new version, with the next number
+1. The step is new, its parent is named as `latest`, and that version has the columns' type already. The rows are the
+   parent if the step is idle. Otherwise this is an error.
+2. The same changes have made a version from this parent before, and the columns fill it. The rows are that version, or
+   an extension of it.
+3. The step is idle, the columns fill the parent, and the parent has a successor. The rows extend the parent.
+4. The parent is named as `latest`, and the columns fill a version that the same changes have made from an earlier
+   parent. The rows are that version, unless the changes can apply again.
+5. Otherwise the rows are a new version, with the next number.
 
 An *extension* has further or wider fields than a version, and takes no number. For example, the step above makes
 `trip@2` on the first day. On the second day the rows are `trip@2` again. On the third the job also has a column `tip`,
@@ -20,7 +23,7 @@ so the rows extend `trip@2`, and make no second successor of `trip@1`.
 With `"to": "latest"` the third day is the same, since `trip@2` has no `km` that the changes could compute.
 But `{"t": "t / 1000"}` can apply again, so a further column then makes a new version, with a warning.
 
-If there are several steps, the first case is always an error. Otherwise the rows get all of them, as they are declared.
+With several steps, case 1 is always an error. In every other case all steps are stored as they are declared.
 """
 
 from __future__ import annotations
@@ -125,7 +128,7 @@ def _find_parents(
 
 
 def _place_step(parent: Format, step: TransformText, columns: Candidates, gaps: Mapping[str, pa.Array]) -> Placement:
-    """Place the rows of a single step, by the table of this module."""
+    """Place the rows of a single step, by the cases 2 to 5 of this module."""
     known = columns.known
     record = columns.record
     parent_version = known.locate(parent)
@@ -144,7 +147,7 @@ def _place_step(parent: Format, step: TransformText, columns: Candidates, gaps: 
         record = with_units(columns.record, copies)
     as_new_version = Placement(columns.schema, record.name, record, steps=((parent, step),))
 
-    # A copied column may be stored in its field's type, such as a `char`, and only then fill an existing result.
+    # Case 2 again: a copied column may be stored in its field's type, such as a `char`, and only then fill a result.
     # For example, the int16 `grade` was stored as the parent's `char` yesterday, and today there is also `tip`.
     stored = keep_copied_types(record, [(parent, step)])
     for result, prior in list_results(
@@ -160,7 +163,7 @@ def _place_step(parent: Format, step: TransformText, columns: Candidates, gaps: 
     if not (_is_to_latest(step) and taken_steps):
         return as_new_version
 
-    # `latest` has moved since these changes were first declared.
+    # Case 4: `latest` has moved since these changes were first declared.
     earlier = taken_steps[0]
     try:
         complete_transform(parent.record, stored, step.changes, step.ecode, step.upgrade)

@@ -6,8 +6,11 @@ already, so this module only finds *doubts*: warnings that the option `strict` c
 
 The main rule is that of `doubt_conversion`. Readers will convert the new rows if their tags conflict with the stored
 rows of the same history. That is wrong if the job has converted the values itself and kept the metadata. So it is a
-doubt, unless the values are known to be untouched, or the target has rows in the meaning of the tags already. The
-second does not excuse a write to a copy of another version, nor rows of a stream of events that was read as `latest`.
+doubt, with two exceptions:
+
+- The values are known to be untouched.
+- The target has rows in the meaning of the tags already. This does not count if the target is a *copy*, whose files
+  note that they were read as another version. Nor does it count for a stream of events that was read as `latest`.
 
 For example, `load` is a fraction in `node@1` and a percentage in `node@2`. An Arrow table, whose values a job may have
 changed, is tagged as `node@2`. That is a doubt in a folder of fractions, and none in a folder that has both:
@@ -71,7 +74,7 @@ def find_stored_conflict(request: WriteRequest, placement: Placement) -> TagConf
 
 
 def doubt_suspected_conflict(request: WriteRequest, placement: Placement) -> Doubt | None:
-    """Return the doubt about a conflict that is not established. The placement has dealt with those that are."""
+    """Return the doubt about a conflict that is not established. The choice of the version has heeded the others."""
     tags = request.tags
     if request.steps or (request.is_named and not tags.are_believed):
         return None  # The writer has said what the columns mean now.

@@ -88,11 +88,12 @@ def list_reached(
     """Yield the same stored steps as `list_results`, but only if the columns `record` have the units of the result.
 
     First come the results whose units the columns state. Then come those whose units they get from the parent: a `fare`
-    without a unit, which the step copies to a `fare` in dollars, is in dollars too.
+    without a unit, which the step copies to a `fare` in dollars, is in dollars too. A step to `latest` that only
+    copies fields by name has no such results.
     """
     yield from list_results(step, known, lambda version: not lacks_units(record, version) and is_wanted(version))
     if step.is_idle and step.target.lower() == LATEST:
-        return  # A step without changes to a parent that moves would match any such step, and take its units.
+        return  # This step has no changes and no fixed parent. It would match any such step, and take its units.
     for taken in list_results(step, known, lambda version: lacks_units(record, version) and is_wanted(version)):
         with_copied_units = with_units(record, list_copies(step, record, taken.parent.record))
         if not lacks_units(with_copied_units, taken.result):

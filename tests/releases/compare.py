@@ -29,6 +29,7 @@ from packaging.version import Version
 ROOT = Path(__file__).parents[2]
 STEPS = 10
 RISKY = "risky job"
+ADDS_DECIMALS = "(long) @ / 100"
 CORRECTED = "|".join(
     (
         r".* \+ 0\.5.*; newer",  # a half that rounds
@@ -106,9 +107,11 @@ def list_hard_steps(folder, seed):
         for name, binding in result.columns.items():
             is_wrong = result.error or jobs.list_wrong(replace(result, columns={name: binding}))
             values = {id_: row.get(name) for id_, row in sorted(result.rows.items())}
-            is_wrong = is_wrong or (name.startswith("price") and may_lack_old_decimals(jobs.history, values))
             is_right = not (result.is_doubted or is_wrong or is_undecided(jobs.history))
-            yield f"{result.label}, {name}", {"is_right": is_right, "is_refused": result.is_doubted, "values": values}
+            step = {"is_right": is_right, "is_refused": result.is_doubted, "values": values}
+            if binding[0] == "price" and (corrected := list_lost_decimals(jobs, values)):
+                step["corrected"] = corrected
+            yield f"{result.label}, {name}", step
 
 
 def is_undecided(history):
@@ -121,15 +124,20 @@ def is_undecided(history):
     return bool(dropped & {"volts", *computed})
 
 
-def may_lack_old_decimals(history, values):
-    """Releases up to 1.7.0 could give nulls for the records before a step that only adds decimals.
+def list_lost_decimals(jobs, values):
+    """List the records from before a step that only adds decimals, for which a release up to 1.7.0 gives null.
 
-    The oracle lets those nulls pass, but the changelog calls them wrong.
+    The oracle lets those nulls pass, but the changelog calls them wrong. This code may give a value that the oracle
+    accepts.
     """
     import pbio_spark
 
-    adds_decimals = any(step["price"].text == "(long) @ / 100" for step in history.moves if "price" in step)
-    return Version(pbio_spark.__version__) <= Version("1.7.0") and adds_decimals and None in values.values()
+    if Version(pbio_spark.__version__) > Version("1.7.0"):
+        return []
+    texts = [step["price"].text if "price" in step else None for step in jobs.history.moves]
+    return [
+        str(id_) for id_, value in values.items() if value is None and ADDS_DECIMALS in texts[jobs.records[id_][0] :]
+    ]
 
 
 def start_runs(code, seeds):
@@ -154,6 +162,8 @@ def compare_run(released, current):
             continue
         if not before["is_right"]:
             break
+        for id_ in before.pop("corrected", ()):
+            before["values"][id_] = now["values"].get(id_)
         if before != now:
             return agreeing, (before, now)
         agreeing += 1

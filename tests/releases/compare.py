@@ -20,8 +20,9 @@ import re
 import subprocess
 import sys
 import tempfile
+import uuid
 from dataclasses import replace
-from itertools import product
+from itertools import count, product
 from pathlib import Path
 
 from packaging.version import Version
@@ -48,6 +49,7 @@ def print_runs(seeds):
     from tests.evolution.branches import Fleet
 
     logging.disable(logging.WARNING)
+    name_files_in_order()
     print(Path(pbio_spark.__file__).parents[1], flush=True)
     for seed, strict in product(range(seeds), (False, True)):
         with tempfile.TemporaryDirectory() as folder:
@@ -63,6 +65,16 @@ def print_runs(seeds):
     logging.getLogger("pbio_spark").addHandler(logging.NullHandler())
     for seed in range(4 * seeds):
         print(json.dumps(describe_risky_job(seed)), flush=True)
+
+
+def name_files_in_order():
+    """Make the random names of written files sort in the order of the writes.
+
+    After a fork, the order of the files decides which branch a number such as `trip@3` means. That is a doubt, but a
+    run without `strict` goes on, and would be right only by chance.
+    """
+    numbers = count()
+    uuid.uuid4 = lambda: uuid.UUID(bytes=next(numbers).to_bytes(4) + os.urandom(12))
 
 
 def describe_risky_job(seed):

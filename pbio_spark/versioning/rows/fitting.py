@@ -21,8 +21,8 @@ For example, a folder has `node@1` with `load` as a fraction, and `node@2` with 
 >>> from pbio_spark.versioning.rows.target import WriteTarget
 >>> fraction = Format.of({"node": {"load": "float64"}})
 >>> percent = evolve(fraction, fraction, changes={"load": "load / 100"})
->>> def fit(mode, stored, **tags):
-...     columns = with_tags(pa.schema({"load": pa.float64()}), tags)
+>>> def fit(mode, stored, names=("load",), **tags):
+...     columns = with_tags(pa.schema(dict.fromkeys(names, pa.float64())), tags)
 ...     folder = WriteTarget(mode, described=stored, stored=stored)
 ...     return FittingVersions(WriteRequest(columns, folder, check_encodable=lambda form, schema: None, name="node"))
 
@@ -39,6 +39,14 @@ If the folder has only `node@1`, an append needs no tag to join it. An overwrite
 
 >>> [len(fit(mode, (fraction,)).list_appendable()) for mode in (WriteMode.APPEND, WriteMode.REPLACE_ALL)]
 [1, 0]
+
+With a further column `heat`, the tagged rows are an extension of `node@2`, also in an overwrite:
+
+>>> from pbio_spark.formats.history import base_id
+>>> wider = fit(WriteMode.REPLACE_ALL, (fraction, percent), ["load", "heat"], load=percent)
+>>> placement = wider.place_in_nearest(wider.list_tagged())
+>>> placement.model == percent, base_id(placement.to_format("none", "native")) is not None
+(True, True)
 
 The answer is a `Placement`, whose `model` is a format of the chosen version. A *step* is a program that converts a
 version to an older one. A *history*, or *family*, is the versions that steps link, and `known.locate` finds the version
@@ -78,7 +86,7 @@ class FittingVersions:
     def __init__(self, request: WriteRequest) -> None:
         self._request = request
         self._target = request.target
-        name = request.find_name() or _find_tagged_name(request) or DEFAULT_NAME
+        name = request.record_name or _find_tagged_name(request) or DEFAULT_NAME
         self.columns = request.compare_tagged(name, self._target.described_versions)
 
     # Which versions fit, and whether they agree

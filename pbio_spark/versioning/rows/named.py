@@ -182,7 +182,7 @@ def _confirm_steps(request: WriteRequest, label: str, name: str) -> Placement:
 
 def place_by_steps(request: WriteRequest) -> Placement:
     """Place the rows as the result of the steps in `transforms`. That may be a version that the target has already."""
-    return _place_by_steps(request, request.find_name() or _find_parent_name(request))
+    return _place_by_steps(request, request.record_name or _find_parent_name(request))
 
 
 def _find_parent_name(request: WriteRequest) -> str:

@@ -110,7 +110,7 @@ class PlacementDoubts:
         """Return the doubt if a plain type drops a history or a unit."""
         columns = self._columns
         brought_names = {form.name for form in self._request.brought_versions.formats}
-        if self._request.find_name() is None and len(brought_names) == 1 and not self._target.described:
+        if self._request.record_name is None and len(brought_names) == 1 and not self._target.described:
             # Nothing names the records, so the doubt calls the versions what their reader has called them.
             columns = self._request.compare_tagged(brought_names.pop(), NO_VERSIONS)
         return find_loss(columns, self._target)

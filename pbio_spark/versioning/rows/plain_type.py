@@ -36,7 +36,7 @@ from pbio_spark.versioning.rows.target import WriteMode
 
 def place_as_plain_type(request: WriteRequest) -> Placement:
     """Place the rows in the type of their columns, or in the version that readers would take that type for."""
-    name = request.find_name() or DEFAULT_NAME
+    name = request.record_name or DEFAULT_NAME
     if request.target.mode is not WriteMode.APPEND:
         return Placement(request.schema, name)
     columns = request.compare_untagged(name, request.target.described_versions)

@@ -112,8 +112,9 @@ class WriteRequest:
             raise self.name_error
         return self.name
 
-    def find_name(self) -> str | None:
-        """Return the record name that the writer gives, or else the one that the rows take from the target."""
+    @cached_property
+    def record_name(self) -> str | None:
+        """The record name that the writer gives, or else the one that the rows take from the target."""
         return self.target.find_name(self.schema, self.steps) if self.name is None else self.require_name()
 
     def to_format(self, placement: Placement) -> Format:

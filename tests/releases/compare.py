@@ -121,7 +121,7 @@ def list_hard_steps(folder, seed):
             values = {id_: row.get(name) for id_, row in sorted(result.rows.items())}
             is_right = not (result.is_doubted or is_wrong or is_undecided(jobs.history))
             step = {"is_right": is_right, "is_refused": result.is_doubted, "values": values}
-            if binding[0] == "price" and (corrected := list_lost_decimals(jobs, values)):
+            if binding[0] == "price" and (corrected := list_lost_decimals(jobs, values, binding[1])):
                 step["corrected"] = corrected
             yield f"{result.label}, {name}", step
 
@@ -136,8 +136,8 @@ def is_undecided(history):
     return bool(dropped & {"volts", *computed})
 
 
-def list_lost_decimals(jobs, values):
-    """List the records from before a step that only adds decimals, for which a release up to 1.7.0 gives null.
+def list_lost_decimals(jobs, values, reader):
+    """List the records that a release up to 1.7.0 gives as null, if a step to the `reader` only adds decimals.
 
     The oracle lets those nulls pass, but the changelog calls them wrong. This code may give a value that the oracle
     accepts.
@@ -146,7 +146,7 @@ def list_lost_decimals(jobs, values):
 
     if Version(pbio_spark.__version__) > Version("1.7.0"):
         return []
-    texts = [step["price"].text if "price" in step else None for step in jobs.history.moves]
+    texts = [step["price"].text if "price" in step else None for step in jobs.history.moves[:reader]]
     return [
         str(id_) for id_, value in values.items() if value is None and ADDS_DECIMALS in texts[jobs.records[id_][0] :]
     ]

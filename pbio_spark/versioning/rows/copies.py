@@ -16,8 +16,8 @@ version.
 
 `find_origin` notes each tagged column, and keeps what the folder has noted already. It notes nothing new if the rows
 are stored with steps, or in a format that the writer has given. If the write has a doubt about the meaning, it notes
-only new columns. A number such as `writeFormat=node@2` stands in for tags that are missing or contradict it. Here only
-`load` has a tag:
+only new columns. A number such as `writeFormat=node@2` is noted instead if no column has a tag, or if a tag
+contradicts it. Here only `load` has a tag:
 
 >>> import pyarrow as pa
 >>> from pbio_spark.formats.arrow.tags import with_tags

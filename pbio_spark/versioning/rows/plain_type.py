@@ -5,7 +5,8 @@ that converts a version to an older one. An append has two exceptions:
 
 - Readers take a plain type for the earliest version in the folder that has that type. If that version has steps, the
   rows are stored as that version, so that they carry its steps on.
-- Pandas makes floats of integers that have a null. Such a column becomes an integer again if the folder has it as one.
+- Pandas makes floats of integers that have a null. Such a column becomes an integer again if the folder has it as one,
+  unless the folder's versions disagree on what the columns mean.
 
 For example, `node@2` has renamed `load` to `share`. A column `heat` is a plain type. A column `share` is `node@2` in an
 append, and a plain type in an overwrite. The `model` of the answer is the version's format, or None:

@@ -422,13 +422,18 @@ def weights(value: str) -> dict[str, float]:
 def transforms(value: str) -> tuple[TransformText, ...]:
     """a JSON list of `{"from": type, "to": type, "changes": {field: expression}}`, with types as in `readerFormat` \
 and `upgrade` and `ecode` as in `evolve`; a reader may leave out both types; \
-for writing also a folder of files `<to>.ecode`"""
+or the path of a file with that list; for writing also a folder of files `<to>.ecode`"""
     if value.lstrip().startswith("["):
         return tuple(map(_parse_transform, parse_json(value)))
     fs, folder = locate(value)
     entry = find_entry(fs, folder)
-    if entry is None or entry.kind != "folder":
-        raise NotAValue(f"{value} is neither a JSON list nor a folder")
+    if entry is None:
+        raise NotAValue(f"{value} is neither a JSON list, nor a file or a folder")
+    if entry.kind != "folder":
+        with opened(value) as source:
+            if not (saved := saved_text(source, folder)).lstrip().startswith("["):
+                raise NotAValue("the file does not hold a JSON list")
+        return transforms(saved)
     entries = sorted(folder_entries(fs, folder).items())
     paths = {name: entry.path for name, entry in entries if entry.kind == "file" and not name.startswith(".")}
     programs: list[TransformText] = []

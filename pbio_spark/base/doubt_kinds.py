@@ -638,6 +638,13 @@ class DoubtKind(Enum):
         "A comment ends in a backslash, and so swallows a line that changes the struct.",
         "Correct the header.",
     )
+    UNIT_IN_BRACKETS = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_UNIT_CONFLICT",
+        "all",
+        "The comments of a member give different units in two headers, such as `[%]` and `[0.1 %]`.",
+        "Name the member in an entry of `transforms` between the two; `describe` suggests it.",
+    )
     COUNTED_BY_NO_INTEGER = DoubtRow(
         DoubtSubject.C_LOGS,
         "PBIO_DOUBTFUL_LAYOUT",

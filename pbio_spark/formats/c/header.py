@@ -59,6 +59,7 @@ class CStruct:
         plain_chars: the paths of the numbers of type `char`, whose sign depends on the machine.
         doubts: about the text of its header.
         spelling: of its type in a program, with its namespaces.
+        brackets: the paths of the members whose comments have brackets, with the texts in them.
     """
 
     format: Format
@@ -73,6 +74,7 @@ class CStruct:
     plain_chars: tuple[str, ...] = ()
     doubts: tuple[Doubt, ...] = ()
     spelling: str = ""
+    brackets: tuple[tuple[str, tuple[str, ...]], ...] = ()
 
     @property
     def names(self) -> list[str]:

@@ -23,6 +23,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.opt_info import notes_to_opt_info
 from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
 from pbio_spark.formats.body.type_string import BASE_TYPES, type_to_type_string
+from pbio_spark.formats.c.bracket_units import list_brackets
 from pbio_spark.formats.c.front_end import find_struct, header_to_source
 from pbio_spark.formats.c.header import CHeader, CStruct
 from pbio_spark.formats.c.unpacking import BitField, ByteCopy, ElementCount, FlexibleArray, Nested, Step, Unpacking
@@ -87,7 +88,7 @@ def header_to_struct(header: CHeader, name: str | None = None, *, has_all_notes:
         else (Doubt(DoubtKind.COMMENT_SWALLOWS_MEMBER, warning.reason, recall_hint(warning) or ""),)
     )
     struct = replace(struct, plain_chars=tuple(walk.plain_chars), doubts=doubts, spelling=chosen.spelling)
-    return _with_count(struct, declared, header)
+    return _with_count(replace(struct, brackets=list_brackets(declared)), declared, header)
 
 
 def _with_count(struct: CStruct, declared: CRecord, header: CHeader) -> CStruct:

@@ -23,7 +23,7 @@ from pbio_spark.formats.c_parser.compiler import (
 from pbio_spark.formats.c_parser.counted_by import find_counted_by
 from pbio_spark.formats.c_parser.declarations import CField, CRecord, CType, Declared
 from pbio_spark.formats.c_parser.targets import AVR
-from pbio_spark.formats.c_parser.units import any_unit_at, period_to_unit, unit_at
+from pbio_spark.formats.c_parser.units import any_unit_at, brackets_at, period_to_unit, unit_at
 
 _PACK = re.compile(rb"^\s*#\s*pragma\s+pack\b", re.MULTILINE)
 _OF_LIBRARY = re.compile(r"(?:const |volatile )*std::(?:__\w+::)?(?:(array|chrono::duration|chrono::time_point)<)?")
@@ -103,7 +103,15 @@ class Structs:
         if type_.unit is not None:
             unit = any_unit = type_.unit
         counted_by = find_counted_by(member, self._compilation) if type_.is_flexible else None
-        return CField(name, type_, member.get_field_offsetof(), width, unit, place, any_unit, order, counted_by)
+        brackets = tuple(text for one in (member, *typedefs) for text in self._list_brackets(one))
+        bit = member.get_field_offsetof()
+        return CField(name, type_, bit, width, unit, place, any_unit, order, counted_by, brackets)
+
+    def _list_brackets(self, declaration: Cursor) -> list[str]:
+        start, end = declaration.extent.start, declaration.extent.end
+        if end.file is None or not self._compilation.is_own(end.file.name):
+            return []
+        return brackets_at(self._compilation.text_of(end.file.name), start.offset, end.offset)
 
     def _any_unit(self, declaration: Cursor) -> str | None:
         start, end = declaration.extent.start, declaration.extent.end

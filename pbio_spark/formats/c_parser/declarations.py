@@ -69,6 +69,7 @@ class CField:
         any_unit: of any comment of it or its typedefs. IDs of formats depend on `unit`, so that keeps its narrow rule.
         order: the byte order that a typedef of Linux states, as `__be16` does.
         counted_by: the argument of this attribute of a flexible array.
+        brackets: the texts in brackets in the comments of it or its typedefs, among which may be its unit.
     """
 
     name: str
@@ -80,6 +81,7 @@ class CField:
     any_unit: str | None = None
     order: Literal["little", "big"] | None = None
     counted_by: str | None = None
+    brackets: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, eq=False)

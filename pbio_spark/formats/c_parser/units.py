@@ -1,4 +1,7 @@
-"""The unit of a member, from its comment: `// unit: kPa`, or `@unit kPa`; or from its type, if that is a duration."""
+"""The unit of a member, from its comment: `// unit: kPa`, or `@unit kPa`; or from its type, if that is a duration.
+
+The texts in brackets are collected too. They may be units, but never become that of a field.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +25,8 @@ _ALL_BEFORE = re.compile(
 )
 _COMMENT_LINE = re.compile(rb"\s*(//(?![/!]?<)|/\*(?![*!]<)|\*)((?!\*/).)*(\*/\s*)?")
 """A line that is only a comment, or a part of one, and not one of Doxygen's for the member before."""
+_BRACKETS = re.compile(r"(\w?)\[([^\[\]\n]{1,40})\]")
+"""The letter before a pair of brackets, and the text in them."""
 _REACH = 4096
 _SECONDS = {
     "d": Fraction(86400),
@@ -39,12 +44,28 @@ def unit_at(text: bytes, start: int, end: int) -> str | None:
     >>> [unit_at(text, at, at + 5) for at in (11, 18, 39)]
     ['m', 's', None]
     """
+    after = _AFTER.match(text, end)
+    return _find_unit(after[1] if after else b"", _find_comment_above(text, start))
+
+
+def brackets_at(text: bytes, start: int, end: int) -> list[str]:
+    r"""List the texts in brackets in the comments of a declaration. Those that may be the index of a name come last.
+
+    >>> brackets_at(b"// of cell[i]\nint a; ///< [ 0.1 V ]", 14, 19)
+    ['0.1 V', 'i']
+    """
+    after = _ALL_AFTER.match(text, end)
+    comments = after[1] if after else b"", _find_comment_above(text, start)
+    found = [match for comment in comments for match in _BRACKETS.finditer(_decode(comment))]
+    return [match[2].strip() for match in sorted(found, key=lambda match: bool(match[1]))]
+
+
+def _find_comment_above(text: bytes, start: int) -> bytes:
     *lines, before = text[max(start - _REACH, 0) : start].split(b"\n")
     above = b""
     while lines and not before.strip() and _COMMENT_LINE.fullmatch(lines[-1]):
         above = lines.pop() + b"\n" + above
-    after = _AFTER.match(text, end)
-    return _find_unit(after[1] if after else b"", above)
+    return above
 
 
 def any_unit_at(text: bytes, start: int, end: int) -> str | None:
@@ -69,10 +90,13 @@ def period_to_unit(ratio: str) -> str:
 
 def _find_unit(*comments: bytes) -> str | None:
     for comment in comments:
-        try:
-            words = comment.decode()
-        except UnicodeDecodeError:
-            words = comment.decode("latin-1")
-        if found := _UNIT.search(words):
+        if found := _UNIT.search(_decode(comment)):
             return found[1].strip() or None
     return None
+
+
+def _decode(comment: bytes) -> str:
+    try:
+        return comment.decode()
+    except UnicodeDecodeError:
+        return comment.decode("latin-1")

@@ -29,6 +29,7 @@ from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.storage.codecs import without_codec_suffix
 from pbio_spark.storage.globs import compile_glob, expand
 from pbio_spark.tables.options.options import option_name
+from pbio_spark.tables.options.unit_changes import UnitChange, find_unit_changes, unit_changes_to_doubts
 
 if TYPE_CHECKING:
     from pbio_spark.engine.reading.walking.raw import RawLayout
@@ -60,6 +61,7 @@ class RawFiles:
 
     versions: tuple[RawVersion, ...]
     doubts: tuple[Doubt, ...] = ()
+    unit_changes: tuple[UnitChange, ...] = ()
 
     @property
     def formats(self) -> tuple[Format, ...]:
@@ -143,9 +145,11 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
             text, source=source, target=text.target if target == source and text.target in own_names else target
         )
 
+    unit_changes = find_unit_changes(versions, parsed.get("transforms", ()), parsed.get("format_name", ()))
+    doubts += unit_changes_to_doubts(unit_changes, parsed.get("format_name", ()))
     return {
         **parsed,
-        "c_header": RawFiles(tuple(versions), tuple(dict.fromkeys(doubts))),
+        "c_header": RawFiles(tuple(versions), tuple(dict.fromkeys(doubts)), unit_changes),
         "reader_format": tuple(map(named, parsed.get("reader_format", ()))),
         "transforms": tuple(map(with_ids, parsed.get("transforms", ()))),
     }

@@ -15,7 +15,7 @@ from pbio_spark.storage.files import open_to_write
 from pbio_spark.storage.locations import locate
 
 
-@with_query("columns", "predicate", "truncated_tail", "reader_format", "transforms")
+@with_query("columns", "predicate")
 def report(
     paths: Annotated[
         list[str], typer.Argument(metavar="PATH...", help="Files, folders, a channel space or a format store.")
@@ -38,6 +38,8 @@ def report(
 ) -> None:
     """Write one self-contained HTML page: the versions with their machines, records and bytes; what changed at each
     step; who can read whom; and how the bytes of a record lie.
+
+    With --transforms, the page shows what a read with them gives, and which findings remain.
 
     A corrupt file is counted as far as it is valid, and is named on the page and on standard error.
 

@@ -11,7 +11,10 @@ Each takes a path, and draws with matplotlib. They need `pip install matplotlib`
 `pbio.describe` and `pbio report` need no further library:
 
     inventory    files, a space or a store -> formats, records and bytes
+    own_steps    the option `transforms` as steps of their history
+    headers      the C headers of each version
     steps        what changed from one version to the next
+    route_changes  the same through several transforms
     tracks       where a field is in each version
     evidence     what names and values show of changes that nobody declared
     readings     who can read whom

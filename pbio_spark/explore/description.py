@@ -12,6 +12,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from copy import deepcopy
 from html import escape
 from typing import TYPE_CHECKING, Any, TypeAlias, Unpack
 
@@ -21,7 +22,6 @@ from morph.evolution.changes import FieldChange
 from pbio_spark.base.extras import require
 from pbio_spark.base.text import printable, table
 from pbio_spark.explore import html
-from pbio_spark.explore.evidence.suggestions import suggest_entries
 from pbio_spark.explore.inventory import Advance, Place, take_inventory
 from pbio_spark.explore.steps import VersionStep, before_and_after
 from pbio_spark.explore.survey import FormatSurvey, spans_of
@@ -63,13 +63,19 @@ class DescriptionPart:
         return require("pandas", "viz").DataFrame(self._rows, columns=list(self.columns))
 
     def __repr__(self) -> str:
-        columns = tuple(name for name in self.columns if name != "transform")  # a program has no room in a cell
-        shown = (dict(zip(self.columns, row, strict=True)) for row in self._shown[:_ROWS])
+        # A program has no room in a cell, and an entry that is cut short could not be pasted.
+        columns = tuple(name for name in self.columns if name not in ("transform", "suggestion"))
+        shown = [dict(zip(self.columns, row, strict=True)) for row in self._shown[:_ROWS]]
+        entries = "".join(f"\n{entry}" for entry in dict.fromkeys(row.get("suggestion") for row in shown) if entry)
         rows = [
             tuple(_cell(row[name], _LETTERS * (2 if name == "formula" else 1)) for name in columns) for row in shown
         ]
         more = f"\nand {len(self._shown) - _ROWS:,} more rows" * (len(self._shown) > _ROWS)
-        return table(columns, rows, right="fields records bytes offset size") + more
+        return (
+            table(columns, rows, right="fields records bytes offset size")
+            + more
+            + (entries and f"\n\nSuggested entries of transforms:{entries}")
+        )
 
     def _repr_html_(self) -> str:
         return self._draw()
@@ -135,8 +141,9 @@ class FormatDescription:
         return DescriptionPart(columns, rows, lambda: f"<pre>{escape(repr(self.profiles))}</pre>")
 
     def suggest_transforms(self) -> list[dict[str, Any]]:
-        """The suggestions of `findings` as a value for the option `transforms`, to be checked and edited."""
-        return [entry for family in self._survey.undeclared for entry in suggest_entries(family, self._survey)]
+        """The suggestions of `findings` as a value for the option `transforms`, to be checked and edited. If
+        `describe` was given `transforms`, these are the entries to add."""
+        return [deepcopy(suggestion.entry) for suggestion in self._survey.suggestions]
 
     @cached_property
     def versions(self) -> DescriptionPart:
@@ -219,6 +226,7 @@ def describe(
     path: Place,
     *,
     formatName: str | Sequence[str] | Format | None = None,  # noqa: N803
+    transforms: Sequence[Mapping[str, Any]] | Path | None = None,
     channel: str | None = None,
     cHeader: Path | Mapping[str, Any] | None = None,  # noqa: N803
     pathGlobFilter: str | None = None,  # noqa: N803
@@ -234,16 +242,19 @@ def describe(
     Args:
         path: files, folders or globs; a channel space or a format store, or its address.
         formatName: the names of the records to describe; by default all.
+        transforms: the steps that a read would be given, or the path of a JSON file with them. What they repair is no
+            finding any more, and what they get wrong is one.
         channel: the channel to describe; by default all of a space.
         cHeader: the text or the path of a C header, if the files hold raw structs.
         pathGlobFilter: describe only files whose names match this glob.
         storage_options: arguments for the file system of a URL, as in pandas.
         options: the other options that say what is read: `formatId`, `channels`, `channelPattern`, those that go with
             `cHeader`, `formatStore`, `recursiveFileLookup` (true by default), `modifiedAfter`, `modifiedBefore`,
-            `storage.*` and `kafka.*`.
+            `storage.*` and `kafka.*`; and how: `readerFormat`, `formatBodies`, `encoding`, `charArraysAs` and
+            `unsignedLongAs`. `strict` and `truncatedTail` are accepted, and change nothing.
 
     Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_PATH, PBIO_BAD_OPTION, PBIO_UNKNOWN_CHANNEL; PBIO_NOT_FFS for a BP5 folder;
-    PBIO_NO_SCHEMA or the first problem without a format.
+    PBIO_NO_SCHEMA or the first problem without a format; and for `transforms` what a read raises.
 
     >>> import tempfile, pyarrow as pa, pbio_spark as pbio
     >>> path = tempfile.mkdtemp() + "/loads"

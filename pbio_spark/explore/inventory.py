@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from ecode.support.remedies import Remedy
 from pbio_spark.base.errors import PbioError
+from pbio_spark.explore.own_steps import add_own_steps
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FORMATS, FolderStore, FormatStore
@@ -19,10 +20,11 @@ from pbio_spark.storage.listing import SPACE, find_entry
 from pbio_spark.storage.locations import for_reading, full_path, like, locate
 
 if TYPE_CHECKING:
-    from morph import TransformGraph
+    from morph import Transform, TransformGraph
     from pbio_spark.channels import ChannelSpace
     from pbio_spark.tables.files.listing import ListedFile
     from pbio_spark.tables.options.options import Options
+    from pbio_spark.tables.options.raw_files import RawFiles
 
 Paths: TypeAlias = "str | os.PathLike[str] | Sequence[str | os.PathLike[str]]"
 Place: TypeAlias = "Paths | ChannelSpace | FormatStore"
@@ -30,23 +32,27 @@ Place: TypeAlias = "Paths | ChannelSpace | FormatStore"
 Advance: TypeAlias = Callable[[str, int, int], None]
 """Is told what is being done, how much of it is done, and how much there is."""
 
-CHOICES = ("formatName", "formatId", "channel", "channels", "channelPattern")
-"""The reading options that apply to an open space or store, too."""
+CHOICES = (
+    *("formatName", "formatId", "channel", "channels", "channelPattern"),
+    *("transforms", "readerFormat", "formatBodies", "encoding", "charArraysAs", "unsignedLongAs", "strict"),
+)
+"""The reading options that apply to an open space or store, too. Under any `strict`, a doubt is only a finding."""
 
 OF_PATHS = (
     *("formatStore", "pathGlobFilter", "recursiveFileLookup", "modifiedAfter", "modifiedBefore"),
-    *("storage", "kafka"),
+    *("truncatedTail", "storage", "kafka"),
 )
 """Those that apply to paths, beside the options of raw records."""
 
 
 @dataclass(frozen=True, slots=True)
 class Origin:
-    """A file or a channel, and how to read it."""
+    """A file or a channel, and how to read it. A raw log has the label of its header in `cHeader`."""
 
     name: str
     path: str
     options: Options = field(compare=False)
+    header: str = ""
 
 
 @dataclass(slots=True)
@@ -61,6 +67,11 @@ class Inventory:
         problems: what could not be counted, and why.
         declared: the formats of ULog files, which declare topics that they do not log.
         united: the names of the C structs that `formatName` makes one table, and so versions of one record.
+        raw: the headers of `cHeader`.
+        transforms: the steps of the option `transforms`.
+        changed: the fields that its entries without `from` and `to` change.
+        known: all formats that its entries may name, also those that `formatName` leaves out.
+        store: that of the channel space, if one was read.
     """
 
     formats: dict[bytes, Format] = field(default_factory=dict)
@@ -72,20 +83,37 @@ class Inventory:
     problems: list[tuple[str, PbioError]] = field(default_factory=list)
     declared: set[bytes] = field(default_factory=set)
     united: tuple[str, ...] = ()
+    raw: RawFiles | None = None
+    transforms: tuple[Transform, ...] = ()
+    changed: set[str] = field(default_factory=set)
+    known: tuple[Format, ...] = ()
+    store: FormatStore | None = None
 
     def to_graph(self, store: FormatStore | None = None) -> TransformGraph:
         """Return the formats with their steps, and with the older formats that these lead to in a store."""
         from pbio_spark.formats.formats_to_graph import formats_to_graph
 
-        return formats_to_graph(self.formats.values(), store)
+        graph = formats_to_graph(self.formats.values(), store)
+        for step in self.transforms:
+            graph.add_transform(step)
+        return graph
 
     def add(self, formats: Iterable[Format]) -> None:
         for form in formats:
             self.formats.setdefault(form.id, form)
 
     def keep(self, formats: Iterable[Format]) -> None:
-        """Forget all but some formats and their histories."""
-        kept = {older.id for form in formats for older in oldest_first(with_history(form, self.formats.get))}
+        """Forget all but some formats and their histories, also those that entries with `from` and `to` give them."""
+        from pbio_spark.engine.reading.planning.own_transforms import select_named
+
+        kept: set[bytes] = set()
+        waiting, named = list(formats), select_named(self.transforms)
+        for form in waiting:  # The list grows while it is walked.
+            new = {older.id for older in oldest_first(with_history(form, self.formats.get))} - kept
+            kept |= new
+            waiting += (self.formats[bytes.fromhex(step.target)] for step in named if bytes.fromhex(step.source) in new)
+        keys = set(map(bytes.hex, kept))
+        self.transforms = tuple(step for step in self.transforms if {step.source, step.target} <= keys)
         for by_id in (self.formats, self.records, self.sizes, self.origins):
             for format_id in by_id.keys() - kept:
                 del by_id[format_id]
@@ -103,7 +131,8 @@ class Inventory:
 def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | None = None) -> Inventory:
     """What a place holds. Without `advance`, records are not counted, which spares reading files with a sidecar index.
 
-    Raises PBIO_NO_SCHEMA without a format, PBIO_BAD_OPTION, PBIO_BAD_PATH, and what listing and opening raise.
+    Raises PBIO_NO_SCHEMA without a format, PBIO_BAD_OPTION, PBIO_BAD_PATH, and what listing, opening and
+    binding `transforms` raise.
     """
     from pbio_spark.channels import ChannelSpace
     from pbio_spark.formats.open_store import is_kafka, open_store
@@ -131,10 +160,13 @@ def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | 
         reason = "no channel has such a name" if parsed.reads_channels else "there is no file, or none holds a format"
         nothing = PbioError("PBIO_NO_SCHEMA", reason, file=paths[0] if paths else None, hint="check the path")
         raise inventory.problems[0][1] if inventory.problems else nothing
+    if parsed.transforms or parsed.reader_format:
+        add_own_steps(inventory, _choose_formats(inventory.formats.values(), parsed), parsed)
     if parsed.format_name or parsed.format_id:
         inventory.keep(_choose_formats(inventory.formats.values(), parsed))
     if parsed.c_header is not None:
         inventory.united = parsed.format_name
+        inventory.raw = parsed.c_header
     return inventory
 
 
@@ -233,6 +265,7 @@ def _add_space(inventory: Inventory, space: ChannelSpace, options: Options, adva
         _add_priors(inventory, space.formats)
     else:
         inventory.add(space.formats)
+    inventory.store = space.formats
     inventory.places["channel"] += len(channels)
     for key in (key for key in met if bytes.fromhex(key) not in inventory.formats):
         inventory.problems.append((key, PbioError("PBIO_UNKNOWN_FORMAT", "the space lacks this format", format=key)))
@@ -253,13 +286,20 @@ def _add_files(
     root, done, total = full_path(*locate(for_reading(path))), 0, sum(file.size for file in files)
     for file in files:
         name = file.path.removeprefix(f"{root}/") if file.path.startswith(f"{root}/") else file.path.rpartition("/")[2]
+        origin = Origin(name, like(file.path, path), options, _find_header(file, options))
         try:
-            for share in _count_file(inventory, file, Origin(name, like(file.path, path), options), store):
+            for share in _count_file(inventory, file, origin, store):
                 advance("files", done + int(share * file.size), total)
         except PbioError as error:
             inventory.problems.append((name, error.at(file=file.path)))
         inventory.places["file"] += 1
         done += file.size
+
+
+def _find_header(file: ListedFile, options: Options) -> str:
+    """Return the label of the header with which a file is read. Two headers may have equal layouts."""
+    versions = () if options.c_header is None or file.raw is None else options.c_header.versions
+    return next((version.pattern for version in versions if version.layout is file.raw), "")
 
 
 def _count_file(inventory: Inventory, file: ListedFile, origin: Origin, store: FormatStore | None) -> Iterable[float]:

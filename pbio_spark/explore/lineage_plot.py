@@ -40,21 +40,23 @@ _Remark = tuple[ChangeKind | None, str]
 """A change beside a version, or without a kind a note."""
 
 
-def lineage_plot(lineage: Lineage | Formats, ax: Axes | None = None) -> Axes:
+def lineage_plot(lineage: Lineage | Formats, ax: Axes | None = None, **options: Any) -> Axes:
     """A box for each record type with what changed beside it, an arrow for each transform; a dashed box is a format
     without a description.
 
     Args:
         lineage: from `morph.lineage`, or its source: a graph, formats, or the path of files, a space or a store.
+        options: for a path, those of `pbio.describe`, such as `cHeader` and `transforms`.
 
     Raises PBIO_MISSING_EXTRA, PBIO_BAD_VALUE for anything else, and what `pbio.describe` raises.
     """
-    lineage = given_to_lineage(lineage)
-    versions = [version for family in families_of(lineage) for version in family]
+    lineage, united = given_to_lineage(lineage, options)
+    versions = [version for family in families_of(lineage, united) for version in family]
     rows = {version.key: row for row, version in enumerate(versions)}
     labels = {version.key: _label(version) for version in versions}
     remarks: dict[str, list[_Remark]] = {key: [] for key in rows}
-    for step in steps_of(lineage):
+    steps = list(steps_of(lineage, united=united))
+    for step in steps:
         remarks[step.new.key] += _list_changes(step, rows)
     middles, ends, height = {}, [], 0.0
     for key in rows:
@@ -62,6 +64,7 @@ def lineage_plot(lineage: Lineage | Formats, ax: Axes | None = None) -> Axes:
         middles[key], height = height + room / 2, height + room
         ends.append(height)
     arrows = [(version.key, older) for version in versions for older in version.older]
+    arrows += [(step.new.key, step.old.key) for step in steps if step.is_own and step.old.key not in step.new.older]
     left = CURVES if any(rows[newer] - rows[older] != 1 for newer, older in arrows) else 0
     box = 0.2 + width_of(labels.values())
     texts = [text for listed in remarks.values() for _, text in listed]
@@ -106,7 +109,7 @@ def _label(version: Relative) -> str:
 
 
 def _list_changes(step: VersionStep, rows: Mapping[str, int]) -> Iterator[_Remark]:
-    if step.old.key not in step.new.older:
+    if not step.is_linked:
         yield None, wrap(f"No transform to {step.old.label}")
     elif rows[step.new.key] - rows[step.old.key] != 1 or len(step.new.older) > 1:
         yield None, wrap(f"Since {step.old.label}")

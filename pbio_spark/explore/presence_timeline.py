@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import count, islice
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ecode.types import Field, Record, references
 from morph import Lineage, MorphError
@@ -54,21 +54,26 @@ class _TimelineCell(NamedTuple):
     lines: tuple[str, ...]
 
 
-def presence_timeline(versions: Mapping[str, Record] | Formats, ax: Axes | None = None) -> Axes:
+def presence_timeline(versions: Mapping[str, Record] | Formats, ax: Axes | None = None, **options: Any) -> Axes:
     """A row for each field, a column for each version, oldest first. A cell has the field's type, and its colour says
     what changed since the version before. A field keeps its row through the renames that transforms declare, and a
     formula gives the earlier field from the later ones.
 
     Args:
         versions: record types by their labels, oldest first; or formats, a graph of them, or paths of files.
+        options: for paths, those of `pbio.describe`, such as `cHeader` and `transforms`.
 
-    Raises PBIO_MISSING_EXTRA, PBIO_BAD_VALUE for anything else, and what `pbio.read_formats` raises.
+    Raises PBIO_MISSING_EXTRA, PBIO_BAD_VALUE for anything else, and what `pbio.describe` raises.
     """
-    lineage = Lineage() if isinstance(versions, Mapping) else given_to_lineage(versions, "a dict of record types")
-    versions = given_to_versions(versions if isinstance(versions, Mapping) else lineage)
+    if isinstance(versions, Mapping):
+        lineage, united = Lineage(), tuple[str, ...]()
+        versions = given_to_versions(versions, options)
+    else:
+        lineage, united = given_to_lineage(versions, options, "a dict of record types")
+        versions = given_to_versions(lineage)
     steps: dict[str, VersionStep] = {}
     with suppress(MorphError):  # of types that are too large to compare, the first fields are still drawn
-        steps = {step.new.label: step for step in steps_of(lineage, only_declared=True)}
+        steps = {step.new.label: step for step in steps_of(lineage, only_declared=True, united=united)}
     types = {key: dict(islice(field_types(record), MAX_FIELDS + 1)) for key, record in versions.items()}
     found, names = list(_compare(types, steps)), dict[int, dict[str, None]]()
     for cell in found:

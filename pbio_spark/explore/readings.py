@@ -15,6 +15,7 @@ from morph.evolution.changes import TOO_WIDE, ChangeKind, FieldChange
 from morph.evolution.lineages import Relative
 from morph.evolution.missing_steps import MissingSteps
 from morph.resolution import Verdict
+from morph.transforms import WAYPOINT
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.planning.entry_hints import with_entries
 from pbio_spark.explore.steps import before_and_after
@@ -87,7 +88,7 @@ def readings_by(
             writer.label,
             reader.label,
             outcome,
-            tuple(labels[hop.target] for hop in found.route),
+            tuple(labels[hop.target] for hop in found.route if not hop.target.startswith(WAYPOINT)),
             lost,
             tuple(".".join((*one.path[:-1], one.new.name)) for one in changes if one.new and one.kind in _UNREAD),
             _refusal(answer, found) if isinstance(answer, Rejection) else _acceptance(answer, writer is reader),
@@ -147,7 +148,8 @@ def _loss(change: FieldChange, type_names: TypeNames) -> str:
 def _acceptance(answer: Resolution, is_same: bool) -> str:
     if is_same:
         return "the reader has the record type of the writer"
-    hops, comparison = len(answer.route), answer.comparison
+    hops = sum(not hop.target.startswith(WAYPOINT) for hop in answer.route)  # The steps of a link count as one.
+    comparison = answer.comparison
     derived = "derived " * all(hop.is_derived for hop in answer.route)
     how = (
         f"{hops} {derived}transforms convert the records" if hops > 1 else f"a {derived}transform converts the records"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import morph
 from ecode.types import Record
@@ -24,7 +24,7 @@ from pbio_spark.explore.axes import (
     with_plain_text,
     wrap,
 )
-from pbio_spark.explore.given import Formats, given_to_versions
+from pbio_spark.explore.given import Formats, given_to_versions, refuse_options
 from pbio_spark.explore.palette import AMBER, GREEN, INK, PAPER, RED, SOFT, mix
 
 if TYPE_CHECKING:
@@ -33,18 +33,21 @@ if TYPE_CHECKING:
 THRESHOLD = Policy().mismatch_threshold
 
 
-def score_map(scores: Scores | Mapping[str, Record] | Formats, ax: Axes | None = None) -> Axes:
+def score_map(scores: Scores | Mapping[str, Record] | Formats, ax: Axes | None = None, **options: Any) -> Axes:
     """A row for each version that is written, a column for each that a reader asks for. A cell has the share of the
     reader's fields that have no match without transforms; it is red above the default threshold. The share does not
     say whether a read succeeds, since one field in another unit fails it. The report of `describe` says that.
 
     Args:
         scores: from `morph.scores`; or record types by their labels, formats or a path, to compare all with all.
+        options: for a path, those of `pbio.describe`, such as `cHeader`. `transforms` changes no share.
 
     Raises PBIO_MISSING_EXTRA, PBIO_BAD_VALUE for anything else or for no type at all, and what reading a path raises.
     """
-    if not isinstance(scores, Scores):
-        scores = morph.scores(given_to_versions(scores, "morph.scores(incoming, wanted)"))
+    if isinstance(scores, Scores):
+        refuse_options(options)
+    else:
+        scores = morph.scores(given_to_versions(scores, options, "morph.scores(incoming, wanted)"))
     rows, columns = len(scores.incoming), len(scores.wanted)
     if not (rows and columns):
         raise PbioError("PBIO_BAD_VALUE", "the scores are empty", hint="give morph.scores at least one record type")

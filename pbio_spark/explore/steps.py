@@ -17,7 +17,10 @@ from morph.evolution.missing_steps import measure_nearness
 from morph.evolution.moves import find_successors
 from morph.evolution.renames import known_renames
 from morph.graphs import list_components
+from morph.history import History
+from morph.transforms import BY_NAME, WAYPOINT, ComposedTransform, Route
 from morph.units import Path
+from pbio_spark.explore.route_changes import list_route_changes
 from pbio_spark.formats.type_names import TypeNames
 
 if TYPE_CHECKING:
@@ -26,7 +29,11 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class VersionStep:
-    """From a version to a later one; `transform` fills the old one from the new one."""
+    """From a version to a later one; `transform` fills the old one from the new one.
+
+    Attributes:
+        headers: for the old and the new version, the label of one of its C headers if the step concerns only that one.
+    """
 
     old: Relative
     new: Relative
@@ -35,6 +42,17 @@ class VersionStep:
     records: tuple[Record, Record]
     transform: Transform | None
     findings: tuple[Finding, ...] = ()
+    headers: tuple[str, str] = ("", "")
+
+    @property
+    def is_own(self) -> bool:
+        """Whether the option `transforms` bridges the step."""
+        return self.transform is not None and self.transform.is_own
+
+    @property
+    def is_linked(self) -> bool:
+        """Whether a transform bridges the step, even if its program is not known."""
+        return self.transform is not None or self.old.key in self.new.older
 
     def list_shown(self) -> list[FieldChange]:
         """The changes for people: a change of unit takes the formula that converts it, and that is not listed again."""
@@ -73,14 +91,25 @@ def steps_of(lineage: Lineage, *, only_declared: bool = False, united: Sequence[
     """
     by_key = {one.key: one for one in lineage.types}
     earlier: dict[str, list[Relative]] = {}
+    graph = lineage.graph
+    history = History(graph) if graph is not None and any(hop.is_own for hop in graph.transforms) else None
     for new in lineage.types:
         olds = [by_key[key] for key in new.older if key != new.key and by_key[key].name]
         name = united[0] if new.name in united else new.name
         for old in olds or _find_nearest(new, earlier.get(name, [])):
-            transform = None if lineage.graph is None else _find_transform(lineage.graph, old, new)
-            if old.record is not None and new.record is not None and (transform or not only_declared):
-                records = old.record, new.record
-                changes = _list_changes(lineage.graph, (old.key, new.key), records, transform)
+            if old.record is None or new.record is None:
+                continue
+            records = old.record, new.record
+            transform = None if graph is None else _find_transform(graph, old, new)
+            if transform is None and history is not None and (route := _find_own_route(history, old, new)):
+                changes = field_changes(*records)
+                with suppress(MorphError):  # The route cannot be taken in this direction.
+                    changes = list_route_changes(history.graph, route, *records)
+                programs = "\n".join(hop.ecode for hop in route if hop.ecode != BY_NAME)
+                transform = Transform(new.key, old.key, programs, is_own=True)
+                yield VersionStep(old, new, changes, TypeNames(*records), records, transform)
+            elif transform or not only_declared:
+                changes = _list_changes(graph, (old.key, new.key), records, transform)
                 yield VersionStep(old, new, changes, TypeNames(*records), records, transform)
         earlier.setdefault(name, []).append(new)
 
@@ -93,7 +122,16 @@ def _find_nearest(new: Relative, earlier: Sequence[Relative]) -> list[Relative]:
 
 def _find_transform(graph: TransformGraph, old: Relative, new: Relative) -> Transform | None:
     carried = (hop for key in (new.key, *new.others) for hop in graph.transforms_of(key))
-    return next((hop for hop in carried if hop.target in (old.key, *old.others)), None)
+    hops = (hop for hop in carried if hop.target in (old.key, *old.others) and not isinstance(hop, ComposedTransform))
+    return max(hops, key=lambda hop: hop.is_own, default=None)
+
+
+def _find_own_route(history: History, old: Relative, new: Relative) -> Route:
+    """Return the way by which the option `transforms` connects two versions that have no step of their own."""
+    route = history.find_routes(new.key).get(history.version_of(old.key), ())
+    links = sum(not hop.source.startswith(WAYPOINT) and hop.target.startswith(WAYPOINT) for hop in route)
+    # In place of two links, a read takes a direct one. The lineage lacks that, since it changes nothing.
+    return route if links <= 1 and any(hop.is_own for hop in route) else ()
 
 
 def _list_changes(

@@ -6,37 +6,43 @@ import json
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import accumulate
 
 from ecode.support.caching import cached_property
 from ecode.types import Basic, Kind, Ref
 from morph import Lineage, MorphError, Transform
-from morph.evolution.changes import field_changes
-from morph.evolution.lineages import Relative, history_to_lineage, labels_of
+from morph.evolution.changes import OF_MEANING, field_changes
+from morph.evolution.lineages import Relative, labels_of
 from morph.evolution.missing_steps import MissingSteps
 from morph.evolution.moves import with_moves
 from morph.evolution.suggest import changes_to_json
 from morph.history import History
 from morph.twins import count_nullable
-from morph.units import count_paths
+from morph.units import count_paths, field_at
 from pbio_spark.base.errors import PbioError
 from pbio_spark.explore.evidence.findings import (
     Finding,
     FindingKind,
+    brackets_to_finding,
     doubt_unsteady,
     find_remaining_jumps,
     find_undeclared,
 )
 from pbio_spark.explore.evidence.profiles import ENOUGH, Profiles
+from pbio_spark.explore.evidence.repairs import check_repair, list_converted
 from pbio_spark.explore.evidence.samples import Profiler
 from pbio_spark.explore.evidence.suggestions import (
     StepEntries,
+    Suggestion,
     findings_to_moves,
     findings_to_renames,
-    select_entry,
     steps_to_entries,
+    suggest_entries,
 )
+from pbio_spark.explore.headers import HeaderVersions
 from pbio_spark.explore.inventory import Advance, Inventory
+from pbio_spark.explore.own_steps import inventory_to_lineage
 from pbio_spark.explore.readings import Reading, readings_by
 from pbio_spark.explore.steps import VersionStep, families_of, steps_of
 from pbio_spark.formats import Format
@@ -82,11 +88,13 @@ class FormatSurvey:
         self.graph = inventory.to_graph()
         self.history = History(self.graph)
         unlogged = {key.hex() for key in inventory.declared if not inventory.records[key]}
-        versions = history_to_lineage(self.history).types  # these keep their numbers, which are those of readers
+        lineage = inventory_to_lineage(inventory)
+        versions = lineage.types  # these keep their numbers, which are those of readers
         logged = tuple(version for version in versions if not unlogged >= {version.key, *version.others})
-        self.lineage = Lineage(logged or versions, graph=self.graph)
+        self.lineage = Lineage(logged or versions, graph=lineage.graph)
         self.labels = labels_of(self.lineage.types)
         self.families = [[one for one in family if one.name] for family in families_of(self.lineage, inventory.united)]
+        self._headers = HeaderVersions(inventory.raw, self.lineage.types)
 
     def formats(self) -> Iterator[tuple[Relative, Format]]:
         """Each format after its version. One without records is left out if its variant with nulls has them."""
@@ -109,17 +117,42 @@ class FormatSurvey:
 
     @cached_property
     def _unweighed_steps(self) -> list[VersionStep]:
-        return list(steps_of(self.lineage, united=self.inventory.united))
+        return list(map(self._headers.with_headers, steps_of(self.lineage, united=self.inventory.united)))
 
     @cached_property
     def undeclared(self) -> list[StepEntries]:
-        steps = [step for step in self.steps if step.transform is None]
-        return [steps_to_entries([step for step in steps if step.new in family]) for family in self.families]
+        """For each family the steps without a transform, also those between the C headers of one version."""
+        entries = []
+        for family in self.families:
+            steps: list[VersionStep] = []
+            for version in family:
+                steps += (step for step in self.steps if step.transform is None and step.new == version)
+                steps += map(self._with_brackets, self._headers.list_inner_steps(version))
+            entries.append(steps_to_entries(steps))
+        return entries
 
-    def profile(self, version: Relative, reader: Relative | None = None) -> Profiles:
-        """The fields of a version, or those that a reader gets of its records."""
-        widest = max(self.formats_of(reader or version), key=lambda form: count_nullable(form.record))
-        return self._profiler.profile(self.formats_of(version), widest)
+    @cached_property
+    def suggestions(self) -> list[Suggestion]:
+        """The entries that the option `transforms` still lacks."""
+        return [suggestion for family in self.undeclared for suggestion in suggest_entries(family, self)]
+
+    def is_redefined(self, version: Relative) -> bool:
+        """Return True if the option `transforms` gives a name another meaning in the family of a version."""
+        family = next(family for family in self.families if version in family)
+        steps = (step for step in self.steps if step.is_own and step.new in family)
+        return any(
+            one.kind in OF_MEANING and field_at(step.records[1], one.path) for step in steps for one in step.changes
+        )
+
+    def profile(self, version: Relative, header: str = "") -> Profiles:
+        """Profile the stored fields of a version; with the label of a C header, only in the logs of that."""
+        return self._profiler.profile(self.formats_of(version), self._find_widest(version), header)
+
+    def _profile_ends(self, step: VersionStep) -> tuple[Profiles, Profiles]:
+        return self.profile(step.old, step.headers[0]), self.profile(step.new, step.headers[1])
+
+    def _find_widest(self, version: Relative) -> Format:
+        return max(self.formats_of(version), key=lambda form: count_nullable(form.record))
 
     def formats_of(self, version: Relative) -> list[Format]:
         return [self.inventory.formats[bytes.fromhex(key)] for key in (version.key, *version.others)]
@@ -128,20 +161,41 @@ class FormatSurvey:
         return sum(self.inventory.records[form.id] for form in self.formats_of(version))
 
     def _weigh(self, family: list[VersionStep]) -> Iterator[VersionStep]:
-        """The steps of a family, of which those without a transform get their findings."""
-        pairs = [(self.profile(step.old), self.profile(step.new)) for step in family if not step.transform]
+        """The steps of a family, of which those without a stored transform get the findings of their stored values."""
+        pairs = [self._profile_ends(step) for step in family if not step.transform or step.is_own]
         weighed = doubt_unsteady([(old, new, find_undeclared(old, new)) for old, new in pairs])
         for step in family:
-            if step.transform:
+            if step.is_own:
+                yield self._with_brackets(replace(step, findings=next(weighed)))
+            elif step.transform:
                 yield step
             else:
                 findings = next(weighed)
                 changes = field_changes(*step.records, findings_to_renames(step.records[0], findings))
                 changes = tuple(with_moves(changes, findings_to_moves(findings), *step.records))
-                yield replace(step, findings=findings, changes=changes)
+                yield self._with_brackets(replace(step, findings=findings, changes=changes))
 
-    def spell(self, version: Relative) -> object:
-        """For `from` or `to`: its type, which also serves files without the version; its ID if that is ambiguous."""
+    def _with_brackets(self, step: VersionStep) -> VersionStep:
+        """Add the findings of the units in brackets. They replace the scales that values alone suggest."""
+        found = {}
+        for change, units in self._headers.list_unit_changes(step):
+            path = tuple(change.path.split("."))
+            # An entry that settles a change by a plain copy says that the comments are wrong.
+            if not change.is_settled or (step.is_own and path in list_converted(step)):
+                old, new = self._profile_ends(step)
+                found[path] = brackets_to_finding(path, old[path], new[path], units, change.describe())
+        others = (one for one in step.findings if one.kind is not FindingKind.SCALED or one.path not in found)
+        return replace(step, findings=(*found.values(), *others))
+
+    def name_briefly(self, version: Relative, header: str = "") -> str:
+        """For `from` or `to`: the label of its C header, or else its ID."""
+        return header or self._headers.find_label(version) or version.key
+
+    def spell(self, version: Relative, header: str = "") -> object:
+        """For `from` or `to`: the label of its C header; or its type, which also serves files without the version; or
+        its ID if that is ambiguous."""
+        if (label := self.name_briefly(version, header)) != version.key:
+            return label
         formats = self.formats_of(version)
         namesakes = Catalogue(form for form in self.inventory.formats.values() if form.name == version.name)
         with suppress(PbioError):
@@ -154,29 +208,48 @@ class FormatSurvey:
     def findings(self) -> list[tuple[VersionStep, Finding, str | None]]:
         """Each with its suggestion as JSON. Those that put wrong values into a table come first, then the newest."""
         findings: list[tuple[VersionStep, Finding, str | None]] = []
-        declared = [step for step in self.steps if step.transform]
+        declared = [step for step in self.steps if step.transform and not step.is_own]
         declared = [
             step for step in declared if min(self.count_records(step.old), self.count_records(step.new)) >= ENOUGH
         ]
         for done, step in enumerate(declared := declared[-MOST_RUN:]):
             self._advance("transforms", done, len(declared))
-            jumps = find_remaining_jumps(self.profile(step.old), self.profile(step.new, step.old))
-            findings += ((step, jump, None) for jump in jumps)
+            transformed = self._profiler.profile(self.formats_of(step.new), self._find_widest(step.old))
+            findings += ((step, jump, None) for jump in find_remaining_jumps(self.profile(step.old), transformed))
+        repaired = [step for step in reversed(self.steps) if step.is_own]
+        for done, step in enumerate(repaired):
+            self._advance("transforms", done, len(repaired))
+            findings += ((step, finding, None) for finding in self._check_repair(step))
         markers = set()
-        for step, entry in reversed([pair for family in self.undeclared for pair in family]):
+        entries = {finding: changes_to_json(one.brief) for one in self.suggestions for finding in one.findings}
+        for step, _ in reversed([pair for family in self.undeclared for pair in family]):
             for finding in step.findings:
-                own = select_entry(entry, finding)
+                entry = entries.get(finding)
                 if finding.kind is FindingKind.MARKER:
                     markers.add((step.old.key, finding.path))
-                    if finding.new.marker is not None and (step.new.key, finding.new_path) in markers and not own:
+                    if finding.new.marker is not None and (step.new.key, finding.new_path) in markers and not entry:
                         continue  # the next step reports it
-                findings.append((step, finding, changes_to_json(own) if own else None))
+                findings.append((step, finding, entry))
+        for change, step in self._headers.list_unsettled():  # as between headers that are no neighbours
+            path = tuple(change.path.split("."))
+            if not any(finding.path == path and known.new.name == step.new.name for known, finding, _ in findings):
+                old, new = self._profile_ends(step)
+                finding = brackets_to_finding(path, old[path], new[path], change.units, change.describe())
+                findings.append((step, replace(finding, is_doubtful=True), None))
         return sorted(
             findings, key=lambda row: (row[1].is_doubtful, row[1].scale is None, row[1].kind is FindingKind.RENAMED)
         )
 
+    def _check_repair(self, step: VersionStep) -> Iterator[Finding]:
+        read = self._profiler.profile_repaired
+        as_old = partial(read, self.formats_of(step.new), self._find_widest(step.old), step.headers[1])
+        as_new = partial(read, self.formats_of(step.old), self._find_widest(step.new), step.headers[0])
+        return check_repair(step, *self._profile_ends(step), as_old, as_new)
+
     def flaw_of(self, transform: Transform) -> str:
         """Why a transform cannot be used; empty if it can."""
+        if transform.is_own:  # A flaw in it was an error when the option was bound.
+            return ""
         try:
             self.graph.program(transform)
         except MorphError as error:

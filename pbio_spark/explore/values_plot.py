@@ -31,7 +31,7 @@ _LAST_SECOND = 253_402_300_799
 
 
 def values_plot(path: Place, field: str, x: str | None = None, **options: Any) -> Figure:
-    """A sample of one field, coloured by version: as stored, and beside that as a read without options gives it. A
+    """A sample of one field, coloured by version: as stored, and beside that as a read with the options gives it. A
     jump on the right is one that no transform explains. Nulls are strokes at the foot.
 
     Args:
@@ -39,7 +39,7 @@ def values_plot(path: Place, field: str, x: str | None = None, **options: Any) -
         field: any name that it has had; `a.b` is a part of a structure. Each item of an array is a dot, and times are
             seconds since 1970.
         x: the column to draw it over, such as a time; by default the order of the records.
-        options: those of `pbio.describe`.
+        options: those of `pbio.describe`, such as `cHeader` and `transforms`.
 
     Raises PBIO_MISSING_EXTRA, PBIO_UNKNOWN_COLUMN, PBIO_SEVERAL_FORMATS, PBIO_BAD_VALUE if there is no number to draw,
     and what `pbio.describe` raises.

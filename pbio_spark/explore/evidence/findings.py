@@ -96,6 +96,15 @@ def _find_marker(path: Path, old: Profile, new: Profile) -> Iterator[Finding]:
         yield Finding(FindingKind.MARKER, path, old, new, _describe_markers(old, new), None, is_alone or are_bounds)
 
 
+def brackets_to_finding(path: Path, old: Profile, new: Profile, units: tuple[str, str], comments: str) -> Finding:
+    """Return the finding for a member whose comments give two units. It is doubtful if the values contradict them."""
+    scale, evidence = units_to_rescaling(*units), f"its comments say {comments}"
+    is_measured = old.is_measurement and new.is_measurement
+    if scale and is_measured and old.measure_distance(new) < CLOSE and measure_misfit(scale, old, new) > APART:
+        return Finding(FindingKind.SCALED, path, old, new, f"{evidence}; but the values agree as they are", None, True)
+    return Finding(FindingKind.SCALED, path, old, new, evidence, scale, scale is None)
+
+
 def doubt_unsteady(steps: Sequence[tuple[Profiles, Profiles, Sequence[Finding]]]) -> Iterator[tuple[Finding, ...]]:
     """The findings of each step of a family. A scale is doubtful if its field also jumps where none explains that."""
     shifts = defaultdict[Path, float](float)
@@ -150,7 +159,7 @@ def _find_jumps(old: Profiles, new: Profiles, kind: FindingKind) -> Iterator[Fin
             judge = is_convincing if is_changed else is_unmistakable
             is_sure = scale and (is_changed or shift > 2 * most) and judge(scale, before, after)
             if is_sure or (is_changed and shift > 2 * FAR) or (scale and len(drifts) > 2 and shift > 16 * usual):
-                yield Finding(kind, path, before, after, _describe_jump(before, after, scale), scale, not is_sure)
+                yield Finding(kind, path, before, after, describe_jump(before, after, scale), scale, not is_sure)
 
 
 def _measure_drifts(old: Profiles, new: Profiles) -> list[float]:
@@ -259,7 +268,7 @@ def _weigh_rename(
     distance = before.measure_distance(after) if has_values else APART
     is_varied, is_sure = min(len(before.frequencies), len(after.frequencies)) >= VARIED, True
     if scale := find_scale(before, after) if likeness and is_comparable else None:
-        reasons.append(_describe_jump(before, after, scale))
+        reasons.append(describe_jump(before, after, scale))
         is_sure = not shares_unit and (not _keeps_unit(before, after) or is_unmistakable(scale, before, after))
     elif reasons and distance < APART and is_varied:
         reasons.append("similar values")
@@ -314,7 +323,8 @@ def _is_unique(before: Profile, after: Profile, old: Profiles, new: Profiles) ->
     )
 
 
-def _describe_jump(old: Profile, new: Profile, scale: Rescaling | None) -> str:
+def describe_jump(old: Profile, new: Profile, scale: Rescaling | None) -> str:
+    """Say where most numbers of two profiles lie, and which scale is between them."""
     before, after = (f"{side.quantiles[0]:.4g} to {side.quantiles[-1]:.4g}" for side in (old, new))
     return f"most values were {before}, and are {after}: {scale or 'by no known factor'}"
 

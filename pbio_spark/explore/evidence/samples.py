@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, cast
 
 import pyarrow as pa
 
+from morph.units import Path
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.pushdown.pruning import Pushdown
+from pbio_spark.engine.pushdown.pruning import Pushdown, pruned
 from pbio_spark.explore.evidence.profiles import Profiles, profile_fields
 from pbio_spark.explore.inventory import Inventory, Origin
 from pbio_spark.formats import Format
@@ -30,19 +31,46 @@ class Profiler:
 
     def __init__(self, inventory: Inventory) -> None:
         self._inventory = inventory
-        self._profiles: dict[tuple[Format, ...], Profiles] = {}
+        self._profiles: dict[tuple[str, Format, tuple[Format, ...]], Profiles] = {}
         self.problems: dict[str, None] = {}
 
-    def profile(self, formats: Sequence[Format], reader: Format) -> Profiles:
-        """The records of some formats, as a reader of one format gets them."""
-        if (request := (reader, *formats)) not in self._profiles:
-            draw = random.Random(0)
-            origins = pick_origins(self._inventory, formats, draw)
-            heads = (list(self._read_head(form, origin, reader)) for form, origin in origins)
-            tables = (pa.Table.from_batches(head) for head in heads if head)
-            sample = [table.take(pick(len(table), RECORDS // len(origins), draw)) for table in tables]
+    def profile(self, formats: Sequence[Format], reader: Format, header: str = "") -> Profiles:
+        """Profile the records of some formats as a reader of one format gets them, without the option `transforms`.
+
+        Args:
+            header: the label of the only C header whose logs are sampled.
+        """
+        if (request := (header, reader, tuple(formats))) not in self._profiles:
+            sample = self._sample(formats, header, lambda form, origin: self._read_head(form, origin, reader))
             self._profiles[request] = profile_fields(reader.record, sample)
         return self._profiles[request]
+
+    def profile_repaired(
+        self, formats: Sequence[Format], reader: Format, header: str, paths: Sequence[Path]
+    ) -> Profiles:
+        """Profile some fields as a reader with the option `transforms` gets them. Raises what that read raises."""
+        columns = list(dict.fromkeys(path[:1] for path in paths))
+        known = (*self._inventory.known, reader)
+
+        def read_head(form: Format, origin: Origin) -> Iterator[pa.RecordBatch]:
+            try:
+                table = open_sample(form, origin, reader, transforms=origin.options.transforms, format_bodies=known)
+                query = query_table(table)
+                yield from limit_to_head(read_in_turn(query, Pushdown(pruned(query.schema, columns))))
+            except PbioError:
+                if not any(problem.startswith(f"{origin.name}: ") for problem in self.problems):
+                    raise  # Otherwise the file also fails without the option.
+
+        return profile_fields(reader.record, self._sample(formats, header, read_head))
+
+    def _sample(
+        self, formats: Sequence[Format], header: str, read_head: Callable[[Format, Origin], Iterator[pa.RecordBatch]]
+    ) -> list[pa.Table]:
+        draw = random.Random(0)
+        origins = pick_origins(self._inventory, formats, draw, header)
+        heads = (list(read_head(form, origin)) for form, origin in origins)
+        tables = (pa.Table.from_batches(head) for head in heads if head)
+        return [table.take(pick(len(table), RECORDS // len(origins), draw)) for table in tables]
 
     def _read_head(self, form: Format, origin: Origin, reader: Format) -> Iterator[pa.RecordBatch]:
         try:
@@ -51,8 +79,11 @@ class Profiler:
             self.problems[f"{origin.name}: {error.reason} [{error.code}]"] = None
 
 
-def pick_origins(inventory: Inventory, formats: Sequence[Format], draw: random.Random) -> list[tuple[Format, Origin]]:
+def pick_origins(
+    inventory: Inventory, formats: Sequence[Format], draw: random.Random, header: str = ""
+) -> list[tuple[Format, Origin]]:
     origins = [(form, origin) for form in formats for origin in inventory.origins.get(form.id, ())]
+    origins = [(form, origin) for form, origin in origins if header in ("", origin.header)]
     return [origins[place] for place in pick(len(origins), ORIGINS, draw)]
 
 
@@ -64,6 +95,7 @@ def open_sample(form: Format, origin: Origin, reader: Format | None, **more: Any
         format_id=(form.id,),
         reader_format=() if reader is None else (reader.id.hex(),),
         format_bodies=(form,) if reader is None else (form, reader),
+        transforms=(),
         on_unfilled="ignore",
         strict=SILENT,
         truncated_tail="ignore",

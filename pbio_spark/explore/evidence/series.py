@@ -1,4 +1,4 @@
-"""`sample_field`: some values of a field in each version, as stored and as a read without options gives them."""
+"""`sample_field`: some values of a field in each version, as stored and as a read gives them."""
 
 from __future__ import annotations
 
@@ -14,6 +14,8 @@ import pyarrow.compute as pc
 
 from ecode.types import Notes
 from morph.evolution.lineages import Relative
+from morph.planning.binding import Binder
+from morph.planning.reader import ReaderSpec
 from morph.units import Path, field_at
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.pruning import Pushdown, pruned
@@ -32,6 +34,7 @@ from pbio_spark.explore.survey import FormatSurvey
 from pbio_spark.explore.tracks import FieldTrack
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import metadata_to_notes
+from pbio_spark.formats.arrow.tags import with_tags
 from pbio_spark.tables.api import open_table, query_table
 from pbio_spark.tables.query.schema import infer_schema, tag_columns
 
@@ -209,9 +212,25 @@ def _infer_columns(survey: FormatSurvey, family: list[Relative], needed: str) ->
         return open_table([origins[0].path], replace(options, channel=None, channels=names)).schema()
     formats, described = (
         [inventory.formats[key] for key in inventory.origins if key in keys],
-        [*inventory.formats.values()],
+        [*inventory.known, *inventory.formats.values()],
     )
-    return tag_columns(infer_schema(formats, options, described), formats, options, described)
+    schema = infer_schema(formats, options, described)
+    if options.transforms and not options.reader_format:
+        return _tag_as_bound(survey, schema, formats)
+    return tag_columns(schema, formats, options, described)
+
+
+def _tag_as_bound(survey: FormatSurvey, schema: pa.Schema, formats: Sequence[Format]) -> pa.Schema:
+    """Tag each column with the version whose meaning it has in a read of all the formats.
+
+    A read with `transforms` leaves its columns untagged. But a sample is read from one file at a time, and without a
+    tag each file would keep its own meaning.
+    """
+    keys = tuple(form.id.hex() for form in formats)
+    bound = Binder(survey.history, ReaderSpec(read=keys)).bind(None, set(survey.history.versions), keys[0])
+    by_version = {survey.history.version_of(key.hex()): form for key, form in survey.inventory.formats.items()}
+    tags = {path[0]: by_version[version] for path, version in bound.references.items() if len(path) == 1}
+    return with_tags(schema, tags)
 
 
 def _read_again(survey: FormatSurvey, piece: _SampledRows, column: ReadColumn) -> pa.Table | None:
@@ -219,8 +238,12 @@ def _read_again(survey: FormatSurvey, piece: _SampledRows, column: ReadColumn) -
     if column.schema is None:
         return None
     batches, count = [], 0
+    inventory, options = survey.inventory, piece.origin.options
+    own = {"transforms": options.transforms, "reader_format": options.reader_format}
     try:
-        table = open_sample(piece.form, piece.origin, None, format_bodies=tuple(survey.inventory.formats.values()))
+        table = open_sample(
+            piece.form, piece.origin, None, format_bodies=(*inventory.known, *inventory.formats.values()), **own
+        )
         for batch in read_in_turn(query_table(table, column.schema)):
             rows = np.array(piece.rows) - count
             batches.append(batch.take(rows[(rows >= 0) & (rows < len(batch))]))

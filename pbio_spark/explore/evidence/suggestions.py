@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from graphlib import CycleError, TopologicalSorter
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ecode.types import Kind, Record
 from morph.comparison.convertible import shape
@@ -25,6 +26,19 @@ if TYPE_CHECKING:
 
 StepEntries = list[tuple[VersionStep, dict[str, Any]]]
 """The steps without a transform of one family, each with the entry for its findings."""
+
+
+class Suggestion(NamedTuple):
+    """An entry of `transforms`, which is complete by itself.
+
+    Attributes:
+        brief: the same with IDs in place of spelled types, for people.
+        findings: those that it repairs.
+    """
+
+    entry: dict[str, Any]
+    brief: dict[str, Any]
+    findings: tuple[Finding, ...]
 
 
 def findings_to_renames(old: Record, findings: Iterable[Finding]) -> Renames:
@@ -130,19 +144,21 @@ def steps_to_entries(family: Sequence[VersionStep]) -> StepEntries:
     return [(step, findings_to_entry(*step.records, step.findings, marked) if step.findings else {}) for step in family]
 
 
-def suggest_entries(family: StepEntries, survey: FormatSurvey) -> Iterator[dict[str, Any]]:
-    """The entries that a reader of the family needs.
+def suggest_entries(family: StepEntries, survey: FormatSurvey) -> Iterator[Suggestion]:
+    """The entries that a reader of the family needs, beside those of its option `transforms`.
 
     Renames need no types, and so also serve later versions. If a name changes its meaning, every step names its types,
     so that each version is on one side of that change. An entry that some records do not need has `formatName`.
     Records of several names need such steps too, since only a transform leads from one name to another.
     """
-    if any(step.old.name != step.new.name for step, _ in family):
+    if any(step.old.name != step.new.name or survey.is_redefined(step.new) for step, _ in family):
         return _name_types([step for step, _ in family], survey)
     loose, order = dict[frozenset[Path], tuple[Finding, dict[str, Any]]](), TopologicalSorter[Path]()
     findings = [(finding, entry) for step, entry in family for finding in step.findings if not finding.is_doubtful]
+    repaired = defaultdict[frozenset[Path], list[Finding]](list)
     for finding, entry in sorted(findings, key=lambda pair: pair[0].scale is None):
         if (own := select_entry(entry, finding)) or finding.scale:
+            repaired[frozenset((finding.path, finding.new_path))].append(finding)
             first, _ = loose.setdefault(frozenset((finding.path, finding.new_path)), (finding, own))
             order.add(first.new_path, first.path)
             if _contradicts(finding, first):
@@ -155,11 +171,12 @@ def suggest_entries(family: StepEntries, survey: FormatSurvey) -> Iterator[dict[
         [set(record_to_paths(form.record)) for _, form in survey.formats()] if len(survey.families) == 1 else [set()]
     )
     names = {frozenset((f.path, f.new_path)): step.new.name for step, _ in family for f in step.findings}
-    return (
-        entry if all(paths & own for own in known) else {"formatName": names[paths], **entry}
+    entries = {
+        paths: entry if all(paths & own for own in known) else {"formatName": names[paths], **entry}
         for paths, (_, entry) in loose.items()
         if entry
-    )
+    }
+    return (Suggestion(entry, entry, tuple(repaired[paths])) for paths, entry in entries.items())
 
 
 def _contradicts(finding: Finding, first: Finding) -> bool:
@@ -172,25 +189,26 @@ def _contradicts(finding: Finding, first: Finding) -> bool:
     return compose_scales([first.scale, back]) is not None
 
 
-def _name_types(steps: Sequence[VersionStep], survey: FormatSurvey) -> Iterator[dict[str, Any]]:
+def _name_types(steps: Sequence[VersionStep], survey: FormatSurvey) -> Iterator[Suggestion]:
     """Each step; and a direct one around the versions that lack a field, which would be lost in them."""
-    marked, profile = _find_marked(steps), survey.profile
+    marked = _find_marked(steps)
     for place, first in enumerate(steps):
-        reached, between, lost = first.old, list[Finding](), set[Path]()
+        start = reached = first.old, first.headers[0]
+        between, lost = list[Finding](), set[Path]()
         for step in steps[place:]:
-            if step.old != reached:
+            if (step.old, step.headers[0]) != reached:
                 continue
-            reached, between = step.new, [*between, *step.findings]
+            reached, between = (step.new, step.headers[1]), [*between, *step.findings]
             lost |= {finding.new_path for finding in step.findings if finding.path in lost}
-            if step is first or not lost.isdisjoint(profile(reached)):
-                findings = list(compose_findings(profile(first.old), profile(reached), between))
+            if step is first or not lost.isdisjoint(survey.profile(*reached)):
+                findings = list(compose_findings(survey.profile(*start), survey.profile(*reached), between))
                 entry = findings_to_entry(first.records[0], step.records[1], findings, marked)
-                yield {
-                    "formatName": reached.name,
-                    **entry,
-                    "from": survey.spell(reached),
-                    "to": survey.spell(first.old),
-                }
+                spelled, brief = (
+                    {"formatName": step.new.name, **entry, "from": name(*reached), "to": name(*start)}
+                    for name in (survey.spell, survey.name_briefly)
+                )
+                repaired = (f for f in step.findings if select_entry(entry, f) or (f.scale and not f.is_doubtful))
+                yield Suggestion(spelled, brief, tuple(repaired) if step is first else ())
             lost |= {change.path for change in step.changes if change.kind is ChangeKind.REMOVED}
             lost |= {f.path for f in step.findings if f.is_doubtful and f.kind is FindingKind.RENAMED}
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import numpy as np
 
+from morph.evolution.suggest import changes_to_json
 from pbio_spark.base.markup import Markup, counted, joined, tag
 from pbio_spark.explore.evidence.findings import Finding, FindingKind
 from pbio_spark.explore.evidence.profiles import Numbers
@@ -14,16 +15,28 @@ _SHOWN, _BINS, _FREQUENT = 12, 40, 10
 
 
 def findings(survey: FormatSurvey) -> Markup:
-    rows = [_row(*entry) for entry in survey.findings]
+    rows, shown = [], set()
+    for step, finding, suggestion in survey.findings:
+        rows.append(_row(step, finding, suggestion, is_repeated=suggestion in shown))
+        shown.add(suggestion)
     note = (
         "Guesses from names and from a sample of the values. No reader follows them until you give it the transforms."
     )
     note = note if rows else "Neither names nor a sample of the values show a change that nobody declared."
     rest = tag("details.fold", tag("summary", counted(len(rows) - _SHOWN, "more finding")), rows[_SHOWN:])
-    return joined([tag("p.note", note), rows[:_SHOWN], rest if rows[_SHOWN:] else None])
+    return joined([tag("p.note", note), rows[:_SHOWN], rest if rows[_SHOWN:] else None, _all_entries(survey)])
 
 
-def _row(step: VersionStep, finding: Finding, suggestion: str | None) -> Markup:
+def _all_entries(survey: FormatSurvey) -> Markup | None:
+    """Show the whole list, which also links the versions between which nothing was found."""
+    entries = [changes_to_json(suggestion.brief) for suggestion in survey.suggestions]
+    # Only markup keeps a line break. In a text, it would be shown as an escape, which is no JSON.
+    lines = [(Markup(",\n ") if place else "[", entry) for place, entry in enumerate(entries)]
+    summary = tag("summary", "All suggested entries, for the option ", tag("code", "transforms"))
+    return tag("details.fold", summary, tag("code.soft.entry", lines, "]")) if entries else None
+
+
+def _row(step: VersionStep, finding: Finding, suggestion: str | None, *, is_repeated: bool) -> Markup:
     name = ".".join(finding.path)
     if finding.path != finding.new_path and finding.kind is not FindingKind.SPLIT:
         name += f" → {'.'.join(finding.moved_to) or finding.new.field.name}"
@@ -31,7 +44,10 @@ def _row(step: VersionStep, finding: Finding, suggestion: str | None) -> Markup:
     versions = tag("span.soft", f"{step.old.label} to {step.new.label}")
     title = tag("div.what", chip, tag("b", tag("code", name)), versions)
     advice = tag("div.soft", "Doubtful, so nothing is suggested") if finding.is_doubtful else None
-    text = tag("div", title, tag("div", finding.evidence), tag("code.soft", suggestion) if suggestion else advice)
+    if suggestion:
+        entry = tag("code.soft.entry", suggestion)
+        advice = tag("details", tag("summary.soft", "The same entry as above"), entry) if is_repeated else entry
+    text = tag("div", title, tag("div", finding.evidence), advice)
     return tag("div.finding", text, _picture(finding))
 
 

@@ -58,7 +58,7 @@ def changes(survey: FormatSurvey) -> Markup:
     if not survey.steps:
         return tag("p.note", "Each record type has one version.")
     note = "A transform fills the old version from the new one, as its formulas say. Without one, a rename is a guess."
-    if any(step.old.key not in step.new.older for step in survey.steps):
+    if not all(step.is_linked for step in survey.steps):
         is_store = set(survey.inventory.places) == {"format store"}
         order = "of their IDs, since a store keeps no other" if is_store else "of their appearance"
         note += f" Versions without a transform are in the order {order}."

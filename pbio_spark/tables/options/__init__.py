@@ -7,6 +7,7 @@ printed      dicts and formats as PySpark passes them -> JSON, or an error
 session      Spark's settings -> defaults
 raw_files    `cHeader` and its options -> which files hold which struct
 raw_layouts  the options of one version -> its structs, file header and frames
+unit_changes the members whose comments give another unit in a later header
 keywords     the table as types for editors; generated
 from_python  options as Python values -> options as Spark passes them
 """

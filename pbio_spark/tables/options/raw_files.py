@@ -145,14 +145,19 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
             text, source=source, target=text.target if target == source and text.target in own_names else target
         )
 
-    unit_changes = find_unit_changes(versions, parsed.get("transforms", ()), parsed.get("format_name", ()))
-    doubts += unit_changes_to_doubts(unit_changes, parsed.get("format_name", ()))
     return {
         **parsed,
-        "c_header": RawFiles(tuple(versions), tuple(dict.fromkeys(doubts)), unit_changes),
+        "c_header": _with_unit_changes(RawFiles(tuple(versions), tuple(dict.fromkeys(doubts))), parsed),
         "reader_format": tuple(map(named, parsed.get("reader_format", ()))),
         "transforms": tuple(map(with_ids, parsed.get("transforms", ()))),
     }
+
+
+def _with_unit_changes(files: RawFiles, parsed: Mapping[str, Any]) -> RawFiles:
+    """Add the units in brackets that change between headers, and a doubt for each that no transform converts."""
+    names = parsed.get("format_name", ())
+    changes = find_unit_changes(files.versions, parsed.get("transforms", ()), names)
+    return replace(files, doubts=(*files.doubts, *unit_changes_to_doubts(changes, names)), unit_changes=changes)
 
 
 def _header(options: Mapping[str, Any], pattern: str) -> CHeader:

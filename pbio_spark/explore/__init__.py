@@ -15,6 +15,7 @@ Each takes a path, and draws with matplotlib. They need `pip install matplotlib`
     headers      the C headers of each version
     steps        what changed from one version to the next
     route_changes  the same through several transforms
+    gaps         comparisons across versions without records
     tracks       where a field is in each version
     evidence     what names and values show of changes that nobody declared
     readings     who can read whom

@@ -34,7 +34,8 @@ Advance: TypeAlias = Callable[[str, int, int], None]
 
 CHOICES = (
     *("formatName", "formatId", "channel", "channels", "channelPattern"),
-    *("transforms", "readerFormat", "formatBodies", "encoding", "charArraysAs", "unsignedLongAs", "strict"),
+    *("transforms", "readerFormat", "formatBodies", "encoding", "charArraysAs", "unsignedLongAs"),
+    *("strict", "onUnfilled"),
 )
 """The reading options that apply to an open space or store, too. Under any `strict`, a doubt is only a finding."""
 

@@ -25,6 +25,7 @@ from pbio_spark.explore.steps import VersionStep, families_of, steps_of
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
+    from matplotlib.text import Text
 
     from morph.evolution.lineages import Relative
 
@@ -85,22 +86,20 @@ def lineage_plot(lineage: Lineage | Formats, ax: Axes | None = None, **options: 
         boxes[version.key] = ax.text(*place, label, ha="center", va="center", size=SIZE, color=INK, bbox=frame)
         _draw_remarks(ax, remarks[version.key], (left + box + 0.15, middles[version.key]))
     for newer, older in arrows:
-        # Straight between neighbours; a curve on the left avoids the boxes in between.
-        is_straight, distance = rows[newer] - rows[older] == 1, middles[newer] - middles[older]
-        bend = 0 if is_straight else -2 * CURVES * distance / (abs(distance) + 2) / (abs(distance) or 1)
-        start, end = ((0.5, 1), (0.5, 0)) if is_straight else ((-0.06, 0.5), (-0.06, 0.5))
-        gap = 7 if is_straight else 0
-        arrow = {
-            "arrowstyle": "-|>",
-            "color": SOFT,
-            "shrinkA": gap,
-            "shrinkB": gap,
-            "connectionstyle": f"arc3,rad={bend}",
-        }
-        ax.annotate("", end, start, xycoords=boxes[older], textcoords=boxes[newer], arrowprops=arrow)
+        distance = middles[newer] - middles[older]
+        _draw_arrow(ax, boxes[newer], boxes[older], distance, is_straight=rows[newer] - rows[older] == 1)
     ax.set(xticks=[], yticks=[], xlim=(0, legend.width), ylim=(height or 1, 0))
     legend.draw(ax)
     return with_plain_text(ax)
+
+
+def _draw_arrow(ax: Axes, newer: Text, older: Text, distance: float, *, is_straight: bool) -> None:
+    """Draw a straight arrow between neighbours, or else a curve on the left, which avoids the boxes in between."""
+    bend = 0 if is_straight else -2 * CURVES * distance / (abs(distance) + 2) / (abs(distance) or 1)
+    start, end = ((0.5, 1), (0.5, 0)) if is_straight else ((-0.06, 0.5), (-0.06, 0.5))
+    gap = 7 if is_straight else 0
+    arrow = {"arrowstyle": "-|>", "color": SOFT, "shrinkA": gap, "shrinkB": gap, "connectionstyle": f"arc3,rad={bend}"}
+    ax.annotate("", end, start, xycoords=older, textcoords=newer, arrowprops=arrow)
 
 
 def _label(version: Relative) -> str:

@@ -18,7 +18,7 @@ from morph.evolution.moves import find_successors
 from morph.evolution.renames import known_renames
 from morph.graphs import list_components
 from morph.history import History
-from morph.transforms import BY_NAME, WAYPOINT, ComposedTransform, Route
+from morph.transforms import BY_NAME, WAYPOINT, ComposedTransform
 from morph.units import Path
 from pbio_spark.explore.route_changes import list_route_changes
 from pbio_spark.formats.type_names import TypeNames
@@ -101,13 +101,8 @@ def steps_of(lineage: Lineage, *, only_declared: bool = False, united: Sequence[
                 continue
             records = old.record, new.record
             transform = None if graph is None else _find_transform(graph, old, new)
-            if transform is None and history is not None and (route := _find_own_route(history, old, new)):
-                changes = field_changes(*records)
-                with suppress(MorphError):  # The route cannot be taken in this direction.
-                    changes = list_route_changes(history.graph, route, *records)
-                programs = "\n".join(hop.ecode for hop in route if hop.ecode != BY_NAME)
-                transform = Transform(new.key, old.key, programs, is_own=True)
-                yield VersionStep(old, new, changes, TypeNames(*records), records, transform)
+            if transform is None and history is not None and (own := find_own_step(history, old, new)):
+                yield own
             elif transform or not only_declared:
                 changes = _list_changes(graph, (old.key, new.key), records, transform)
                 yield VersionStep(old, new, changes, TypeNames(*records), records, transform)
@@ -126,12 +121,20 @@ def _find_transform(graph: TransformGraph, old: Relative, new: Relative) -> Tran
     return max(hops, key=lambda hop: hop.is_own, default=None)
 
 
-def _find_own_route(history: History, old: Relative, new: Relative) -> Route:
-    """Return the way by which the option `transforms` connects two versions that have no step of their own."""
+def find_own_step(history: History, old: Relative, new: Relative) -> VersionStep | None:
+    """Return as one step the route by which the option `transforms` connects two versions, if it does."""
     route = history.find_routes(new.key).get(history.version_of(old.key), ())
     links = sum(not hop.source.startswith(WAYPOINT) and hop.target.startswith(WAYPOINT) for hop in route)
     # In place of two links, a read takes a direct one. The lineage lacks that, since it changes nothing.
-    return route if links <= 1 and any(hop.is_own for hop in route) else ()
+    if links > 1 or not any(hop.is_own for hop in route) or old.record is None or new.record is None:
+        return None
+    records = old.record, new.record
+    changes = field_changes(*records)
+    with suppress(MorphError):  # The route cannot be taken in this direction.
+        changes = list_route_changes(history.graph, route, *records)
+    programs = "\n".join(hop.ecode for hop in route if hop.ecode != BY_NAME)
+    transform = Transform(new.key, old.key, programs, is_own=True)
+    return VersionStep(old, new, changes, TypeNames(*records), records, transform)
 
 
 def _list_changes(

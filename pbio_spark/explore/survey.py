@@ -40,6 +40,7 @@ from pbio_spark.explore.evidence.suggestions import (
     steps_to_entries,
     suggest_entries,
 )
+from pbio_spark.explore.gaps import find_lender, list_spans
 from pbio_spark.explore.headers import HeaderVersions
 from pbio_spark.explore.inventory import Advance, Inventory
 from pbio_spark.explore.own_steps import inventory_to_lineage
@@ -148,8 +149,25 @@ class FormatSurvey:
         """Profile the stored fields of a version; with the label of a C header, only in the logs of that."""
         return self._profiler.profile(self.formats_of(version), self._find_widest(version), header)
 
+    def profile_or_borrow(self, version: Relative, header: str = "") -> Profiles:
+        """Do as `profile`, but give the fields of a C header without logs the values that its neighbours have."""
+        profiles = self.profile(version, header)
+        if self.inventory.raw is None or self._has_records(version):
+            return profiles
+        steps = self._unweighed_steps
+        lenders = {path: find_lender(version, path, steps, self._headers, self._has_records) for path in profiles}
+        return {
+            path: self.profile(*lender).get(path, profiles[path]) if lender else profiles[path]
+            for path, lender in lenders.items()
+        }
+
     def _profile_ends(self, step: VersionStep) -> tuple[Profiles, Profiles]:
-        return self.profile(step.old, step.headers[0]), self.profile(step.new, step.headers[1])
+        # A repair is judged by records alone, since a borrowed jump may belong to another entry.
+        profile = self.profile if step.is_own else self.profile_or_borrow
+        return profile(step.old, step.headers[0]), profile(step.new, step.headers[1])
+
+    def _has_records(self, version: Relative) -> bool:
+        return self.count_records(version) > 0
 
     def _find_widest(self, version: Relative) -> Format:
         return max(self.formats_of(version), key=lambda form: count_nullable(form.record))
@@ -217,6 +235,7 @@ class FormatSurvey:
             transformed = self._profiler.profile(self.formats_of(step.new), self._find_widest(step.old))
             findings += ((step, jump, None) for jump in find_remaining_jumps(self.profile(step.old), transformed))
         repaired = [step for step in reversed(self.steps) if step.is_own]
+        repaired += self._list_spans() if repaired else ()
         for done, step in enumerate(repaired):
             self._advance("transforms", done, len(repaired))
             findings += ((step, finding, None) for finding in self._check_repair(step))
@@ -239,6 +258,12 @@ class FormatSurvey:
         return sorted(
             findings, key=lambda row: (row[1].is_doubtful, row[1].scale is None, row[1].kind is FindingKind.RENAMED)
         )
+
+    def _list_spans(self) -> Iterator[VersionStep]:
+        """Yield the steps of the option `transforms` across versions without records, with their findings."""
+        for family in self.families:
+            for span in list_spans(family, self.steps, self.history, self._has_records):
+                yield from self._weigh([self._headers.with_headers(span)])
 
     def _check_repair(self, step: VersionStep) -> Iterator[Finding]:
         read = self._profiler.profile_repaired

@@ -37,9 +37,11 @@ def test_nine_of_ten_planted_changes_are_found_and_no_suggestion_is_false(tmp_pa
         planted |= {(seed, *change) for change in write_history(tmp_path / str(seed), seed)}
         for row in pb.describe(tmp_path / str(seed)).findings:
             reported.add((seed, row["new"], row["field"]))
-            for name, text in json.loads(row["suggestion"] or "{}").get("changes", {}).items():
+            changes = json.loads(row["suggestion"] or "{}").get("changes", {})  # It may be for a whole step.
+            if row["field"] in changes:
+                text = changes[row["field"]]
                 scaled = text.rpartition(" == -9999.0 ? -9999.0 : ")[2]  # a planted marker rightly stays as it is
-                suggested.add((seed, row["new"], name, scaled))
+                suggested.add((seed, row["new"], row["field"], scaled))
     findable = {
         change[:3] for change in planted if not change[3].endswith(("0.3048", "3600.0"))
     }  # no name states these

@@ -3,6 +3,7 @@
 import html
 import json
 import re
+import shutil
 
 import matplotlib.pyplot as plt
 import numpy as np
@@ -35,6 +36,7 @@ def test_the_entries_of_all_findings_repair_three_firmwares(fleet):
     description = pb.describe(fleet, cHeader=HEADERS)
     assert sorted(list_findings(description)) == [("soc", "other scale"), ("temp", "renamed"), ("volt_mv", "renamed")]
     options = {"cHeader": HEADERS, "transforms": paste(description), "readerFormat": "v1/*", "strict": "all"}
+    options |= {"onUnfilled": "warn", "truncatedTail": "ignore"}
     assert {(entry["from"], entry["to"]) for entry in options["transforms"]} == {("v2/*", "v1/*"), ("v3/*", "v2/*")}
     table = pb.read_arrow(fleet, recursiveFileLookup=True, **options)
     assert [table[name].to_pylist() for name in ("soc", "volt_mv", "temp")] == [[*x] * 6 for x in (SOC, VOLT, TEMP)]
@@ -67,12 +69,26 @@ def test_text_and_page_show_whole_entries(fleet):
         ([FIRST, edit(SECOND, volt_mv="ticks")], [("volt_mv", "still jumps")]),
         ([FIRST, edit(SECOND, volt_mv="round(volt_v)")], [("volt_mv", "still jumps")]),
         ([FIRST, edit(SECOND, soc="soc / 2")], [("soc", "still jumps")]),
+        ([FIRST | {"upgrade": {"soc": "soc * 100"}}, SECOND], [("soc", "still jumps")]),
         ([FIRST, edit(SECOND, temp=None)], [("temp", "renamed")]),
     ],
 )
 def test_a_wrong_entry_for_c_logs_is_a_finding(fleet, entries, expected):
     description = pb.describe(fleet, cHeader=HEADERS, transforms=entries)
     assert (list_findings(description), description.problems) == (expected, [])
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("headers", [HEADERS, {key: re.sub("///<.*", "", text) for key, text in HEADERS.items()}])
+def test_a_header_without_logs_hides_neither_a_change_nor_a_wrong_entry(tmp_path, headers):
+    shutil.rmtree(write_fleet(tmp_path) / "v2")
+    options = {"cHeader": headers, "transforms": pb.describe(tmp_path, cHeader=headers).suggest_transforms()}
+    table = pb.read_arrow(tmp_path, recursiveFileLookup=True, readerFormat="v1/*", strict="all", **options)
+    assert [table[name].to_pylist() for name in ("soc", "volt_mv", "temp")] == [[*x] * 4 for x in (SOC, VOLT, TEMP)]
+    assert list_findings(pb.describe(tmp_path, **options)) == []
+    wrong = [edit(FIRST, soc="soc / 100"), edit(SECOND, volt_mv="ticks")]
+    findings = list_findings(pb.describe(tmp_path, cHeader=headers, transforms=wrong))
+    assert sorted(findings) == [("soc", "still jumps"), ("volt_mv", "still jumps")]
 
 
 @pytest.mark.more

@@ -52,6 +52,9 @@ def check_repair(step: VersionStep, old: Profiles, new: Profiles, as_old: ReadAs
             if _disagree(before, after, explained.get(path), new.get(path)):
                 evidence = _describe_values(before, after)
                 yield Finding(FindingKind.JUMP, path, before, after, evidence, find_scale(before, after))
+            elif after.is_evidence:
+                new_path = explained[path].new_path if path in explained else successors.get(path)
+                yield from _check_upgrade(path, new_path, new, as_new)
         elif not _is_widened(successors.get(path), new, as_new):
             yield Finding(FindingKind.JUMP, path, before, Profile(before.field, []), f"a read fails: {after.reason}")
     for marker in markers:
@@ -59,6 +62,16 @@ def check_repair(step: VersionStep, old: Profiles, new: Profiles, as_old: ReadAs
             upgraded = _read_each(as_new, [marker.new_path])[marker.new_path]
             if not _converts_marker(marker.old, upgraded, marker.new):
                 yield marker
+
+
+def _check_upgrade(path: Path, new_path: Path | None, new: Profiles, as_new: ReadAs) -> Iterator[Finding]:
+    """Yield a finding if the old values reach a reader of the new version in another scale, as by a wrong `upgrade`."""
+    if new_path is None or new_path not in new:
+        return
+    upgraded = _read_each(as_new, [new_path])[new_path]
+    if isinstance(upgraded, Profile) and upgraded.is_evidence and (scale := find_scale(upgraded, new[new_path])):
+        evidence = f"for a reader of the new version, {describe_jump(upgraded, new[new_path], scale)}"
+        yield Finding(FindingKind.JUMP, path, upgraded, new[new_path], evidence, scale)
 
 
 def _read_each(read: ReadAs, paths: Sequence[Path]) -> dict[Path, Profile | PbioError]:

@@ -201,7 +201,8 @@ def _name_types(steps: Sequence[VersionStep], survey: FormatSurvey) -> Iterator[
             reached, between = (step.new, step.headers[1]), [*between, *step.findings]
             lost |= {finding.new_path for finding in step.findings if finding.path in lost}
             if step is first or not lost.isdisjoint(survey.profile(*reached)):
-                findings = list(compose_findings(survey.profile(*start), survey.profile(*reached), between))
+                ends = survey.profile_or_borrow(*start), survey.profile_or_borrow(*reached)
+                findings = list(compose_findings(*ends, between))
                 entry = findings_to_entry(first.records[0], step.records[1], findings, marked)
                 spelled, brief = (
                     {"formatName": step.new.name, **entry, "from": name(*reached), "to": name(*start)}

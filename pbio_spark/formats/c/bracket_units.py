@@ -24,8 +24,8 @@ from pbio_spark.formats.c_parser.declarations import CRecord
 
 _DEEPEST, _MOST_MEMBERS = 64, 10_000
 """These bound the work for a struct whose members double at each level."""
-_NO_UNIT = re.compile(r"in|[\d.]+ (bit|byte)s?", re.IGNORECASE)
-"""Pint knows these, but they give the direction of a parameter, or the width of a member."""
+_NO_UNIT = re.compile(r"in|r/?w|[\d.]+ (bit|byte)s?|bit \d+|[2-9] ?\*? ?[NK]", re.IGNORECASE)
+"""Pint knows these, but they give a direction, an access, a width, a position, or the length of an array."""
 _HAS_SEVERAL_MEANINGS = frozenset(("C", "F", "g", "deg", "degree"))
 """These may also stand for a temperature or an acceleration, so their dimension proves nothing."""
 _FACTOR = re.compile(r"(?:1/([1-9]\d{0,9})|(\d*[.,]?\d+(?:[eE][-+]?\d+)?))\s*(?=[^\W\d]|[%°‰])")

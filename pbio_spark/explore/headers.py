@@ -30,7 +30,7 @@ class HeaderVersions:
         self._changes = () if raw is None else raw.unit_changes
         self._single = {one.pattern for one in declared if one.layout and len(one.layout.structs) == 1}
         self._versions = {key: version for version in versions for key in (version.key, *version.others)}
-        self._mixed = {step.old for _, step in self.list_unsettled() if step.old == step.new}
+        self._mixed = {step.old for change, step in self.list_pairs() if step.old == step.new and not change.is_settled}
 
     def find_label(self, version: Relative) -> str:
         """Return a label by which `transforms` can name a version, or else an empty text."""
@@ -75,12 +75,13 @@ class HeaderVersions:
             elif is_end(change.new, *old) and is_end(change.old, *new):
                 yield change, (change.units[1], change.units[0])
 
-    def list_unsettled(self) -> Iterator[tuple[UnitChange, VersionStep]]:
-        """Yield the changes that a read doubts, each with a step between its two versions."""
+    def list_pairs(self) -> Iterator[tuple[UnitChange, VersionStep]]:
+        """Yield all changes, each with a step between its two versions, or between two headers of one version."""
         for change in self._changes:
             old, new = self._find_version(change.old), self._find_version(change.new)
-            if old is not None and new is not None and not change.is_settled:
-                yield change, _make_step(old, new)
+            if old is not None and new is not None:
+                headers = (change.old.label, change.new.label) if old == new else ("", "")
+                yield change, replace(_make_step(old, new), headers=headers)
 
     def _find_version(self, one: LabelledStruct) -> Relative | None:
         return self._versions.get(one.struct.format.id.hex())

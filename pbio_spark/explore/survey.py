@@ -28,6 +28,7 @@ from pbio_spark.explore.evidence.findings import (
     doubt_unsteady,
     find_remaining_jumps,
     find_undeclared,
+    is_borne_out,
 )
 from pbio_spark.explore.evidence.profiles import ENOUGH, Profiles
 from pbio_spark.explore.evidence.repairs import check_repair, list_converted
@@ -198,10 +199,12 @@ class FormatSurvey:
         found = {}
         for change, units in self._headers.list_unit_changes(step):
             path = tuple(change.path.split("."))
-            # An entry that settles a change by a plain copy says that the comments are wrong.
-            if not change.is_settled or (step.is_own and path in list_converted(step)):
+            if not change.is_settled or step.is_own:
                 old, new = self._profile_ends(step)
-                found[path] = brackets_to_finding(path, old[path], new[path], units, change.describe())
+                finding = brackets_to_finding(path, old[path], new[path], units, change.describe())
+                # An entry that settles a change by a plain copy says that the comments are wrong. Values may refute it.
+                if not change.is_settled or path in list_converted(step) or is_borne_out(finding):
+                    found[path] = finding
         others = (one for one in step.findings if one.kind is not FindingKind.SCALED or one.path not in found)
         return replace(step, findings=(*found.values(), *others))
 
@@ -249,15 +252,25 @@ class FormatSurvey:
                     if finding.new.marker is not None and (step.new.key, finding.new_path) in markers and not entry:
                         continue  # the next step reports it
                 findings.append((step, finding, entry))
-        for change, step in self._headers.list_unsettled():  # as between headers that are no neighbours
-            path = tuple(change.path.split("."))
-            if not any(finding.path == path and known.new.name == step.new.name for known, finding, _ in findings):
-                old, new = self._profile_ends(step)
-                finding = brackets_to_finding(path, old[path], new[path], change.units, change.describe())
-                findings.append((step, replace(finding, is_doubtful=True), None))
+        for step, finding in self._find_brackets_beside_steps():
+            if not any(known.path == finding.path and at.new.name == step.new.name for at, known, _ in findings):
+                findings.append((step, finding, None))
         return sorted(
             findings, key=lambda row: (row[1].is_doubtful, row[1].scale is None, row[1].kind is FindingKind.RENAMED)
         )
+
+    def _find_brackets_beside_steps(self) -> Iterator[tuple[VersionStep, Finding]]:
+        """Yield what the units in brackets show between any two headers, also those that no step connects."""
+        for change, step in self._headers.list_pairs():
+            if change.is_settled and step.old != step.new:
+                continue
+            path, (old, new) = tuple(change.path.split(".")), self._profile_ends(step)
+            finding = brackets_to_finding(path, old[path], new[path], change.units, change.describe())
+            if not change.is_settled:
+                yield step, replace(finding, is_doubtful=True)
+            elif is_borne_out(finding):  # An entry that only copies leaves two equal structs one version.
+                evidence = f"{finding.evidence}; the transform does not convert it"
+                yield step, replace(finding, kind=FindingKind.JUMP, evidence=evidence)
 
     def _list_spans(self) -> Iterator[VersionStep]:
         """Yield the steps of the option `transforms` across versions without records, with their findings."""

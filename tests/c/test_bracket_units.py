@@ -52,6 +52,16 @@ def test_only_an_entry_that_names_the_member_settles_it(tmp_path, tenths):
 
 
 @pytest.mark.more
+@pytest.mark.parametrize("new", [("unsigned short", "H"), ("unsigned", "I")])
+@pytest.mark.parametrize(("factor", "expected"), [(1, []), (10, ["still jumps"])])
+def test_a_plain_copy_leaves_a_finding_if_the_values_follow_the_comments(tmp_path, new, factor, expected):
+    headers = write(tmp_path, (declare("[%]"), "H", SOC), (declare("[0.1 %]", new[0]), new[1], SOC * factor))
+    description = pbio.describe(tmp_path, cHeader=headers, transforms=[TENTH | {"changes": {"soc": "soc"}}])
+    assert [row["finding"] for row in description.findings] == expected
+    assert ("still jumps" in description.to_html()) == bool(expected)
+
+
+@pytest.mark.more
 def test_a_stream_has_the_doubt(tmp_path, tenths):
     options = {"cHeader": json.dumps(tenths), "readerFormat": "1.bin", "strict": "all"}
     with pytest.raises(pbio.PbioError, match="PBIO_UNIT_CONFLICT"):
@@ -74,6 +84,7 @@ def test_brackets_change_no_id():
         *(("[%]", "[percent]", False), ("[C]", "[°C]", False), ("[deg]", "[degC]", False), ("[ms]", "[mS]", False)),
         *(("[rpm]", "[1/min]", False), ("[0.1 V]", "[100mV]", False), ("", "[0.1 %]", False), ("[8]", "[16]", False)),
         *(("[12 bit]", "[16 bit]", False), ("[3 axes]", "[4 axes]", False), ("[%]", "[deprecated]", False)),
+        *(("[W]", "[RW]", False), ("a[N]", "a[2*N]", False), ("[0]", "[1]", False), ("[optional]", "[%]", False)),
     ],
 )
 def test_only_two_different_units_are_a_doubt(tmp_path, caplog, old, new, is_doubted):

@@ -105,6 +105,14 @@ def brackets_to_finding(path: Path, old: Profile, new: Profile, units: tuple[str
     return Finding(FindingKind.SCALED, path, old, new, evidence, scale, scale is None)
 
 
+def is_borne_out(finding: Finding) -> bool:
+    """Return True if the values of a finding fit its scale much better than they fit each other as they are."""
+    old, new = finding.old, finding.new
+    if finding.scale is None or not (old.is_measurement and new.is_measurement):
+        return False
+    return old.measure_distance(new) > max(2 * CLOSE, 3 * measure_misfit(finding.scale, old, new))
+
+
 def doubt_unsteady(steps: Sequence[tuple[Profiles, Profiles, Sequence[Finding]]]) -> Iterator[tuple[Finding, ...]]:
     """The findings of each step of a family. A scale is doubtful if its field also jumps where none explains that."""
     shifts = defaultdict[Path, float](float)

@@ -18,6 +18,7 @@ from ecode.columns.state import pack
 from ecode.environment import Mode
 from ecode.errors import NotCompilable, ParameterError
 from ecode.in_a_row import Absences, check_shared, row_names
+from ecode.library.text import BAD_TEXT
 from ecode.limits import Limits
 from ecode.native import compile_kernel
 from ecode.native.lazy import AnyKernel, try_deferring
@@ -77,6 +78,11 @@ class BatchProgram:
     program_texts: tuple[str, ...] = field(repr=False)
     limits: Limits
     initial: Statics
+
+    @property
+    def calls_python(self) -> bool:
+        """Whether the kernel calls back into Python, as it does for text in another codec."""
+        return any(site.reason == BAD_TEXT for site in self.event.sites)
 
     @classmethod
     def in_row(

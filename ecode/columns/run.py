@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, TypeAlias
 
@@ -19,6 +20,7 @@ from ecode.native import Table, compile_kernel, loads
 from ecode.native.predicate import PredicateMemory, to_predicate
 from ecode.native.table import TableEntry, address_of
 from ecode.outcome import Statics
+from ecode.support.signals import deferring_signals
 
 if TYPE_CHECKING:
     from ecode.columns.batch import BatchProgram
@@ -172,7 +174,9 @@ class Run:
     def advance(self, end: int) -> None:
         """Run the events before number `end`; once outputs are full, run no more."""
         while self.done < min(end, self.count):
-            status = self.program.kernel(min(end, self.count), self.table)
+            # The exception of a signal handler cannot leave a call back into Python: it would be lost.
+            with deferring_signals() if self.program.calls_python else nullcontext():
+                status = self.program.kernel(min(end, self.count), self.table)
             if status:
                 self._make_room(status)
 

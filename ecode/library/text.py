@@ -10,6 +10,7 @@ from typing import Any
 
 from ecode.environment import Charge, Function
 from ecode.semantics.arithmetic import convert, round_single
+from ecode.support.recoding import recode
 from ecode.types import FLOAT32, FLOAT64, INT64, STRING, UINT64, Basic
 
 _STRTOD = ctypes.CDLL(None).strtod
@@ -76,3 +77,25 @@ TEXT_FUNCTIONS: tuple[Function, ...] = (
         "strndup", f"copy_text({{room}}, {{0}}, {_LENGTH})", _read_characters, _CHARACTERS, STRING, "char*", INT64
     ),
 )
+
+
+def _recode(codecs: bytes, text: bytes | None) -> bytes | None:
+    return text and recode(text, *codecs.decode().split(" "))
+
+
+_RECODED_ROOM = "8 * {3} + 16"
+"""A stateful codec may put an escape sequence around each character."""
+
+RECODE = Function(
+    "<recode>",
+    STRING,
+    (STRING, STRING),
+    _recode,
+    f"recode_text({{0}}, {{1}}, {{room}}, {_RECODED_ROOM}, {{2}}, {{3}})",
+    is_pure=True,
+    charge=Charge(lambda _, text: (size := len(text or b""), 8 * size + 16), "{3}", room=_RECODED_ROOM),
+)
+"""Converts a string between the two codecs that its first argument names. Only hosts put it into a program's tree."""
+
+BAD_TEXT = "a string is not text in its encoding"
+"""Compiled code ends an event with this reason if `RECODE` fails."""

@@ -3,7 +3,7 @@
 A kernel is one function of generated text, `kernel(count, table)`: `table` is the address of an array of int64 that
 holds everything else it needs, addresses and parameters alike. It touches memory only through the intrinsics of
 `memory`, makes no Python object, allocates nothing, and returns a status. So its machine code refers to nothing but the
-C library, and a process that did not compile it loads it in milliseconds without numba.
+C library and `runtime`, and a process that did not compile it loads it in milliseconds without numba.
 
 This package knows nothing about E-code: the decoders, encoders and index walkers of `pbio_spark` are kernels too
 (DESIGN section 3).
@@ -22,6 +22,7 @@ This package knows nothing about E-code: the decoders, encoders and index walker
     cache.py     the private folder of kernels compiled earlier
     arithmetic.py  C's division and conversions, and <math.h>
     runtime.py   what machine code calls beyond the C library
+    recoding.py  text in another codec, for which machine code calls back into Python
     table.py     the table that a kernel is called with
 """
 

@@ -14,6 +14,8 @@ inside the record: look for the check there.
     prefetch(address)         a hint to load that memory into the cache; any address is harmless
     find_zero(address, n)     distance to the first NUL byte, or n
     read_at(file, to, n, at)  C's pread: the number of bytes, or -1
+    recode_text(codecs, length, to, room, from_, n)
+                              the text in another codec, as `recoding` describes it: the number of bytes, or -1
     as_T(value)               the value as exactly that type (C's conversion: low bits, sign by the source)
     call_kernel(entry, n, t)  the kernel whose machine code is at that address, with a count and a table
     min(a, b), max(a, b)      of two int64: numba's own are compiled for its own target, where sums do not wrap
@@ -29,6 +31,7 @@ from numba import types
 from numba.extending import intrinsic
 
 from ecode.native.internals import copy_bytes, stack_slot, zero_bytes
+from ecode.native.recoding import SYMBOL
 from ecode.native.wrapping import wraps
 
 EXPORTS: dict[str, Any] = {}
@@ -223,5 +226,19 @@ def read_at(typing: Any, descriptor: Any, to: Any, n: Any, offset: Any) -> Any:
     return types.int64(types.int64, types.int64, types.int64, types.int64), generate
 
 
-EXPORTS["read_at"] = read_at
+@intrinsic
+def recode_text(typing: Any, codecs: Any, length: Any, to: Any, room: Any, from_: Any, n: Any) -> Any:
+    def generate(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+        word = ir.IntType(64)
+        type_ = ir.FunctionType(ir.VoidType(), [word.as_pointer(), *[word] * len(arguments)])
+        function = builder.module.globals.get(SYMBOL) or ir.Function(builder.module, type_, SYMBOL)
+        result = stack_slot(builder, word)
+        builder.store(word(-1), result)  # It stays if Python ends the call with an exception.
+        builder.call(function, [result, *arguments])
+        return builder.load(result)
+
+    return types.int64(*[types.int64] * 6), generate
+
+
+EXPORTS |= {"read_at": read_at, "recode_text": recode_text}
 EXPORTS |= {"copy": copy, "zero": zero, "prefetch": prefetch, "find_zero": find_zero, "call_kernel": call_kernel}

@@ -22,6 +22,7 @@ from types import CodeType
 from typing import Any
 
 from ecode.native.kernel import EntryPoint
+from ecode.native.recoding import recode_text
 
 _CODES = {"int8": "b", "int16": "h", "int32": "i", "int64": "q", "float32": "f", "float64": "d"}
 _CODES |= {f"u{name}": code.upper() for name, code in _CODES.items() if name.startswith("int")}
@@ -203,6 +204,8 @@ def _define_raw_memory() -> dict[str, Any]:
         lambda address, size: ctypes.string_at(address, size) if size > 0 else b"",
         lambda address, data: ctypes.memmove(address, data, len(data)),
     )
+
+    names["recode_text"] = recode_text
 
     def define(name: str, view: Callable[[int], Any]) -> None:
         def store(address: int, value: float) -> None:

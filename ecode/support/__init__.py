@@ -8,6 +8,7 @@ pipe        serves commands whose reader may go away
 remedies    hints that name options, which each entry spells in its own way
 signals     steps that Ctrl-C cannot divide
 suggest     finds the word that a user may have meant
+recoding    text from one codec to another
 text        reads files of text in their encoding
 tracebacks  shows errors without the frames of this project
 """

@@ -8,6 +8,7 @@ from ecode.analysis.work import BYTES, shortest_text
 from ecode.environment import Function
 from ecode.errors import NotCompilable, TrapKind
 from ecode.library.attributes import ENTRY_BYTES, LIST_BYTES
+from ecode.library.text import BAD_TEXT, RECODE
 from ecode.semantics.arithmetic import is_floating
 from ecode.typed import Call
 from ecode.typed_to_numba import numbers
@@ -60,6 +61,8 @@ def call(code: Code, node: Call) -> Parts:
     if node.type == STRING:
         if not room:
             raise NotCompilable(f"{function.name!r} returns a string")
+        if function is RECODE:
+            return _recoded(code, arguments[1], room, text, node.at)
         return room, emitter.temp(text)
     assert isinstance(node.type, Basic)
     if is_floating(node.type):
@@ -67,6 +70,14 @@ def call(code: Code, node: Call) -> Parts:
     else:
         text = f"as_int64({text})" if node.type.size == 8 else numbers.wrapped(f"as_int64({text})", node.type)
     return (text if function.is_pure else emitter.temp(text),)
+
+
+def _recoded(code: Code, source: Parts, room: str, conversion: str, at: int) -> Parts:
+    """Return the parts of a string in another codec. A null stays one, and refused text makes the record bad."""
+    emitter, is_present = code.emitter, f"{source[0]} != 0"
+    length = emitter.temp(f"{conversion} if {is_present} else 0")
+    emitter.trap(f"{length} < 0", TrapKind.BAD_RECORD, at, BAD_TEXT)
+    return emitter.temp(f"{room} if {is_present} else 0"), length
 
 
 def _sample(code: Code, function: Function) -> str:

@@ -66,6 +66,7 @@ SPELLINGS = {
 """The Python values of options, by their parsers."""
 
 BY_NAME = {
+    "encoding": "str",
     "format_store": "Path | FolderStore",
     "format_name": "str | Sequence[str] | Format",
     "format_bodies": "str",

@@ -12,6 +12,7 @@ forks             locks that are free in a forked child
 extras            optional libraries, and what to install if one is missing
 keywords          the names of options in Python calls: their spellings and typos
 option_values     the one validator of their values
+encodings         the names of the encodings of text
 quantities        sizes and durations, as users write them
 text, markup      untrusted text made harmless, for terminals and for HTML
 name_clashes      other projects' packages called `ecode` or `morph`

@@ -205,11 +205,12 @@ class _Decoder:
             return characters
         try:
             return characters.decode(self.text)
-        except UnicodeDecodeError as error:
+        except UnicodeError as error:
             if not self.strict:
                 return characters
-            reason = f"the string is not {self.text}: {error.reason}"
-            self.fail("PBIO_BAD_STRING", reason, at + error.start, path, _ENCODING)
+            # The errors of a few codecs, such as idna, have neither a reason nor a place.
+            reason = f"the string is not {self.text}: {getattr(error, 'reason', error)}"
+            self.fail("PBIO_BAD_STRING", reason, at + getattr(error, "start", 0), path, _ENCODING)
 
     def follow(self, slot: int, size: int, path: Path) -> int:
         """The target of the pointer at `slot`: `size` bytes inside the record; 0 is NULL."""

@@ -92,7 +92,7 @@ def test_the_hint_of_evolve_gives_the_right_value(hint, caplog):
         (partial(convert, "J"), ["Cal"]),
         (partial(pbio.Format.of, NEW), ["stm32", "esp8266", "cortex-a", "be16"]),
         (lambda name: read(machine=name), ["stm32"]),
-        (lambda name: read(encoding=name), ["UTF-16", "ISO-8859-5"]),
+        (lambda name: read(encoding=name), ["UTF-64", "ISO-8859-12"]),
         (lambda name: pbio.Format.of({"r": {"x": name}}), ["int128", "uint24"]),
         (
             lambda name: pbio.evolve(NEW, {"r": {"way_m": "int", "load1": "int"}}, changes={"a": name}),

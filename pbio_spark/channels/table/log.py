@@ -11,6 +11,7 @@ from typing import Literal
 from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedy
 from ecode.support.suggest import did_you_mean
+from pbio_spark.base.encodings import LATIN_1, UTF_8, codec_of_chars
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import (
     ChannelInfo,
@@ -95,8 +96,11 @@ class ChannelLog(LogFollower):
 
 
 def options_to_modulator(options: Options) -> Modulator:
-    """The code for the sources, by the options."""
+    """The code for the sources, by the options. Raises PBIO_BAD_OPTION."""
     assert isinstance(options.modulator, Modulator)
+    if codec_of_chars(options.encoding) not in (UTF_8, LATIN_1):
+        reason = f"a modulator runs at the producers, which do not decode {options.encoding}"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint=Remedy("let the reader run the program, as {filter}"))
     return replace(options.modulator, parameters=options.parameters)
 
 

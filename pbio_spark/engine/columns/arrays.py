@@ -9,6 +9,8 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
+from ecode.support.recoding import recode
+from pbio_spark.base.encodings import LATIN_1, UTF_8
 from pbio_spark.engine.values.lists import bitmap
 
 Mask: TypeAlias = npt.NDArray[np.bool_]
@@ -37,15 +39,15 @@ def build_symbols(
     return array, np.flatnonzero(unknown if present is None else unknown & present)
 
 
-def build_text(
-    buffers: Sequence[Any], count: int, type_: pa.DataType, *, is_latin: bool = False
-) -> tuple[pa.Array, list[int]]:
-    """Strings or binary values from their validity, offsets and bytes, and the places of strings that are no UTF-8."""
+def build_text(buffers: Sequence[Any], count: int, type_: pa.DataType, codec: str) -> tuple[pa.Array, list[int]]:
+    """Build strings or binary values from their validity, offsets and bytes, and list those that the codec refuses."""
+    if codec not in (UTF_8, LATIN_1) and pa.types.is_string(type_):
+        return _decode_text(pa.Array.from_buffers(pa.binary(), count, buffers), codec)
     validity, offsets, data = buffers
     array, letters = pa.Array.from_buffers(type_, count, buffers), np.frombuffer(data or b"", np.uint8)
     if not pa.types.is_string(type_) or letters.max(initial=0) < 128:  # which is UTF-8 wherever strings are cut
         return array, []
-    if is_latin:
+    if codec == LATIN_1:
         starts = np.frombuffer(offsets, np.int32, count + 1)
         moved = (starts + np.searchsorted(np.flatnonzero(letters >= 128), starts)).astype(np.int32)
         buffers = validity, pa.py_buffer(moved), pa.py_buffer(str(data, "latin-1").encode())
@@ -57,3 +59,17 @@ def build_text(
         bad = [at for at, value in enumerate(values) if value and value.decode(errors="ignore").encode() != value]
         return array, bad
     return array, []
+
+
+def _decode_text(stored: pa.Array, codec: str) -> tuple[pa.Array, list[int]]:
+    """Decode each distinct value by itself, since a codec may keep a state, and list the places of refused ones."""
+    encoded = stored.dictionary_encode()
+    texts = [recode(value, codec, UTF_8) for value in encoded.dictionary.to_pylist()]
+    offsets = np.cumsum([0, *(len(text or b"") for text in texts)]).astype(np.int32)
+    is_text = np.array([text is not None for text in texts], np.bool_)
+    buffers = [bitmap(is_text), pa.py_buffer(offsets), pa.py_buffer(b"".join(filter(None, texts)))]
+    array = pa.Array.from_buffers(pa.string(), len(texts), buffers).take(encoded.indices)
+    if is_text.all():
+        return array, []
+    pairs = zip(stored.is_null().to_pylist(), array.is_null().to_pylist(), strict=True)
+    return array, [at for at, (was_null, is_null) in enumerate(pairs) if is_null and not was_null]

@@ -41,6 +41,7 @@ from ecode.types import (
     Type,
     without_pointers,
 )
+from pbio_spark.base.encodings import UTF_8, codec_of_chars
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.formats.arrow.metadata import notes_to_metadata
 from pbio_spark.formats.body.type_string import shorten
@@ -96,8 +97,13 @@ class Presentation:
 
     char_arrays_as: Literal["string", "binary", "array"] = "string"
     unsigned_long_as: Literal["decimal", "long", "unsigned", "binary"] = "decimal"
-    encoding: Literal["UTF-8", "ISO-8859-1", "binary"] = "UTF-8"
+    encoding: str = UTF_8
     recursive_depth: int = -1
+
+    @property
+    def codec(self) -> str:
+        """Strings and arrays of `char` are decoded by this codec, where they are taken as text."""
+        return codec_of_chars(self.encoding)
 
 
 DEFAULT: Final = Presentation()

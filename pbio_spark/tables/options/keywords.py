@@ -102,7 +102,7 @@ class ReadOptions(TypedDict, total=False):
     char_arrays_as: Literal["string", "binary", "array"] | None
     unsignedLongAs: Literal["decimal", "long", "unsigned", "binary"] | None
     unsigned_long_as: Literal["decimal", "long", "unsigned", "binary"] | None
-    encoding: Literal["UTF-8", "ISO-8859-1", "binary"] | None
+    encoding: str | None
     columnNotes: Literal["all", "units", "comment"] | None
     column_notes: Literal["all", "units", "comment"] | None
     fieldAliases: Mapping[str, Any] | str | None

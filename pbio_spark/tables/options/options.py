@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from ecode.support.remedies import Remedies, Remedy
 from ecode.types import Default, Record
 from pbio_spark.base.doubts import Strict
+from pbio_spark.base.encodings import parse_encoding
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import NullValue, null_replacement
 from pbio_spark.formats import Format
@@ -368,11 +369,12 @@ class Options:
         doc="What an unsigned integer of 8 bytes becomes. As `long`, a value of 2^63 or more makes a bad record. "
         "`unsigned` is Arrow's `uint64`, which Spark lacks.",
     )
-    encoding: Literal["UTF-8", "ISO-8859-1", "binary"] = option(
-        values.one_of("UTF-8", "ISO-8859-1", "binary"),
+    encoding: str = option(
+        parse_encoding,
         "UTF-8",
         *DECODES,
-        doc="The encoding of strings; `binary` leaves them as bytes.",
+        doc="The [encoding](types.md#encodings) of strings; `binary` leaves them as bytes. UTF-16 and UTF-32 make text of "
+        "the arrays of wide characters in `cHeader`.",
     )
     column_notes: Literal["all", "units", "comment"] = option(
         values.one_of("all", "units", "comment"),

@@ -1,7 +1,8 @@
 """Wraps the buffers that kernels have filled as Arrow arrays, mostly without copying.
 
 It walks the plan from the top, and hands down which values are null. It also makes the checks that are faster on whole
-arrays than in a kernel: that text is UTF-8, that a number fits its column, and that an enumeration's value has a name.
+arrays than in a kernel: that text can be decoded, that a number fits its column, and that an enumeration's value has a
+name.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from pbio_spark.engine.columns.decode.plan import (
     Scalar,
     Structure,
     Text,
+    codec_of_buffer,
     has_validity,
     is_contiguous,
 )
@@ -95,7 +97,8 @@ class _Assembler:
         buffers = self.outputs.buffers
         used = self.outputs.used[node.number]
         data = buffers[node.number, "data"].slice(0, used)
-        array, bad = build_text([bitmap(valid), buffers[node.number, "offsets"], data], count, node.type)
+        offsets = buffers[node.number, "offsets"]
+        array, bad = build_text([bitmap(valid), offsets, data], count, node.type, codec_of_buffer(node))
         self._mark_bad(node, bad, rows)
         return array
 

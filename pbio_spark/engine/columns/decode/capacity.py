@@ -9,7 +9,7 @@ from __future__ import annotations
 from math import prod
 
 from pbio_spark.engine.columns.decode.buffers import Outputs
-from pbio_spark.engine.columns.decode.plan import Chars, Items, Scalar, Text, stored_size
+from pbio_spark.engine.columns.decode.plan import Chars, Items, Scalar, Text, is_latin, stored_size
 
 MAX_ELEMENTS = 2**31 - 1
 """Arrow's offsets have 32 bits."""
@@ -43,7 +43,7 @@ class CapacityEstimate:
         self.per_record: float | None = None
         self.required = 0
         self._inline_length = _inline_length(node)
-        self._utf8_factor = 2 if isinstance(node, Text | Chars) and node.is_latin else 1
+        self._utf8_factor = 2 if is_latin(node) else 1
         self._stride = node.stride if isinstance(node, Items) and isinstance(node.stride, int) else 1
         self.element_bytes = 1
         if isinstance(node, Items):

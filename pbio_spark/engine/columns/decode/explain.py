@@ -11,6 +11,7 @@ from collections.abc import Iterator
 import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.encodings import WIDE_ORDERS, codec_of_chars
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.decode.decoded import EXPANDS
 from pbio_spark.engine.columns.decode.plan import (
@@ -30,8 +31,6 @@ from pbio_spark.formats import Format
 from pbio_spark.wire import decode, room_of
 from pbio_spark.wire.foreign import unknown_format
 
-_CODECS = {"UTF-8": "utf-8", "ISO-8859-1": "latin-1", "binary": None}
-
 
 def explain(
     record: bytes, form: Format | None, plan: Plan | None, status: int, encoding: str, file: str, offset: int
@@ -49,7 +48,8 @@ def explain(
         hint: str = Remedy("if the format was described elsewhere, name its store with the option {formatStore}")
         return unknown_format(record, hint, file=file, offset=offset)
     try:
-        decode(form, record, text=_CODECS[encoding], file=file, offset=offset + 8)
+        codec = None if encoding == "binary" else codec_of_chars(encoding).lower()
+        decode(form, record, text=codec, file=file, offset=offset + 8)
     except PbioError as error:
         return error
     node, path = _find_blamed(plan, status)
@@ -69,9 +69,10 @@ def explain(
         )
 
     if isinstance(node, Text | Chars):
+        expected = f"UTF-8 (char) or {encoding} (wide characters)" if encoding in WIDE_ORDERS else encoding
         return PbioError(
             "PBIO_BAD_STRING",
-            f"the characters are not {encoding}",
+            f"the characters are not {expected}",
             file=file,
             offset=offset,
             format=form.name,

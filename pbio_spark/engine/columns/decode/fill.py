@@ -44,6 +44,7 @@ from pbio_spark.engine.columns.decode.plan import (
     Text,
     has_validity,
     is_contiguous,
+    is_latin,
     stored_size,
 )
 from pbio_spark.wire import EXPANSION_LIMIT, EXPANSION_ROOM, VALUE_COST
@@ -188,7 +189,7 @@ class NodeWriter(ABC):
         used = self.counter(node, suffix, "used")
         data = self.entry(node, suffix, "data")
         capacity = self.entry(node, suffix, "capacity")
-        if node.is_latin:
+        if is_latin(node):
             # A character of ISO-8859-1 takes one or two bytes in UTF-8.
             with body.block(f"if {used} + 2 * size <= {capacity}:"), body.block("for j in range(size):"):
                 body.line(f"byte = as_int64(load_uint8(where + {char_offset}))")

@@ -20,6 +20,7 @@ import pyarrow as pa
 
 from ecode.types import Basic, Kind
 from morph.linear import Operations
+from pbio_spark.base.encodings import LATIN_1, UTF_8
 from pbio_spark.engine.columns.numbers import Conversion
 from pbio_spark.formats.format import Format
 
@@ -71,12 +72,12 @@ class Scalar:
 
 @dataclass(frozen=True, slots=True)
 class Text:
-    """A column is filled from a C string, whose offset is in `slot`. `is_latin` asks for conversion to UTF-8."""
+    """A column is filled from a C string, whose offset is in `slot`. `codec` decodes its bytes."""
 
     number: int
     type: pa.DataType
     slot: Load
-    is_latin: bool = False
+    codec: str = UTF_8
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +96,7 @@ class Chars:
     place: int | Load
     extents: tuple[int | Load, ...]
     ends_at_nul: bool
-    is_latin: bool = False
+    codec: str = UTF_8
     stride_factors: tuple[int | Load, ...] = ()
 
 
@@ -217,6 +218,16 @@ def number_at(format_: Format, basic: Basic, offset: int) -> Load:
 def is_contiguous(node: Items) -> bool:
     """Say whether the elements are plain numbers, copied without a level of their own."""
     return isinstance(node.item, Scalar)
+
+
+def is_latin(node: Filled) -> bool:
+    """Say whether a kernel converts the characters of a node from ISO-8859-1 to UTF-8. It copies those of others."""
+    return isinstance(node, Text | Chars) and node.codec == LATIN_1
+
+
+def codec_of_buffer(node: Text | Chars) -> str:
+    """Return the codec of the bytes that a kernel has written for a node."""
+    return UTF_8 if is_latin(node) else node.codec
 
 
 def has_validity(node: Filled) -> bool:

@@ -15,6 +15,7 @@ from math import prod
 import pyarrow as pa
 
 from ecode.types import NO_NOTES, Array, Basic, Field, Pointer, Ref, Struct, Type
+from pbio_spark.base.encodings import UTF_8
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.decode.plan import (
     Absent,
@@ -156,7 +157,7 @@ class _Planner:
                 return Absent(mapped.arrow, None)
             case FieldRule.STRING, _:
                 slot = slot_at(self.format, location.offset)
-                return Text(next(self.numbers), mapped.arrow, slot, self._is_latin(mapped.arrow))
+                return Text(next(self.numbers), mapped.arrow, slot, self._codec(mapped.arrow))
             case ((FieldRule.NUMBER | FieldRule.SYMBOL), _):
                 return self._number(mapped, location)
             case FieldRule.ITEM, Ref(name):
@@ -239,7 +240,7 @@ class _Planner:
             return Scalar(next(self.numbers), arrow_type, Load(place, "int128"), self._conversion(INT128, mapped))
         ends_at_nul = mapped.notes.logical != BINARY and pa.types.is_string(arrow_type)
         return Chars(
-            next(self.numbers), arrow_type, place, extents, ends_at_nul, self._is_latin(arrow_type), stride_factors
+            next(self.numbers), arrow_type, place, extents, ends_at_nul, self._codec(arrow_type), stride_factors
         )
 
     def _offset_or_slot(self, array: Array, location: _Location) -> int | Load:
@@ -258,8 +259,9 @@ class _Planner:
     def _size(self, type_: Type) -> int:
         return slot_size(type_, self.lengths, self.format.pointer_size)
 
-    def _is_latin(self, arrow_type: pa.DataType) -> bool:
-        return self.presentation.encoding == "ISO-8859-1" and pa.types.is_string(arrow_type)
+    def _codec(self, arrow_type: pa.DataType) -> str:
+        """Choose the codec of a column. A binary one gets UTF-8, whose bytes are only copied."""
+        return self.presentation.codec if pa.types.is_string(arrow_type) else UTF_8
 
 
 def _uses_home(type_: Type, node: Node) -> bool:

@@ -23,7 +23,8 @@ On the driver, `compile` turns the route into a `converter`:
    form groups, one for each chain of transforms.
 2. Each group gets a `pipeline`: its programs as one kernel. The reader's programs get another, which starts with the
    transforms that they need (`inputs`).
-3. The first program of a pipeline loads its fields from the record's bytes (`binding`, `wire_record`).
+3. The first program of a pipeline loads its fields from the record's bytes (`binding`, `wire_record`). If
+   their text is not UTF-8, `stored_text` has adapted the programs to it.
 
 >>> import pyarrow as pa
 >>> from pbio_spark.engine.columns import RecordRoute, SharedPlans, route_to_converter

@@ -26,6 +26,7 @@ from morph.chains.steps import ChainStep, route_to_steps, with_presence
 from morph.effects import programs_to_effects, unwritten_paths
 from morph.refusals import declare_types
 from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.encodings import UTF_8
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.decode.compiled import SharedPlans
 from pbio_spark.engine.columns.decode.converter import Converter
@@ -39,6 +40,7 @@ from pbio_spark.engine.columns.programs.inputs import fields_read_by, hops_befor
 from pbio_spark.engine.columns.programs.output import ProgramOutput
 from pbio_spark.engine.columns.programs.pipeline import FILTER, TRANSFORM, Programs
 from pbio_spark.engine.columns.programs.probes import Probe
+from pbio_spark.engine.columns.programs.stored_text import adapt_steps
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
 from pbio_spark.formats.arrow.names import Names
@@ -123,14 +125,16 @@ def _compile_group(form: Format, route: RecordRoute, group: ColumnGroup) -> Prog
     steps, presence = with_presence(steps, fields)
     unwritten = unwritten_paths(programs_to_effects(route.programs), route.reached)
     output = ProgramOutput(output_type, group.spec, unwritten, presence)
-    programs = _compile_pipeline(form, steps, len(steps), {}, has_output=True)
+    programs = _compile_pipeline(form, steps, len(steps), group.spec.presentation.codec, {}, has_output=True)
     return _validated(ProgramConverter(programs, output, route.text, route.target, is_optional=group.is_optional))
 
 
-def compile_probe(form: Format, steps: Sequence[ChainStep], doubts: Mapping[str, Doubt], *, is_tested: bool) -> Probe:
+def compile_probe(
+    form: Format, steps: Sequence[ChainStep], doubts: Mapping[str, Doubt], codec: str = UTF_8, *, is_tested: bool
+) -> Probe:
     """Compile the chain of a probe. Raises ecode.NotCompilable."""
     end = ChainStep("", ecode.compile("{ }", [Param("input", _output_type(steps[-1].program))], None), {})
-    programs = _compile_pipeline(form, [*steps, end], len(steps), {}, has_output=False, has_marks=True)
+    programs = _compile_pipeline(form, [*steps, end], len(steps), codec, {}, has_output=False, has_marks=True)
     return Probe(programs, doubts, is_tested)
 
 
@@ -147,8 +151,9 @@ def _reader_pipeline(
     """Compile the reader's programs behind the transforms that they need."""
     reader_steps = [ChainStep(name, program, {}) for name, program in programs.items() if program is not None]
     transforms = hops_before([step.program for step in reader_steps], form.record, route, Names(spec.aliases))
+    steps = [*transforms, *reader_steps]
     return _compile_pipeline(
-        form, [*transforms, *reader_steps], len(transforms), spec.aliases, has_output=TRANSFORM in programs
+        form, steps, len(transforms), spec.presentation.codec, spec.aliases, has_output=TRANSFORM in programs
     )
 
 
@@ -156,12 +161,14 @@ def _compile_pipeline(
     form: Format,
     steps: Sequence[ChainStep],
     transform_count: int,
+    codec: str,
     aliases: Mapping[str, str],
     *,
     has_output: bool,
     has_marks: bool = False,
 ) -> Programs:
     """Compile steps into one kernel. The first `transform_count` are transforms between versions."""
+    steps = adapt_steps(steps, codec)
     names = Names(aliases)
     step_names = [step.name for step in steps]
     # The reader's aliases apply to its programs, and not to the transforms between versions.

@@ -194,9 +194,7 @@ class ProgramOutput:
 
     def _as_text(self, array: pa.Array, arrow_type: pa.DataType, context: _Context) -> pa.Array:
         """Convert binary values to the column's type. A value that is not in the encoding makes its row bad."""
-        array, bad = build_text(
-            array.buffers(), len(array), arrow_type, is_latin=self.presentation.encoding == "ISO-8859-1"
-        )
+        array, bad = build_text(array.buffers(), len(array), arrow_type, self.presentation.codec)
         if not bad:
             return array
         context.bad.append(context.rows()[bad])

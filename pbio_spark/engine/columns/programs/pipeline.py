@@ -121,6 +121,8 @@ class Programs:
         # After a bad record the batch runs again, which would repeat any side effect.
         if self.initial or "log" in program.event.entries:
             return None
+        if program.calls_python:  # Only `run` keeps signals out of such calls.
+            return None
         (buffers,) = program.outputs
         per_record = {level: capacities.get(level, 0) / records for level in buffers.capacities}
 

@@ -15,6 +15,7 @@ from ecode.types import Basic
 from morph.chains.record_route import RecordRoute
 from morph.effects import Computed, Copy, Effect, Linear
 from morph.planning.format_plan import FormatPlan
+from pbio_spark.base.encodings import UTF_8
 from pbio_spark.engine.columns.defaults import default_of
 from pbio_spark.engine.columns.numbers import field_to_conversion
 from pbio_spark.engine.columns.programs.excluded import ScaledCondition
@@ -87,6 +88,6 @@ def _is_as_stored(node: Mapped, spec: ColumnSpec) -> bool:
 
 
 def _is_stored_text(node: Mapped, spec: ColumnSpec) -> bool:
-    """Say whether a column has the bytes of a string."""
-    is_text = pa.types.is_string(node.arrow) and spec.presentation.encoding != "ISO-8859-1"
+    """Say whether a column has the bytes of a string. Text in another codec has other bytes, in another order."""
+    is_text = pa.types.is_string(node.arrow) and spec.presentation.codec == UTF_8
     return node.rule is FieldRule.STRING and (is_text or pa.types.is_binary(node.arrow))

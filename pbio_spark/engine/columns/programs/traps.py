@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ecode
 from ecode import TrapKind
+from ecode.library.text import BAD_TEXT
 from ecode.support.remedies import Remedies, Remedy
 from morph.refusals import NOT_NULLABLE, find_refusal
 from pbio_spark.base.errors import PbioError
@@ -13,6 +14,13 @@ from pbio_spark.formats import Format
 def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format) -> PbioError | None:
     """Return the error for a trap in the named program, or None for a damaged record, which `explain` describes."""
     format_name = f"{format_.name} ({format_.id.hex()})"
+    if trap.reason == BAD_TEXT:
+        return PbioError(
+            "PBIO_BAD_STRING",
+            f"the {name} cannot read the record: {BAD_TEXT}\n{trap.excerpt}",
+            format=format_name,
+            hint=Remedy("name the encoding of strings with the option {encoding}"),
+        )
     # A generated transform refuses a value by dividing by zero, and a remark in its source has the reason.
     remark = find_refusal(source, trap.line, trap.column) if trap.kind is TrapKind.DIVISION_BY_ZERO else ""
     if reason := remark or trap.reason:

@@ -15,7 +15,7 @@ from ecode.types import INT64, Array, Basic, Kind, Ref, Struct, Type, static_cou
 from pbio_spark.engine.columns.defaults import default_of
 from pbio_spark.engine.columns.numbers import INT128
 from pbio_spark.engine.columns.programs.output import ProgramOutput
-from pbio_spark.engine.columns.single.text import Conditions, RowText, as_nested, as_text, unless_null
+from pbio_spark.engine.columns.single.text import Conditions, RowText, as_nested, unless_null
 from pbio_spark.formats.arrow.mapping import FieldRule, Mapped
 from pbio_spark.formats.arrow.names import Path
 from pbio_spark.formats.arrow.schema import BINARY, VOID
@@ -47,7 +47,7 @@ class _Place:
 class _Values:
     def __init__(self, output: ProgramOutput, run: Run, text: RowText) -> None:
         self._output, self._text = output, text
-        self._encoding = "latin-1" if output.presentation.encoding == "ISO-8859-1" else "utf-8"
+        self._codec = output.presentation.codec
         self._buffers: dict[tuple[Path, str], npt.NDArray[Any]] = {}
         for entry, buffer in run.program.outputs[0].buffers.items():
             memory = run.memory[entry]
@@ -97,8 +97,8 @@ class _Values:
             case FieldRule.STRUCT, Ref(name):
                 value = self.structure(mapped.arrow, mapped.parts, name, place)
             case FieldRule.STRING, Basic() as string:
-                value = as_text(
-                    self._read(place.path, "data", ":".join(self._span(string, place))), mapped.arrow, self._encoding
+                value = self._text.string(
+                    self._read(place.path, "data", ":".join(self._span(string, place))), mapped.arrow, self._codec
                 )
             case _, Basic() as basic:
                 conversion = self._output.conversion(basic, mapped)[0]
@@ -152,7 +152,7 @@ class _Values:
         if mapped.rule is FieldRule.DECIMAL:
             return self._text.wide_number(data, self._output.conversion(INT128, mapped)[0])
         is_cut = mapped.notes.logical != BINARY and pa.types.is_string(mapped.arrow)
-        return as_text(f"bytes({data}).partition(b'\\0')[0]" if is_cut else data, mapped.arrow, self._encoding)
+        return self._text.string(f"bytes({data}).partition(b'\\0')[0]" if is_cut else data, mapped.arrow, self._codec)
 
     def _span(self, type_: Type, place: _Place) -> tuple[str, str]:
         """Where the elements of an array or the bytes of a string begin and end."""

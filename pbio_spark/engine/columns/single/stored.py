@@ -24,10 +24,11 @@ from pbio_spark.engine.columns.decode.plan import (
     Scalar,
     Structure,
     Text,
+    codec_of_buffer,
     has_validity,
     stored_size,
 )
-from pbio_spark.engine.columns.single.text import Conditions, RowText, as_nested, as_text, unless_null
+from pbio_spark.engine.columns.single.text import Conditions, RowText, as_nested, unless_null
 from pbio_spark.wire import EXPANSION_ROOM, VALUE_COST
 from pbio_spark.wire.images import align
 
@@ -151,7 +152,8 @@ class _Values:
             case Scalar():
                 value = self._number(node, at, block or (node.number, "values"))
             case Text() | Chars():
-                value = as_text(self._read(node.number, "data", ":".join(self._span(node, at))), node.type)
+                data = self._read(node.number, "data", ":".join(self._span(node, at)))
+                value = text.string(data, node.type, codec_of_buffer(node))
             case Items():
                 axes = range(len(node.extents) if len(node.extents) > 1 else 0)
                 extents = [self._read(node.number, f"extents{axis}", at, np.int32) for axis in axes]

@@ -19,6 +19,7 @@ import pyarrow as pa
 from ecode.semantics.arithmetic import convert
 from ecode.semantics.values import nest
 from ecode.types import FLOAT32
+from pbio_spark.base.encodings import LATIN_1, UTF_8
 from pbio_spark.engine.columns.lossless import exactly
 from pbio_spark.engine.columns.numbers import Conversion
 
@@ -75,6 +76,14 @@ class RowText:
         """The value of 16 bytes."""
         return self.integer(f"int.from_bytes({data}, 'little', signed=True)", conversion)
 
+    def string(self, data: str, type_: pa.DataType, codec: str) -> str:
+        """Return the expression of the string or the binary value that some bytes hold."""
+        if pa.types.is_binary(type_):
+            return f"bytes({data})"
+        text = f"str({data}, {codec!r})"
+        # Some other codecs let lone surrogates through, which no column can hold.
+        return text if codec in (UTF_8, LATIN_1) else f"{text}.encode().decode()"
+
     def structure(self, fields: Iterable[pa.Field], values: Iterable[str]) -> str:
         pairs = zip(fields, values, strict=True)
         return "{" + ", ".join(f"{self.name(field.name)}: {_checked(value, field)}" for field, value in pairs) + "}"
@@ -90,10 +99,6 @@ class RowText:
 
 def unless_null(value: str, present: Conditions) -> str:
     return f"({value} if {' and '.join(present)} else None)" if present else value
-
-
-def as_text(data: str, type_: pa.DataType, encoding: str = "utf-8") -> str:
-    return f"bytes({data})" if pa.types.is_binary(type_) else f"str({data}, {encoding!r})"
 
 
 def as_nested(elements: str, extents: Sequence[str]) -> str:

@@ -40,7 +40,8 @@ def compile_probes(plan: ReadPlan, format_: Format, route: RecordRoute) -> tuple
             from pbio_spark.engine.columns import compile_probe  # It loads the compiler of E-code.
 
             doubts = {name: _mark_to_doubt(mark, route.plan) for name, mark in planned.marks.items()}
-            probes.append(compile_probe(format_, planned.steps, doubts, is_tested=planned.is_tested))
+            codec = plan.selection.presentation.codec
+            probes.append(compile_probe(format_, planned.steps, doubts, codec, is_tested=planned.is_tested))
     except (MorphError, ecode.NotCompilable):
         reason = f"the steps of {format_.name} ({format_.id.hex()}) may change values, and are too large to check"
         doubt = Doubt(DoubtKind.STEPS_TOO_LARGE_TO_CHECK, reason, f"{_READ_AS_SENT}, or select fewer columns")

@@ -9,6 +9,7 @@ from typing import Any, Literal, TypedDict
 
 from ecode.support.suggest import suggest_names
 from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.encodings import UTF_8
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.keywords import respell_keywords
 from pbio_spark.base.option_values import one_of, parse_option
@@ -29,6 +30,7 @@ class CHeader:
         name: of the header, for errors.
         has_length: whether records say how long they are, so that the struct may end in a flexible array.
         path: where it lies, if that is on the local disk.
+        encoding: the option of that name. With UTF-16 or UTF-32, arrays of wide characters are text.
     """
 
     text: str
@@ -42,6 +44,7 @@ class CHeader:
     enums_as: Literal["name", "number"] = "name"
     has_length: bool = False
     path: str | None = None
+    encoding: str = UTF_8
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,7 @@ from math import prod
 from ecode.types import Array, Field, Ref
 from pbio_spark.formats.body.struct_layout import FieldLayout
 from pbio_spark.formats.c.header import CStruct
-from pbio_spark.formats.c.unpacking import BitField, ByteCopy, Nested, Unpacking
+from pbio_spark.formats.c.unpacking import BitField, ByteCopy, Nested, Unpacking, WideText
 from pbio_spark.formats.format import Format
 
 
@@ -22,17 +22,21 @@ class MemberPlace:
         size: of one element there.
         unpacking: of a struct, or of a number in the other byte order; None if it lies as in the format.
         bits: if it is a bit field.
+        text: if it is an array of wide characters that becomes text.
     """
 
     offset: int
     size: int
     unpacking: Unpacking | None = None
     bits: BitField | None = None
+    text: WideText | None = None
 
     def end(self, field: Field) -> int:
         """The offset after its last byte."""
         if self.bits is not None:
             return (self.bits.bit + self.bits.width + 7) // 8
+        if self.text is not None:
+            return self.offset + self.text.count * self.text.size
         return self.offset + self.size * count_elements(field)
 
 
@@ -46,6 +50,8 @@ def locate_member(laid: FieldLayout, unpacking: Unpacking | None) -> MemberPlace
                 return MemberPlace(0, laid.size, bits=step)
             case Nested(source, target, _, inner) if target == laid.offset:
                 return MemberPlace(source, inner.size, inner)
+            case WideText() if step.target == laid.offset:
+                return MemberPlace(step.source, step.unit_size, text=step)
     return MemberPlace(laid.offset, laid.size)
 
 

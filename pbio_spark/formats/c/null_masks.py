@@ -110,6 +110,8 @@ def _to_step(field: Field, place: MemberPlace, source: int, target: int) -> Step
     """The step that unpacks a member of the struct at the offset `source`."""
     if place.bits is not None:
         return replace(place.bits, bit=8 * source + place.bits.bit, target=target)
+    if place.text is not None:
+        return replace(place.text, source=source + place.offset, target=target)
     if place.unpacking is not None:
         return Nested(source + place.offset, target, count_elements(field), place.unpacking)
     return ByteCopy(source + place.offset, target, place.size * count_elements(field))

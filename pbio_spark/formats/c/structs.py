@@ -19,6 +19,7 @@ from ecode.support.suggest import did_you_mean
 from ecode.types import CHAR, INT32, Array, Basic, Field, Kind, Notes, Ref, Type
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.base.encodings import WIDE_ORDERS
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.body.opt_info import notes_to_opt_info
 from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
@@ -26,7 +27,16 @@ from pbio_spark.formats.body.type_string import BASE_TYPES, type_to_type_string
 from pbio_spark.formats.c.bracket_units import list_brackets
 from pbio_spark.formats.c.front_end import find_struct, header_to_source
 from pbio_spark.formats.c.header import CHeader, CStruct
-from pbio_spark.formats.c.unpacking import BitField, ByteCopy, ElementCount, FlexibleArray, Nested, Step, Unpacking
+from pbio_spark.formats.c.unpacking import (
+    BitField,
+    ByteCopy,
+    ElementCount,
+    FlexibleArray,
+    Nested,
+    Step,
+    Unpacking,
+    WideText,
+)
 from pbio_spark.formats.c_parser.declarations import CField, CRecord, CType, Declared
 from pbio_spark.formats.c_parser.process import parse_header, parse_headers
 from pbio_spark.formats.format import Format
@@ -40,6 +50,7 @@ _KINDS = {
     "BOOL": Kind.BOOLEAN,
 }
 _PLAIN_CHARS = ("CHAR_S", "CHAR_U")
+_WIDE_CHARS = frozenset(("wchar_t", "char16_t", "char32_t"))
 _DEEPEST = 30
 
 
@@ -170,6 +181,8 @@ class _Member:
         count: of its elements; 0 for a flexible array.
         width: of a bit field; 0 for other members.
         unpacking: of an element that is a struct.
+        text: of an array of wide characters that becomes text, without offsets. In a flexible array it describes one
+            row, or has no units if the array itself is the text.
     """
 
     field: Field
@@ -178,6 +191,7 @@ class _Member:
     count: int
     width: int
     unpacking: Unpacking | None
+    text: WideText | None = None
 
 
 class _Walk:
@@ -263,6 +277,7 @@ class _Walk:
             dims.append(declared.count)
             declared = declared.element
         element: Type
+        text = None
         size, unpacking, notes = declared.size, None, Notes(units=field.any_unit if self._has_all_notes else field.unit)
         if declared.record is not None:
             if path.count(".") >= _DEEPEST:
@@ -277,6 +292,9 @@ class _Walk:
             notes = replace(notes, symbols=symbols)
         elif dims and declared.kind in _PLAIN_CHARS:
             element = CHAR
+        elif dims and self._is_wide_text(declared, field, path):
+            text = WideText(0, 0, prod(filter(None, dims[:-1])), dims[-1], declared.size)
+            element, size, dims[-1] = CHAR, 1, text.length
         else:
             element = self._number(declared, field, path)
             if field.order not in (None, self._header.machine.byte_order) and not field.width:
@@ -287,7 +305,24 @@ class _Walk:
             notes = replace(notes, bits=field.width or None, constants=() if notes.symbols else declared.constants)
         extents = tuple(dim or f"{field.name}_count" for dim in dims)
         made = Field(field.name, Array(element, extents) if dims else element, notes)
-        return _Member(made, bit, size, prod(dims), field.width, unpacking)
+        return _Member(made, bit, size, prod(dims), field.width, unpacking, text)
+
+    def _is_wide_text(self, element: CType, field: CField, path: str) -> bool:
+        """Say whether an array has wide characters, and the encoding makes text of them. Raises PBIO_BAD_OPTION."""
+        encoding, order = self._header.encoding, self._header.machine.byte_order
+        # These types are keywords in C++, and typedefs of integers in C.
+        names = (*field.typedefs, *element.spelling.split())
+        if encoding not in WIDE_ORDERS or _WIDE_CHARS.isdisjoint(names) or element.size not in (2, 4):
+            return False
+        if WIDE_ORDERS[encoding] not in (None, order):
+            raise PbioError(
+                "PBIO_BAD_OPTION",
+                f"the encoding is {encoding}, but the machine stores wide characters {order}-endian",
+                format=self._name,
+                field=f"$.{path}",
+                hint=Remedy("give {encoding}={}, and the right {machine}", encoding[:-2]),
+            )
+        return True
 
     def _is_flexible(self, field: CField, path: str) -> bool:
         """Whether a member is `x[]` or `x[0]` at the end of a record whose length is known."""
@@ -360,10 +395,13 @@ def _lay_out_flexible(members: Sequence[_Member], pointer_size: int) -> _Laid:
     inner = last.unpacking and Unpacking(
         rows * last.unpacking.size, rows * last.size, (Nested(0, 0, rows, last.unpacking),)
     )
+    if (text := last.text) is not None and text.units:
+        inner = Unpacking(text.count * text.size, text.count * text.length, (text,))
+    flexible = FlexibleArray(inner.size if inner else rows * last.size, inner, at, at + 8)
+    if text is not None and not text.units:
+        flexible = replace(flexible, size=text.unit_size, is_wide_text=True)
     return _Laid(
-        StructLayout("", fields, length, opt_info=notes),
-        replace(laid.unpacking, length=align(length, 8)),
-        FlexibleArray(inner.size if inner else rows * last.size, inner, at, at + 8),
+        StructLayout("", fields, length, opt_info=notes), replace(laid.unpacking, length=align(length, 8)), flexible
     )
 
 
@@ -371,7 +409,7 @@ def _lay_out(members: Sequence[_Member], size: int, *, is_unpacked: bool = False
     """Members where they are if a format can say that, and otherwise one after the other."""
     overlap = (a.bit + 8 * a.size * a.count > b.bit for a, b in pairwise(members))
     offsets, length, unpacking = [member.bit // 8 for member in members], size, None
-    if is_unpacked or any(member.width or member.unpacking for member in members) or any(overlap):
+    if is_unpacked or any(member.width or member.unpacking or member.text for member in members) or any(overlap):
         offsets, length = [], 0
         for member in members:
             alignment = min(member.size & -member.size, 8)
@@ -394,6 +432,8 @@ def _steps(members: Sequence[_Member], offsets: Sequence[int]) -> tuple[Step, ..
         if member.width:
             is_signed = isinstance(type_, Basic) and type_.kind is Kind.INTEGER
             steps.append(BitField(member.bit, member.width, target, size, is_signed))
+        elif member.text is not None:
+            steps.append(replace(member.text, source=source, target=target))
         elif member.unpacking is not None:
             steps.append(Nested(source, target, member.count, member.unpacking))
         elif steps and isinstance(last := steps[-1], ByteCopy) and source - last.source == target - last.target:

@@ -49,7 +49,31 @@ class Nested:
     unpacking: Unpacking
 
 
-Step: TypeAlias = ByteCopy | BitField | Nested
+@dataclass(frozen=True, slots=True)
+class WideText:
+    """`count` arrays in a row, of `units` wide characters of `unit_size` bytes each, become arrays of `char` in UTF-8.
+
+    Everything after unpacking thus sees ordinary text.
+    """
+
+    source: int
+    target: int
+    count: int
+    units: int
+    unit_size: int
+
+    @property
+    def size(self) -> int:
+        """One array takes so many bytes in the struct."""
+        return self.units * self.unit_size
+
+    @property
+    def length(self) -> int:
+        """One array takes so many bytes in the record: UTF-8 needs up to 3 for a unit of UTF-16, and 4 for UTF-32."""
+        return self.units * (3 if self.unit_size == 2 else 4)
+
+
+Step: TypeAlias = ByteCopy | BitField | Nested | WideText
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,6 +125,7 @@ class FlexibleArray:
         count, slot: the offsets, in the format's record, of the number of elements and of the pointer to them.
         trailer: the bytes at the end of the record that it does not take.
         counted_by: says how many elements there are, if they need not fill the record.
+        is_wide_text: whether the elements are wide characters, which become `char` as in `WideText`.
     """
 
     size: int
@@ -109,3 +134,4 @@ class FlexibleArray:
     slot: int
     trailer: int = 0
     counted_by: ElementCount | None = None
+    is_wide_text: bool = False

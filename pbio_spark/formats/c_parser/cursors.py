@@ -105,7 +105,8 @@ class Structs:
         counted_by = find_counted_by(member, self._compilation) if type_.is_flexible else None
         brackets = tuple(text for one in (member, *typedefs) for text in self._list_brackets(one))
         bit = member.get_field_offsetof()
-        return CField(name, type_, bit, width, unit, place, any_unit, order, counted_by, brackets)
+        names = tuple(typedef.spelling for typedef in typedefs)
+        return CField(name, type_, bit, width, unit, place, any_unit, order, counted_by, brackets, names)
 
     def _list_brackets(self, declaration: Cursor) -> list[str]:
         start, end = declaration.extent.start, declaration.extent.end

@@ -70,6 +70,7 @@ class CField:
         order: the byte order that a typedef of Linux states, as `__be16` does.
         counted_by: the argument of this attribute of a flexible array.
         brackets: the texts in brackets in the comments of it or its typedefs, among which may be its unit.
+        typedefs: the names of those through which its type, or that of its elements, is declared.
     """
 
     name: str
@@ -82,6 +83,7 @@ class CField:
     order: Literal["little", "big"] | None = None
     counted_by: str | None = None
     brackets: tuple[str, ...] = ()
+    typedefs: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -241,6 +241,7 @@ _HEADERS = {
     "assert.h": _in_c("#define static_assert _Static_assert\n"),
     "stdarg.h": "typedef __builtin_va_list va_list, __gnuc_va_list;\n",
     "stdio.h": _SIZE_T + "typedef struct _FILE FILE;\n",
+    "uchar.h": _SIZE_T + _in_c("typedef __CHAR16_TYPE__ char16_t; typedef __CHAR32_TYPE__ char32_t;\n"),
     "time.h": _TIME,
     "sys/time.h": _TIMEVAL,
     "sys/types.h": _WITH_ENDIAN + _TYPES,

@@ -173,6 +173,7 @@ def _header(options: Mapping[str, Any], pattern: str) -> CHeader:
         union_members=options.get("c_union_members", ()),
         skip_fields=options.get("c_skip_fields", ()),
         enums_as=options.get("c_enums_as", "name"),
+        encoding=options.get("encoding", header.encoding),
     )
 
 

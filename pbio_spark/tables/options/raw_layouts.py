@@ -42,7 +42,7 @@ def options_to_layout(header: CHeader, options: Mapping[str, Any], name: str | N
         structs = [header_to_struct(replace(records, struct=struct)) for struct in dict.fromkeys(given.values())]
     else:
         structs = [header_to_struct(records, name)]
-    as_numbers = replace(header, enums_as="number")
+    as_numbers = replace(header, enums_as="number", encoding="binary")
     frame, top = (
         header_to_struct(replace(as_numbers, struct=options[option])) if option in options else None
         for option in ("c_frame", "c_file_header")

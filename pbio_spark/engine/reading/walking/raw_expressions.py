@@ -205,6 +205,8 @@ class _StructBinding:
         assert isinstance(site.type, Ref)
         laid = next(member for member in self._layouts[site.type.name].fields if member.name == field.name)
         place = locate_member(laid, site.unpacking)
+        if place.text is not None:
+            raise ecode.NotCompilable(f"it may compute only with numbers, and the encoding makes text of {field.name}")
         return _Site(field.type, f"{site.address} + {place.offset}", place.size, place.unpacking, place.bits)
 
     def element(self, emitter: Emitter, site: _Site, array: Array, index: str) -> _Site:

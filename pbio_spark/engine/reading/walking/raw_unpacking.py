@@ -14,7 +14,8 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.chunks import Chunk
 from pbio_spark.engine.reading.walking.raw_short import Bytes, Int64s, fill_masks, pad_records
 from pbio_spark.formats.c.header import CStruct
-from pbio_spark.formats.c.unpacking import BitField, ByteCopy, ElementCount, Nested, Unpacking
+from pbio_spark.formats.c.unpacking import BitField, ByteCopy, ElementCount, Nested, Unpacking, WideText
+from pbio_spark.formats.c.wide_text import unpack_wide_arrays, wide_to_utf8
 from pbio_spark.formats.machine import ByteOrder
 
 
@@ -48,7 +49,13 @@ def _unpack_whole(struct: CStruct, data: Bytes, starts: Int64s, ends: Int64s) ->
     counts, firsts = (ends - starts - struct.size - flexible.trailer) // flexible.size, places + struct.size
     if flexible.counted_by is not None:
         counts = np.minimum(counts, read_counts(flexible.counted_by, data, places))
-    if flexible.unpacking is None:
+    if flexible.is_wide_text:
+        arrays = (data[first : first + count * flexible.size] for first, count in zip(firsts, counts, strict=True))
+        texts = [wide_to_utf8(array.tobytes(), flexible.size, order) for array in arrays]
+        size, counts = 1, np.array(list(map(len, texts)), np.int64)
+        memory, offsets = np.empty(fixed + int(counts.sum()), np.uint8), np.cumsum(counts) - counts
+        memory[fixed:] = np.frombuffer(b"".join(texts), np.uint8)
+    elif flexible.unpacking is None:
         size, rest = flexible.size, data[firsts[0] : ends[-1] - address_of(data)]
         memory, offsets = np.empty(fixed + len(rest), np.uint8), firsts - firsts[0]
         memory[fixed:] = rest
@@ -140,6 +147,8 @@ def _unpack(unpacking: Unpacking, structs: Bytes, records: Bytes, order: ByteOrd
                 room = records[..., target : target + count * inner.length]
                 shape = (*structs.shape[:-1], count, -1)
                 _unpack(inner, parts.reshape(shape), room.reshape(shape), order)
+            case WideText():
+                unpack_wide_arrays(step, structs, records, order)
 
 
 def _at(rows: Bytes, offset: int, dtype: str) -> npt.NDArray[Any]:

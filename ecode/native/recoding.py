@@ -5,8 +5,6 @@ from __future__ import annotations
 import ctypes
 from typing import Any, Final
 
-from ecode.support.recoding import recode
-
 SYMBOL: Final = "ecode_recode_text"
 """Machine code calls `recode_text` by this name, so that it can be cached and sent to other processes."""
 
@@ -19,8 +17,11 @@ def recode_text(codecs: int, length: int, to: int, room: int, from_: int, size: 
         from_, size: the address and the size of the text.
     """
     source, target = ctypes.string_at(codecs, length).decode().split(" ")
-    text = recode(ctypes.string_at(from_, size), source, target)
-    if text is None or len(text) >= room:
+    try:
+        text = ctypes.string_at(from_, size).decode(source).encode(target)
+    except UnicodeError:
+        return -1
+    if len(text) >= room:
         return -1
     ctypes.memmove(to, text + b"\0", len(text) + 1)
     return len(text)

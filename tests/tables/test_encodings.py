@@ -353,12 +353,12 @@ def test_a_filter_may_name_stored_bytes(tmp_path, codec, test):
 @pytest.mark.machine_code
 def test_ctrl_c_inside_a_filter_ends_the_read_and_drops_no_row(tmp_path, monkeypatch):
     write_items(tmp_path / "a.ffs", ["a", "b"], "gbk")
-    recode = recoding.recode
+    recode = recoding.recode_text
 
     def interrupt(*arguments):
         signal.raise_signal(signal.SIGINT)
         return recode(*arguments)
 
-    monkeypatch.setattr(recoding, "recode", interrupt)
+    monkeypatch.setattr(recoding, "recode_text", interrupt)
     with pytest.raises(KeyboardInterrupt):
         pbio.read_arrow(tmp_path, encoding="gbk", mode="DROPMALFORMED", filter='{ return input.s == "a"; }')

@@ -373,8 +373,8 @@ class Options:
         parse_encoding,
         "UTF-8",
         *DECODES,
-        doc="The [encoding](types.md#encodings) of strings; `binary` leaves them as bytes. UTF-16 and UTF-32 make text of "
-        "the arrays of wide characters in `cHeader`.",
+        doc="The [encoding](types.md#encodings) of strings; `binary` leaves them as bytes. UTF-16 and UTF-32 make "
+        "text of the arrays of wide characters in `cHeader`.",
     )
     column_notes: Literal["all", "units", "comment"] = option(
         values.one_of("all", "units", "comment"),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from typing import Annotated
 
 import typer
@@ -36,6 +37,9 @@ def c_sender(
         typer.Option("--transform", metavar="CHANGES", help=TRANSFORM_HELP),
     ] = None,
     *,
+    chain: Annotated[
+        bool, typer.Option("--chain", help="Each --transform starts at the previous --older, and not at TYPE.")
+    ] = False,
     query: TableFlags,
 ) -> None:
     """Write one C99 header with the struct of a record type, and functions that write its records to a file, a gateway
@@ -43,7 +47,8 @@ def c_sender(
 
     TYPE is JSON, a file of JSON, a C header (FILE.h or FILE.h#STRUCT), or a file of records (FILE, FILE#NAME or
     FILE#ID), whose format keeps its transforms. The sender of a C header writes the header's own struct, and is
-    included after it; with --name, it declares a struct of its own.
+    included after it; with --name, it declares a struct of its own. With --chain, name the older types from the
+    newest to the oldest.
 
     \b
     Examples:
@@ -53,14 +58,16 @@ def c_sender(
     """
     from pbio_spark.cli.outputs import local_output
     from pbio_spark.connectors.c_sender import format_to_header
-    from pbio_spark.formats.evolve import evolve
 
     if len(older or ()) != len(transform or ()):
         raise typer.BadParameter("give one --transform for each --older")
     form = _format(type_, machine, query)
-    for old, code in zip(older or (), transform or (), strict=True):
-        given = parse_transform(code)
-        form = evolve(_format(old, machine, query), form, given.ecode, changes=given.changes, upgrade=given.upgrade)
+    older_formats = [_format(old, machine, query) for old in older or ()]
+    if chain:
+        form = _link_chain([form, *older_formats], transform or ())
+    else:
+        for old, code in zip(older_formats, transform or (), strict=True):
+            form = _link(form, old, code)
     header = None if name else named_header(type_, machine, query)
     text = format_to_header(form, machine, name=name, header=header)
     if output is None:
@@ -73,6 +80,25 @@ def c_sender(
     with open(target, "w", encoding="utf-8") as file:
         file.write(text)
     print(f"{printable(output)}: a sender of {printable(form.name)} for the machine {machine}")
+
+
+def _link_chain(formats: Sequence[Format], codes: Sequence[str]) -> Format:
+    """Return the first of some formats, newest first, with a history in which each has a transform to the next.
+
+    A transform names its target by an ID that covers the target's own transform, so the oldest step is made first.
+    """
+    linked = formats[-1]
+    for new, code in zip(reversed(formats[:-1]), reversed(codes), strict=True):
+        linked = _link(new, linked, code)
+    return linked
+
+
+def _link(new: Format, old: Format, code: str) -> Format:
+    """Return the format `new` with a transform to `old`. `code` is a value of --transform."""
+    from pbio_spark.formats.evolve import evolve
+
+    given = parse_transform(code)
+    return evolve(old, new, given.ecode, changes=given.changes, upgrade=given.upgrade)
 
 
 def _format(spelling: str, machine: str, query: TableFlags) -> Format:

@@ -282,6 +282,67 @@ def test_names_and_notes_stay_text(generate, tmp_path) -> None:
     assert list(pbio_spark.read(path)) == [{**dict(zip(fields, range(1, 9), strict=True)), odd: odd}]
 
 
+FIRMWARES = {
+    "v1": ("int seconds; int mv;", "{7, 7000}"),
+    "v2": ("long long ms; int mv;", "{8000, 7200}"),
+    "v3": ("long long ms; int cells[2];", "{9000, {3700, 3700}}"),
+}
+TO_V2 = ("--older", "v2.h", "--transform", '{"changes": {"mv": "cells[0] + cells[1]"}}')
+TO_V1 = (
+    "--older",
+    "v1.h",
+    "--transform",
+    '{"changes": {"seconds": "trunc(ms / 1000.0)"}, "upgrade": {"ms": "seconds * 1000LL"}}',
+)
+
+
+@pytest.fixture
+def firmwares(request, tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    for version, (members, _) in FIRMWARES.items():
+        (tmp_path / f"{version}.h").write_text(f"struct {getattr(request, 'param', '')} s {{ {members} }};")
+
+
+@pytest.mark.more
+@pytest.mark.usefixtures("firmwares")
+@pytest.mark.parametrize("firmwares", ["", "__attribute__((packed))"], indirect=True)
+def test_a_chain_is_read_as_each_version_alone_and_beside_the_older_senders(generate, tmp_path) -> None:
+    (tmp_path / "logs").mkdir()
+    for version, flags in {"v1": (), "v2": TO_V1, "v3": ("--chain", *TO_V2, *TO_V1)}.items():
+        generate(f"{version}.h", "sender.h", *flags)
+        source = f"""
+        #include "{version}.h"
+        #include "sender.h"
+        int main(void) {{
+            struct pbio_writer w;
+            struct s record = {FIRMWARES[version][1]};
+            return pbio_open(&w, pbio_to_file, stdout) || s_write(&w, &record);
+        }}
+        """
+        (tmp_path / "logs" / f"{version}.ffs").write_bytes(run(needed("gcc", "-std=c99", *STRICT), source, tmp_path))
+    expected = {
+        "s@1": {"seconds": [7, 8, 9], "mv": [7000, 7200, 7400]},
+        "s@2": {"ms": [7000, 8000, 9000], "mv": [7000, 7200, 7400]},
+        "s@3": {"ms": [7000, 8000, 9000], "cells": [None, None, [3700, 3700]]},
+    }
+    for version, columns in expected.items():
+        table = pbio_spark.read_arrow("logs", readerFormat=version, strict="all")
+        assert table.to_pydict() == columns
+        assert (
+            pbio_spark.read_arrow("logs/v3.ffs", readerFormat=version, strict="all").to_pylist()
+            == table.to_pylist()[2:]
+        )
+    assert {row["version"] for row in pbio_spark.describe("logs").versions} == set(expected)
+
+
+@pytest.mark.usefixtures("firmwares")
+def test_only_a_chain_starts_a_transform_at_the_previous_older_type(pbio) -> None:
+    assert "nothing fills the old field 'mv'" in pbio("generate", "c", "v3.h", *TO_V2, *TO_V1).err
+    assert pbio("generate", "c", "v3.h", "--chain", *TO_V2, *TO_V1).out.count("Its transform to") == 1
+    for flags in ((), TO_V2):
+        assert pbio("generate", "c", "v3.h", "--chain", *flags).out == pbio("generate", "c", "v3.h", *flags).out != ""
+
+
 def test_a_type_may_be_a_header_which_is_never_replaced(pbio, tmp_path) -> None:
     header = tmp_path / "frame.h"
     header.write_text(text := "typedef struct { char id[4]; float t; /* unit: K */ } frame_t;")

@@ -26,6 +26,7 @@ from pbio_spark.formats.spellings import RecordType
 from pbio_spark.tables.api import Path, TableQuery, open_table, parse_read, query_table
 from pbio_spark.tables.base import ScanTask
 from pbio_spark.tables.files.read_listing import ReadListing
+from pbio_spark.tables.frames.unsigned import UnsignedNotice, is_unsigned_option_given
 from pbio_spark.tables.options.from_python import collect_options
 from pbio_spark.versioning.known import KnownVersions
 
@@ -91,9 +92,12 @@ def scan(
     >>> pbio.scan(path, readerFormat="latest", predicate="load > 1").to_arrow().to_pylist()
     [{'host': 'bob', 'load': 2.0}]
     """
-    locations, parsed = parse_read(paths, collect_options(locals(), "paths", "schema", "columns"))
+    given = collect_options(locals(), "paths", "schema", "columns")
+    locations, parsed = parse_read(paths, given)
     query = query_table(open_table(locations, parsed), schema, columns)
-    return LazyTable(query, skips_corrupt_files=parsed.ignore_corrupt_files)
+    has_chosen_types = schema is not None or is_unsigned_option_given(given)
+    notice = None if has_chosen_types else UnsignedNotice(query.table, locations, parsed)
+    return LazyTable(query, skips_corrupt_files=parsed.ignore_corrupt_files, unsigned_notice=notice)
 
 
 class LazyTable:
@@ -106,7 +110,10 @@ class LazyTable:
     _is_scan = True
     """Tells channels and the engine, which cannot import this class, that the rows are as they were read."""
 
-    def __init__(self, query: TableQuery, *, skips_corrupt_files: bool = False) -> None:
+    def __init__(
+        self, query: TableQuery, *, skips_corrupt_files: bool = False, unsigned_notice: UnsignedNotice | None = None
+    ) -> None:
+        self._unsigned_notice = unsigned_notice
         self._skips_corrupt_files = skips_corrupt_files
         self._query = query
         self.schema: pa.Schema = query.columns
@@ -158,7 +165,9 @@ class LazyTable:
         require("pandas", "viz")
         from pbio_spark.tables.frames.pandas import table_to_pandas
 
-        return table_to_pandas(self.to_arrow(), options)
+        frame = table_to_pandas(self.to_arrow(), options)
+        self._warn_of_unsigned(self.schema)
+        return frame
 
     def to_polars(self) -> pl.LazyFrame:
         """A lazy frame, which pushes columns, simple predicates and limits down. Raises PBIO_MISSING_EXTRA."""
@@ -174,6 +183,7 @@ class LazyTable:
             # The limit counts the rows before the filter.
             predicate = TRUE if test is None or limit is not None else filter_to_predicate(test, self.schema)
             batches = self._read(Pushdown(columns, predicate), is_limited=limit is not None)
+            self._warn_of_unsigned(columns)
             yield pl.DataFrame(columns.empty_table())
             for group in _group(batches if limit is None else _limit(batches, limit)):
                 frame = pl.DataFrame(pa.Table.from_batches(group))
@@ -228,6 +238,11 @@ class LazyTable:
         lines = (map(_show, line) for line in zip(*rows.slice(0, _ROWS).columns, strict=True))
         more = tag("small", f"only showing the first {_ROWS} rows") if len(rows) > _ROWS else None
         return to_output(caption, to_table(headers, lines), more)
+
+    def _warn_of_unsigned(self, columns: pa.Schema) -> None:
+        if self._unsigned_notice is not None:
+            with _planning:
+                self._unsigned_notice.warn_once(columns)
 
     def _estimate_rows(self) -> int | None:
         try:

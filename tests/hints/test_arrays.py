@@ -1,5 +1,7 @@
 """The doubts about fixed arrays that a step pads or cuts, and their hints."""
 
+import json
+
 import pytest
 
 import pbio_spark as pbio
@@ -61,6 +63,14 @@ def test_an_array_of_structures_is_left_null(caplog):
     put(old, {"n": 1, "cells": [{"mv": 1}]})
     put(new := pbio.evolve(old, new, changes={}), {"n": 2, "cells": [{"mv": 2}] * 2}, path="in/2.ffs")
     assert Hint(reading(new), ENTRY, None).follow(caplog)["cells"] == [None, [{"mv": 2}] * 2]
+
+
+def test_the_entry_has_no_upgrade_that_does_not_compile(caplog):
+    put(old := pack("int16[2]"), {"rh": 1, "cells": [1, 2]})
+    put(new := pack("char[4]", "humidity"), {"humidity": 2, "cells": "abc"}, path="in/2.ffs")
+    entries = [{"from": new, "to": old, "changes": {"rh": "humidity"}}]
+    hint = Hint(reading(old), ENTRY, None, f"transforms={json.dumps(entries)}")
+    assert hint.follow(caplog) == {"rh": [1, 2], "cells": [[1, 2], [97, 98]]}
 
 
 def test_zeros_are_only_a_warning_unless_all_doubts_are_errors(caplog):

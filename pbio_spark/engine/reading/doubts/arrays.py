@@ -20,6 +20,7 @@ from morph.analysis.slots import list_prefixes
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, effect_at, effect_to_assignment, parameter_type
 from morph.errors import MorphError
+from morph.evolution.suggest import is_valid
 from morph.transforms import WAYPOINT, Route, TransformGraph, list_hops
 from morph.twins import has_null_elements
 from morph.units import Path, field_at, record_to_fields
@@ -27,7 +28,7 @@ from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.entries import route_to_changes
 from pbio_spark.engine.reading.doubts.query import ReadQuery
-from pbio_spark.engine.reading.doubts.steps import as_written, spell_entry
+from pbio_spark.engine.reading.doubts.steps import as_written, spell_entry, with_other_entries
 from pbio_spark.engine.reading.names import is_mentioned
 
 _MOST_LISTED = 32
@@ -129,7 +130,7 @@ def _to_doubt(query: ReadQuery, column: str, resize: _Resize) -> Doubt:
     )
     if not is_padded:
         hint: str = Remedies(
-            Remedy("to cut it, give {transforms}={}", _spell_fill(query, resize, source)),
+            with_other_entries(query, Remedy("to cut it, give {transforms}={}", _spell_fill(query, resize, source))),
             f"read it as {labels[0]}",
             by="; or ",
         )
@@ -143,7 +144,8 @@ def _to_doubt(query: ReadQuery, column: str, resize: _Resize) -> Doubt:
         hint = Remedy(
             '{}; or, to keep its elements and mark the others, write "{}" in place of that null', hint, elements
         )
-    hint = Remedies(hint, "give the longer array nullable elements, as in '(*int16)[3]'", by="; or ")
+    nullable = "give the longer array nullable elements, as in '(*int16)[3]'"
+    hint = Remedies(with_other_entries(query, hint), nullable, by="; or ")
     return Doubt(DoubtKind.ARRAY_PADDED, reason, hint, column, labels)
 
 
@@ -167,7 +169,14 @@ def _to_argument(resize: _Resize) -> str:
 def _spell_fill(query: ReadQuery, resize: _Resize, fill: str | None) -> str:
     """The entry of `transforms` that does what a step does, and fills the array by an expression."""
     steps = as_written(resize.step)
+    graph = query.planner.history.graph
+    changes = route_to_changes(graph, steps)
     upgrade = dict(steps[0].upgrade) if len(steps) == 1 else {}
-    arguments = {"changes": route_to_changes(query.planner.history.graph, steps), "upgrade": upgrade}
+    old, new = graph.known(steps[-1].target), graph.known(steps[0].source)
+    # A step may imply a copy back that has no conversion, as from numbers to characters. An entry must not state it.
+    for name in [name for name, text in upgrade.items() if text == name]:
+        if is_valid(old, new, changes) and not is_valid(old, new, changes, {name: name}):
+            del upgrade[name]
+    arguments = {"changes": changes, "upgrade": upgrade}
     arguments[_to_argument(resize)][".".join(resize.target)] = fill
     return spell_entry(query, steps, arguments if upgrade else {"changes": arguments["changes"]})

@@ -79,7 +79,7 @@ def _find_two_programs(
                 second.source,
                 _spell_step(query, second),
             )
-            yield Doubt(DoubtKind.TWO_PROGRAMS, reason, hint, column, labels)
+            yield Doubt(DoubtKind.TWO_PROGRAMS, reason, with_other_entries(query, hint), column, labels)
 
 
 def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry: TransformText) -> Iterator[Doubt]:
@@ -105,7 +105,7 @@ def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry:
         )
         program = {"changes": changes, "upgrade": upgrade} if upgrade else {"changes": changes}
         hint = Remedy("an entry with `from` and `to` wins: give {transforms}={}", spell_entry(query, steps, program))
-        yield Doubt(DoubtKind.STORED_STEP_WINS, reason, hint, column, labels)
+        yield Doubt(DoubtKind.STORED_STEP_WINS, reason, with_other_entries(query, hint), column, labels)
 
 
 def _find_span(graph: TransformGraph, route: Route, rule: EntryRule) -> tuple[int, int] | None:
@@ -183,6 +183,13 @@ def _spell_step(query: ReadQuery, step: Transform) -> str:
     if step.upgrade:
         program["upgrade"] = dict(step.upgrade)
     return spell_entry(query, (step,), program)
+
+
+def with_other_entries(query: ReadQuery, remedy: str) -> str:
+    """Add to a remedy that shows one entry what becomes of the entries that the query has already, if it has any."""
+    if not query.plan.wording.transforms:
+        return remedy
+    return Remedy("{}; keep the entries that the query has, except one between the same two versions", remedy)
 
 
 def spell_entry(query: ReadQuery, steps: Route, program: Mapping[str, object]) -> str:

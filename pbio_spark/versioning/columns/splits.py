@@ -152,9 +152,8 @@ class SplitFinder:
             source = self.history.version_of(step.source)
             target = self.history.version_of(step.target)
             if step != split_step and target not in self.history.find_family([source]):
-                entry = self._suggest(step)
                 # This entry must fill the columns as they are filled today, so it guesses no rename.
-                yield entry._replace(linked=entry.unrelated)
+                yield self._suggest(step).without_guesses()
 
     def _suggest(self, step: MissingStep) -> SuggestedEntry:
         """Return the entry that would declare a step, in two forms: with guessed renames (`linked`), and without."""

@@ -95,9 +95,10 @@ def scan(
     given = collect_options(locals(), "paths", "schema", "columns")
     locations, parsed = parse_read(paths, given)
     query = query_table(open_table(locations, parsed), schema, columns)
-    has_chosen_types = schema is not None or is_unsigned_option_given(given)
-    notice = None if has_chosen_types else UnsignedNotice(query.table, locations, parsed)
-    return LazyTable(query, skips_corrupt_files=parsed.ignore_corrupt_files, unsigned_notice=notice)
+    table = LazyTable(query, skips_corrupt_files=parsed.ignore_corrupt_files)
+    if schema is None and not is_unsigned_option_given(given):
+        table._unsigned_notice = UnsignedNotice(query.table, locations, parsed)
+    return table
 
 
 class LazyTable:
@@ -110,10 +111,8 @@ class LazyTable:
     _is_scan = True
     """Tells channels and the engine, which cannot import this class, that the rows are as they were read."""
 
-    def __init__(
-        self, query: TableQuery, *, skips_corrupt_files: bool = False, unsigned_notice: UnsignedNotice | None = None
-    ) -> None:
-        self._unsigned_notice = unsigned_notice
+    def __init__(self, query: TableQuery, *, skips_corrupt_files: bool = False) -> None:
+        self._unsigned_notice: UnsignedNotice | None = None
         self._skips_corrupt_files = skips_corrupt_files
         self._query = query
         self.schema: pa.Schema = query.columns

@@ -43,8 +43,8 @@ MAX_PAIRS = 400
 
 _NULL = Remedy("a null in the option {transforms} leaves its field empty, unless you replace it by an expression")
 _DESCRIBE = Remedy(
-    "this hint has seen no values: pbio.describe compares them, and suggests entries",
-    shell="this hint has seen no values: `pbio report` compares them, and suggests entries",
+    "pbio.describe suggests entries from the values",
+    shell="`pbio report` suggests entries from the values",
 )
 
 

@@ -97,7 +97,7 @@ def test_the_outcome_is_that_of_a_read(tmp_path: Path, sent: dict[str, str], out
 
 def test_the_remedy_of_a_rejection_lets_the_read_succeed(tmp_path: Path) -> None:
     write(tmp_path / "1.ffs", form({"id": "int32", "temp": "int32", "rain": "int32"}))
-    write(tmp_path / "2.ffs", form({"id": "int32", "temp_k": "int32", "rain_mm": "int32"}))
+    write(tmp_path / "2.ffs", form({"id": "int32", "temperature": "int32", "rainfall": "int32"}))
     remedies = {(row["writer"], row["reader"]): row["remedy"] for row in pbio.describe(tmp_path).readers}
     assert remedies["T@1", "T@1"] is None
     transforms = json.loads(re.search(r"\[.*?\]", remedies["T@2", "T@1"])[0])

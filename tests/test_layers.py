@@ -151,6 +151,7 @@ STILL_TOO_LARGE: dict[str, set[str]] = {
         "pbio_spark.channels.subscribe.delivered.new_event",  # the fields of an event, without an object between
         "pbio_spark.channels.space.create",
         "pbio_spark.cli.convert.convert",
+        "pbio_spark.cli.generate.c_sender",
         "pbio_spark.tables.api.read",
         "pbio_spark.tables.api.read_arrow",
         "pbio_spark.tables.api.read_batches",
@@ -158,7 +159,7 @@ STILL_TOO_LARGE: dict[str, set[str]] = {
         "pbio_spark.tables.frames.write.write",
     },
 }
-"""What is beyond a limit: public calls and one command, whose keywords are what users write and docstrings explain."""
+"""What is beyond a limit: public calls and two commands, whose keywords are what users write and docstrings explain."""
 
 
 def functions(module: str) -> Iterator[tuple[str, ast.FunctionDef | ast.AsyncFunctionDef]]:

@@ -95,14 +95,14 @@ def _may_differ_in_unit(first: Field, second: Field) -> bool:
     """Return True if the units that two fields state, by their notes or at the ends of their names, do not agree."""
     if first.notes.units and second.notes.units:  # A copy converts these, or does not compile.
         return False
-    if _find_unit(first) == _find_unit(second):
+    if find_unit(first) == find_unit(second):
         return False
     # A field often gets a note without any change of its numbers. A name seldom gains or loses a unit without one.
     has_unit_in_name = any(_find_unit_in_name(field.name) for field in (first, second))
     return has_unit_in_name or not compare_names(first.name, second.name)
 
 
-def _find_unit(field: Field) -> str:
+def find_unit(field: Field) -> str:
     """Return the unit of a field's note, or else that at the end of its name, or else an empty string."""
     unit = (field.notes.units or _find_unit_in_name(field.name)).lower()
     return _USUAL_SPELLING.get(unit, unit)

@@ -30,7 +30,7 @@ from morph.evolution.complete import complete_transform
 from morph.evolution.missing_steps import MissingStep
 from morph.evolution.moves import Moves, guess_moves
 from morph.evolution.names import SAME, compare_names
-from morph.evolution.objections import Objection, are_other_quantities, find_objection
+from morph.evolution.objections import Objection, are_other_quantities, find_objection, find_unit
 from morph.evolution.renames import Renames
 from morph.shortform.writer import ProgramDraft, Take
 from morph.units import Path, record_to_fields
@@ -60,10 +60,11 @@ class FieldPair(NamedTuple):
 
 
 class _Evidence(NamedTuple):
-    """What speaks for a pair, as `compare_names` counts it, and what against it."""
+    """How alike the names of a pair are, by `compare_names`; what is against it; and if both fields have a unit."""
 
     likeness: int
     objection: Objection | None
+    have_units: bool
 
 
 class SuggestedEntry(NamedTuple):
@@ -137,9 +138,18 @@ def _pair_fields(old: Record, new: Record, known: _Changes) -> tuple[_Changes, t
         is_open = changes[pair.target] is None and is_free(pair.source)
         return is_open and is_valid(old, new, changes | {pair.target: pair.source})
 
+    # Fields whose units agree find each other first, wherever they stand.
+    pairs.sort(key=lambda pair: not (evidence[pair].have_units and evidence[pair].objection is None))
+    # If `ts_ms, load` have become `time, share`, the first pair is left out. That must not move `load` up to `time`.
+    left_out: set[str] = set()
     for pair in pairs:
-        if evidence[pair].objection is None and can_add(pair):
+        likeness, objection, _ = evidence[pair]
+        if objection is Objection.NAME or not left_out.isdisjoint(pair) or not can_add(pair):
+            continue
+        if objection is None:
             changes[pair.target] = pair.source
+        elif not likeness:
+            left_out.update(pair)
     similar = (pair for pair in pairs if evidence[pair].likeness)
     return changes, tuple(pair for pair in similar if evidence[pair].objection is Objection.UNIT and can_add(pair))
 
@@ -149,15 +159,16 @@ def _weigh_pair(pair: FieldPair, old_fields: Mapping[str, Field], new_fields: Ma
     target = old_fields[pair.target]
     source = new_fields[pair.source]
     objection = Objection.NAME if are_other_quantities(*pair) else find_objection(target, source)
-    return _Evidence(0 if objection is Objection.NAME else compare_names(target.name, source.name), objection)
+    likeness = 0 if objection is Objection.NAME else compare_names(target.name, source.name)
+    return _Evidence(likeness, objection, bool(find_unit(target) and find_unit(source)))
 
 
 def _find_best_likeness(evidence: Mapping[FieldPair, _Evidence]) -> dict[str, int]:
     """Return, for each field of some pairs, the highest likeness of a pair that it is in."""
     best: dict[str, int] = {}
-    for pair, (likeness, _) in evidence.items():
+    for pair, found in evidence.items():
         for name in pair:
-            best[name] = max(likeness, best.get(name, 0))
+            best[name] = max(found.likeness, best.get(name, 0))
     return best
 
 
@@ -183,7 +194,7 @@ def _list_opposed(changes: _Changes, old_fields: Mapping[str, Field], new_fields
     for target, source in changes.items():
         if source is None:
             continue
-        likeness, objection = _weigh_pair(FieldPair(target, source), old_fields, new_fields)
+        likeness, objection, _ = _weigh_pair(FieldPair(target, source), old_fields, new_fields)
         rivals = chain((FieldPair(target, other) for other in gained), (FieldPair(other, source) for other in lost))
         rival_likenesses = (_weigh_pair(rival, old_fields, new_fields).likeness for rival in rivals)
         if objection or (likeness < SAME and any(other > likeness for other in rival_likenesses)):

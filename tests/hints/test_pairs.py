@@ -137,6 +137,11 @@ def test_a_field_that_may_have_changed_its_unit_takes_no_less_similar_one():
     assert read(transforms=list_choices(hint)[0])["ts"] is None
 
 
+def test_a_pair_that_is_left_out_for_its_unit_does_not_shift_the_next():
+    read = land(doubles("ts_ms", "load"), doubles("epoch", "usage"))
+    assert read(transforms=list_choices(find_hint(read))[0]) == {"id": 1, "ts_ms": None, "load": 12}
+
+
 def test_the_fields_of_opposite_structures_are_not_paired():
     old = typed(id="int32", rx={"n": "int32"})
     put(old, {"id": 0, "rx": {"n": 1}})

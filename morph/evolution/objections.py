@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
-from ecode.types import Field
+from ecode.types import STRING, Field
 from morph.evolution.names import compare_names, split_name
 
 _SPELLINGS = (
@@ -62,6 +62,9 @@ class Objection(StrEnum):
 def find_objection(first: Field, second: Field) -> Objection | None:
     """Return the evidence that a copy between two fields gives wrong values, or None if there is none."""
     if are_other_quantities(first.name, second.name) or _have_other_symbols(first, second):
+        return Objection.NAME
+    # A copy from text to a number compiles, and then fails for each word.
+    if (first.type == STRING) != (second.type == STRING) and not compare_names(first.name, second.name):
         return Objection.NAME
     return Objection.UNIT if _may_differ_in_unit(first, second) else None
 

@@ -142,6 +142,13 @@ def test_a_pair_that_is_left_out_for_its_unit_does_not_shift_the_next():
     assert read(transforms=list_choices(find_hint(read))[0]) == {"id": 1, "ts_ms": None, "load": 12}
 
 
+def test_a_number_is_not_filled_from_text_with_another_name():
+    put(old := typed(id="int32", load="int32"), {"id": 0, "load": 1})
+    put(typed(id="int32", site="string"), {"id": 1, "site": "roof"}, path="in/2.ffs")
+    (entries,) = list_choices(find_hint(lambda: pbio.read_arrow("in", readerFormat=old, strict="all")))
+    assert pbio.read_arrow("in", readerFormat=old, strict="all", transforms=entries)["load"].to_pylist() == [1, None]
+
+
 def test_the_fields_of_opposite_structures_are_not_paired():
     old = typed(id="int32", rx={"n": "int32"})
     put(old, {"id": 0, "rx": {"n": 1}})

@@ -420,7 +420,7 @@ UTF-8, such as `"\\xe9"`, spells stored bytes. |
 | Single `char`s in programs | Fields and the elements of arrays are stored bytes; `strndup(input.name, 12)` is the \
 text of an array. In a program that uses such elements and indexes strings, `text[i]` and `strlen` are of stored bytes \
 too. One that would mix both, as `input.name[0] == 'A'` does in `cp037`, is refused with `PBIO_BAD_PROGRAM`. |
-| Programs with ISO-8859-1 | They see the stored bytes, each of which is one character. Write `"\\xe9"` for é. |
+| Programs with ISO-8859-1 | They see the stored bytes, each of which is one character. So are their literals. |
 | `modulator` | It runs at the producers, so it is refused if strings are neither UTF-8 nor ISO-8859-1. |
 
 ## Text files

@@ -34,8 +34,6 @@ LETTERS = {
     "utf-7": "a+-é😀",
     "latin1": "aAéÿÃ©",
 }
-CONVERTED = [codec for codec in LETTERS if codec != "latin1"]
-"""Programs see the text of these codecs as UTF-8."""
 INCLUDES = "#include <string.h>\n#include <text.h>\n"
 ITEM = pbio.Format.of({"item": {"id": "int32", "s": "string", "c": "char[48]"}})
 
@@ -211,7 +209,7 @@ def test_a_channel_is_filtered_by_the_reader_and_not_by_a_modulator(tmp_path):
     assert (error.code, "do not decode cp037" in str(error)) == ("PBIO_BAD_OPTION", True)
 
 
-@pytest.mark.parametrize("codec", sample(CONVERTED, in_ci=6))
+@pytest.mark.parametrize("codec", sample(LETTERS, in_ci=7))
 def test_filters_see_decoded_text(tmp_path, codec):
     chance = random.Random(3)
     texts = [None, *draw_texts(chance, codec, 40)]
@@ -224,7 +222,7 @@ def test_filters_see_decoded_text(tmp_path, codec):
         f"strstr(input.s, {quoted(letter)}) != 0": lambda text: letter in text,
         "strchr(input.s, 'A') != 0": lambda text: "A" in text,
         "input.s[0] == 'a'": lambda text: text.startswith("a"),
-        'strlen(input.s) == strlen("aa")': lambda text: len(text.encode()) == 2,
+        'strlen(input.s) == strlen("aa")': lambda text: len(text.encode(codec if codec == "latin1" else "utf-8")) == 2,
         'input.s == "\u0416"': lambda _: False,
     }
     outputs = "".join(f"output.t{n} = {test};" for n, test in enumerate(tests))
@@ -241,7 +239,7 @@ def test_filters_see_decoded_text(tmp_path, codec):
     assert found == [n for n, text in enumerate(texts) if text == word]
 
 
-@pytest.mark.parametrize("codec", sample(CONVERTED, in_ci=6))
+@pytest.mark.parametrize("codec", sample(LETTERS, in_ci=7))
 def test_a_transform_writes_copies_literals_defaults_and_numbers_as_text(tmp_path, codec):
     word = LETTERS[codec]
     write_items(tmp_path / "a.ffs", [word, None], codec)
@@ -258,7 +256,7 @@ def test_a_transform_writes_copies_literals_defaults_and_numbers_as_text(tmp_pat
     assert table.to_pylist() == [dict(zip(names, row, strict=True)) for row in expected]
 
 
-@pytest.mark.parametrize("codec", sample(CONVERTED, in_ci=6))
+@pytest.mark.parametrize("codec", sample(LETTERS, in_ci=7))
 def test_steps_between_versions_keep_text(tmp_path, codec):
     word = LETTERS[codec]
     note = {"type": "char[40]", "default": word}

@@ -12,7 +12,8 @@ The elements of an array of characters stay stored bytes. In a program that uses
 as one does that copies a string into an array, `text[i]` and `strlen` are of the stored bytes too. A program that would
 take stored bytes for decoded ones is refused.
 
-Each byte of ISO-8859-1 is one character, and the bytes have the order of the characters. So its text is not converted.
+Each byte of ISO-8859-1 is one character, and the bytes have the order of the characters. So only literals and defaults
+change for it, and only if it has their characters.
 """
 
 from __future__ import annotations
@@ -66,7 +67,7 @@ _AS_STRINGS = 'compare text as strings, as in strndup(input.name, 12) == "abc", 
 
 def adapt_steps(steps: Sequence[ChainStep], codec: str) -> Sequence[ChainStep]:
     """Return the steps of a pipeline for records whose text is in a codec. Raises PBIO_BAD_PROGRAM."""
-    if codec in (UTF_8, LATIN_1):
+    if codec == UTF_8:
         return steps
     nodes = [node for step in steps for node in walk(step.program.checked.body)]
     copies_records = any(isinstance(node, CopyRecord) for node in nodes)
@@ -88,10 +89,13 @@ class _Adapter:
         self._array_lengths = {length.at for length in map(_find_array_length, self._nodes) if length is not None}
 
     def adapt(self) -> ChainStep:
-        self._check_pointers()
-        self._check_positions()
-        self._check_character_literals()
-        body = rewritten(rewritten(self._tree.body, self._add_conversions), self._encode_literal)
+        if self._codec == LATIN_1:
+            body = rewritten(self._tree.body, self._encode_latin_literal)
+        else:
+            self._check_pointers()
+            self._check_positions()
+            self._check_character_literals()
+            body = rewritten(rewritten(self._tree.body, self._add_conversions), self._encode_literal)
         structs = {name: self._encode_defaults(struct) for name, struct in self._tree.structs.items()}
         program = replace_tree(self._step.program, replace(self._tree, body=body, structs=structs))
         program.params = tuple(map(self._adapt_param, program.params))
@@ -133,8 +137,16 @@ class _Adapter:
             return replace(literal, value=self._encode_now(literal.value))
         return node
 
+    def _encode_latin_literal(self, node: Typed) -> Typed:
+        """Encode a literal, unless the source is ASCII, in which only escapes can spell higher bytes."""
+        if isinstance(node, Constant) and isinstance(node.value, bytes) and not self._tree.source.isascii():
+            return replace(node, value=self._encode_now(node.value))
+        return node
+
     def _encode_now(self, text: bytes) -> bytes:
         stored = recode(text, UTF_8, self._codec)
+        if stored is None and self._codec == LATIN_1:
+            return text
         if stored is None or recode(stored, self._codec, UTF_8) != text:
             shown = text.decode(errors="replace")[:80]
             hint = "use only characters that the encoding has, or add this text after the read"

@@ -219,6 +219,9 @@ def _raw_layout(options: Options) -> RawLayout | None:
     """What each value holds, with `cHeader`. Raises PBIO_BAD_OPTION for several versions."""
     if options.c_header is None:
         return None
+    if options.c_header.has_list:
+        reason = "option 'cHeader' cannot be a list in from_pbio: one value is too short to choose a header"
+        raise PbioError("PBIO_BAD_OPTION", reason, hint="decode each version by itself, and choose with when()")
     if len(options.c_header.versions) > 1:
         reason = "option 'cHeader' cannot have several patterns in from_pbio: values have no paths"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="decode each version by itself, and choose with when()")

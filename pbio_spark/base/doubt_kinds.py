@@ -652,6 +652,13 @@ class DoubtKind(Enum):
         "`counted_by` names no integer member, so its array takes the rest of the record.",
         "Name the member with the count, or remove `counted_by`.",
     )
+    BYTES_REPEAT_AT_OTHER_SIZE = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_DOUBTFUL_LAYOUT",
+        "all",
+        "The bytes of a log plainly repeat at a size that its struct cannot explain.",
+        "Give the header of that log, or a list of headers. In a stream, `acceptDoubts=lengths` accepts it.",
+    )
     LARGER_STRUCT_FILLS_FILE = DoubtRow(
         DoubtSubject.C_LOGS,
         "PBIO_DOUBTFUL_LAYOUT",
@@ -679,6 +686,13 @@ class DoubtKind(Enum):
         "all",
         "A struct exactly fills some records, and others are longer, so they may be of another version.",
         "Give each version its own struct; or, if members were only appended, the newest with `cShortRecords=null`.",
+    )
+    LENGTHS_FIT_OTHERWISE = DoubtRow(
+        DoubtSubject.C_LOGS,
+        "PBIO_DOUBTFUL_LAYOUT",
+        "all",
+        "The lengths of a framed log fit in the other byte order or with another meaning, and hardly as they are read.",
+        "Give the `machine` or the `cLength` that the hint names.",
     )
     COVERED_RECORDS = DoubtRow(
         DoubtSubject.C_LOGS,

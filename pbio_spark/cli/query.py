@@ -34,7 +34,7 @@ TableName = Annotated[
 _FLAGS = {
     "columns": ("A,B", "Only these columns of the table that Spark would read."),
     "predicate": ("SQL", "Only the rows of that table that meet it: 'day = 3 AND load > 1'."),
-    "c_header": ("HEADER", "The files hold raw records of a struct in this C header; or JSON of patterns, or @FILE."),
+    "c_header": ("HEADER", "The files hold raw records of a struct in this C header; or JSON of several, or @FILE."),
     "c_struct": ("NAME", "The struct in the header; with --c-tag, JSON of tags and structs, or @FILE."),
     "c_frame": ("NAME", "The struct with which every record begins."),
     "c_sync": ("EXPR", "The condition that each frame meets."),

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import os
 import re
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from copy import deepcopy
 from html import escape
@@ -20,6 +21,7 @@ from ecode.support.caching import cached_property
 from ecode.support.escaping import valid_text
 from morph.evolution.changes import FieldChange
 from pbio_spark.base.extras import require
+from pbio_spark.base.markup import counted
 from pbio_spark.base.text import printable, table
 from pbio_spark.explore import html
 from pbio_spark.explore.inventory import Advance, Place, take_inventory
@@ -48,6 +50,7 @@ class DescriptionPart:
     ) -> None:
         """`shown` are the rows to print, if they differ from those that programs get."""
         self.columns = tuple(columns.split())
+        self._long = ("formula", *(self.columns if "header" in self.columns else ()))
         self._rows, self._draw = [tuple(map(_valid, row)) for row in rows], draw
         self._shown = self._rows if shown is None else [tuple(map(_valid, row)) for row in shown]
 
@@ -68,7 +71,7 @@ class DescriptionPart:
         shown = [dict(zip(self.columns, row, strict=True)) for row in self._shown[:_ROWS]]
         entries = "".join(f"\n{entry}" for entry in dict.fromkeys(row.get("suggestion") for row in shown) if entry)
         rows = [
-            tuple(_cell(row[name], _LETTERS * (2 if name == "formula" else 1)) for name in columns) for row in shown
+            tuple(_cell(row[name], _LETTERS * (2 if name in self._long else 1)) for name in columns) for row in shown
         ]
         more = f"\nand {len(self._shown) - _ROWS:,} more rows" * (len(self._shown) > _ROWS)
         return (
@@ -159,6 +162,12 @@ class FormatDescription:
         return self._part("versions", "version machine format_id fields records bytes found_in", rows)
 
     @cached_property
+    def headers(self) -> DescriptionPart:
+        """A row for each C log, if `cHeader` has a list or patterns: the header that it got, if any, and why."""
+        rows = ((file, header or None, why) for file, header, why in self._survey.inventory.headers)
+        return self._part("headers", "file header why", rows)
+
+    @cached_property
     def changes(self) -> DescriptionPart:
         """A row for each change of a field from one version to the next, with the E-code that bridges the step, and
         the formula by which that fills the field."""
@@ -211,6 +220,8 @@ class FormatDescription:
 
     def __repr__(self) -> str:
         lines = [repr(self.versions), *(["", repr(self.changes)] if len(self.changes) else [])]
+        if logs := Counter(row["header"] or "no header" for row in self.headers):
+            lines += ["", printable("; ".join(f"{label}: {counted(count, 'log')}" for label, count in logs.items()))]
         findings = [
             printable(f"{old} to {new}: {field}, {label}: {evidence}")
             for old, new, field, label, _, evidence in self.findings._shown
@@ -228,7 +239,7 @@ def describe(
     formatName: str | Sequence[str] | Format | None = None,  # noqa: N803
     transforms: Sequence[Mapping[str, Any]] | Path | None = None,
     channel: str | None = None,
-    cHeader: Path | Mapping[str, Any] | None = None,  # noqa: N803
+    cHeader: Path | Mapping[str, Any] | Sequence[Any] | None = None,  # noqa: N803
     pathGlobFilter: str | None = None,  # noqa: N803
     storage_options: Mapping[str, Any] | None = None,
     **options: Unpack[DescribeOptions],
@@ -245,7 +256,7 @@ def describe(
         transforms: the steps that a read would be given, or the path of a JSON file with them. What they repair is no
             finding any more, and what they get wrong is one.
         channel: the channel to describe; by default all of a space.
-        cHeader: the text or the path of a C header, if the files hold raw structs.
+        cHeader: the text or the path of a C header, if the files hold raw structs; or a list of them, oldest first.
         pathGlobFilter: describe only files whose names match this glob.
         storage_options: arguments for the file system of a URL, as in pandas.
         options: the other options that say what is read: `formatId`, `channels`, `channelPattern`, those that go with

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
 from ecode.support.remedies import Remedy
 from pbio_spark.base.errors import PbioError
@@ -56,6 +56,14 @@ class Origin:
     header: str = ""
 
 
+class LogHeader(NamedTuple):
+    """The name of a C log, the label of the header that it got, which is empty if it got none, and why."""
+
+    file: str
+    header: str
+    why: str
+
+
 @dataclass(slots=True)
 class Inventory:
     """Formats by ID in the order of appearance, and what was found of each.
@@ -69,6 +77,7 @@ class Inventory:
         declared: the formats of ULog files, which declare topics that they do not log.
         united: the names of the C structs that `formatName` makes one table, and so versions of one record.
         raw: the headers of `cHeader`.
+        headers: which of these each log got, unless the option has only one.
         transforms: the steps of the option `transforms`.
         changed: the fields that its entries without `from` and `to` change.
         known: all formats that its entries may name, also those that `formatName` leaves out.
@@ -85,6 +94,7 @@ class Inventory:
     declared: set[bytes] = field(default_factory=set)
     united: tuple[str, ...] = ()
     raw: RawFiles | None = None
+    headers: list[LogHeader] = field(default_factory=list)
     transforms: tuple[Transform, ...] = ()
     changed: set[str] = field(default_factory=set)
     known: tuple[Format, ...] = ()
@@ -174,8 +184,8 @@ def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | 
 def _parse(options: Mapping[str, Any], paths: Sequence[str]) -> Options:
     """The options of a description; without paths, of an open space or store. Raises PBIO_BAD_OPTION."""
     from pbio_spark.tables.options.from_python import options_of, options_to_strings
+    from pbio_spark.tables.options.header_entries import OF_HEADERS
     from pbio_spark.tables.options.options import Scope
-    from pbio_spark.tables.options.raw_files import OF_HEADERS
 
     parsed = options_of({**_of_topic(paths), **options}, Scope.READ, (), paths[0] if paths else "")
     given = options_to_strings(options)
@@ -285,9 +295,12 @@ def _add_files(
         inventory.add(indexes_to_formats(index_files(files, options, all_formats=True)))
         return
     root, done, total = full_path(*locate(for_reading(path))), 0, sum(file.size for file in files)
+    reasons = _explain_headers(files, options.c_header)
     for file in files:
         name = file.path.removeprefix(f"{root}/") if file.path.startswith(f"{root}/") else file.path.rpartition("/")[2]
         origin = Origin(name, like(file.path, path), options, _find_header(file, options))
+        if file.path in reasons:
+            inventory.headers.append(LogHeader(name, origin.header, reasons[file.path]))
         try:
             for share in _count_file(inventory, file, origin, store):
                 advance("files", done + int(share * file.size), total)
@@ -301,6 +314,18 @@ def _find_header(file: ListedFile, options: Options) -> str:
     """Return the label of the header with which a file is read. Two headers may have equal layouts."""
     versions = () if options.c_header is None or file.raw is None else options.c_header.versions
     return next((version.pattern for version in versions if version.layout is file.raw), "")
+
+
+def _explain_headers(files: Sequence[ListedFile], raw: RawFiles | None) -> dict[str, str]:
+    """Say, by path, why each log has its header or has none. Nothing is said if there is no choice."""
+    from pbio_spark.tables.files.header_choice import choose_headers
+
+    if raw is None or (len(raw.versions) == 1 and not raw.has_list):
+        return {}
+    rules = {file.path: raw.find_rule(file.path) for file in files if file.raw is not None}
+    listed = [file for file in files if file.path in rules and rules[file.path].is_list]
+    reasons = {path: f"its path fits the pattern {rule.pattern}" for path, rule in rules.items()}
+    return reasons | {file.path: one.reason for file, one in zip(listed, choose_headers(listed, raw), strict=True)}
 
 
 def _count_file(inventory: Inventory, file: ListedFile, origin: Origin, store: FormatStore | None) -> Iterable[float]:

@@ -56,7 +56,7 @@ def read(
     mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] | None = None,
     strict: StrictValue | None = None,
     channel: str | None = None,
-    cHeader: Path | Mapping[str, Any] | None = None,  # noqa: N803
+    cHeader: Path | Mapping[str, Any] | Sequence[Any] | None = None,  # noqa: N803
     storage_options: Mapping[str, Any] | None = None,
     **options: Unpack[ReadOptions],
 ) -> Iterator[dict[str, Any]]:
@@ -74,7 +74,7 @@ def read(
         mode: a bad record is an error (`FAILFAST`, the default), nulls (`PERMISSIVE`) or left out (`DROPMALFORMED`).
         strict: whether a doubt is an error, not a warning: `"all"`, or `True` for those that the list of doubts marks.
         channel: the channel to read, if the path is a channel space.
-        cHeader: the text or the path of a C header, if the files hold raw structs.
+        cHeader: the text or the path of a C header, if the files hold raw structs; or a list of them, oldest first.
         storage_options: arguments for the file system of a URL, as in pandas.
         options: the other options of reading, such as `filter` and `onReject`; see docs/reference/options.md.
 
@@ -104,7 +104,7 @@ def read_arrow(
     mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] | None = None,
     strict: StrictValue | None = None,
     channel: str | None = None,
-    cHeader: Path | Mapping[str, Any] | None = None,  # noqa: N803
+    cHeader: Path | Mapping[str, Any] | Sequence[Any] | None = None,  # noqa: N803
     storage_options: Mapping[str, Any] | None = None,
     **options: Unpack[ReadOptions],
 ) -> pa.Table:
@@ -122,7 +122,7 @@ def read_arrow(
         mode: a bad record is an error (`FAILFAST`, the default), nulls (`PERMISSIVE`) or left out (`DROPMALFORMED`).
         strict: whether a doubt is an error, not a warning: `"all"`, or `True` for those that the list of doubts marks.
         channel: the channel to read, if the path is a channel space.
-        cHeader: the text or the path of a C header, if the files hold raw structs.
+        cHeader: the text or the path of a C header, if the files hold raw structs; or a list of them, oldest first.
         storage_options: arguments for the file system of a URL, as in pandas.
         options: the other options of reading, such as `filter` and `onReject`; see docs/reference/options.md.
 
@@ -149,7 +149,7 @@ def read_batches(
     mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] | None = None,
     strict: StrictValue | None = None,
     channel: str | None = None,
-    cHeader: Path | Mapping[str, Any] | None = None,  # noqa: N803
+    cHeader: Path | Mapping[str, Any] | Sequence[Any] | None = None,  # noqa: N803
     storage_options: Mapping[str, Any] | None = None,
     **options: Unpack[ReadOptions],
 ) -> pa.RecordBatchReader:
@@ -167,7 +167,7 @@ def read_batches(
         mode: a bad record is an error (`FAILFAST`, the default), nulls (`PERMISSIVE`) or left out (`DROPMALFORMED`).
         strict: whether a doubt is an error, not a warning: `"all"`, or `True` for those that the list of doubts marks.
         channel: the channel to read, if the path is a channel space.
-        cHeader: the text or the path of a C header, if the files hold raw structs.
+        cHeader: the text or the path of a C header, if the files hold raw structs; or a list of them, oldest first.
         storage_options: arguments for the file system of a URL, as in pandas.
         options: the other options of reading, such as `filter` and `onReject`; see docs/reference/options.md.
 

@@ -2,6 +2,7 @@
 
 findings  changes that nobody declared, with pictures of the values
 versions  the table of formats, and the steps between versions
+headers   the header that each C log got
 values    the values of the fields that changed, as stored and as read
 matrix    who can read whom, with an explanation for each cell
 layouts   the bytes of each format
@@ -17,6 +18,7 @@ from pbio_spark.base.markup import Markup, counted, joined, tag
 from pbio_spark.base.text import size_text
 from pbio_spark.explore import palette
 from pbio_spark.explore.html.findings import findings
+from pbio_spark.explore.html.headers import headers
 from pbio_spark.explore.html.layouts import layouts
 from pbio_spark.explore.html.matrix import readers
 from pbio_spark.explore.html.values import values
@@ -26,6 +28,7 @@ from pbio_spark.explore.survey import FormatSurvey
 SECTIONS = {
     "findings": ("Findings", findings),
     "versions": ("Versions", versions),
+    "headers": ("Headers of the logs", headers),
     "changes": ("What changed", changes),
     "values": ("Values", values),
     "readers": ("Who can read whom", readers),
@@ -70,10 +73,11 @@ def _asset(name: str) -> Markup:
 def _all(survey: FormatSurvey, *, is_page: bool) -> list[Markup]:
     heading = "h2.heading" if is_page else "div.heading"  # a notebook has its own outline
     title = tag("h1.title", tag("span.soft", "Formats in "), survey.title) if is_page and survey.title else None
-    links = tag("nav", (tag("a", text, href=f"#{name}") for name, (text, _) in SECTIONS.items())) if is_page else None
+    shown = {name: section for name, section in SECTIONS.items() if name != "headers" or survey.inventory.headers}
+    links = tag("nav", (tag("a", text, href=f"#{name}") for name, (text, _) in shown.items())) if is_page else None
     sections = [
         tag("section", tag(heading, text), draw(survey), id=name if is_page else None)
-        for name, (text, draw) in SECTIONS.items()
+        for name, (text, draw) in shown.items()
     ]
     return [tag("header", title, _figures(survey), _problems(survey), links), *sections]
 

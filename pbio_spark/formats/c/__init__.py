@@ -7,5 +7,6 @@ unpacking  bit fields and members of a union, which no format can express -> ord
 wide_text  arrays of wide characters -> their text in UTF-8
 members    where each member lies in the bytes of its struct
 bracket_units  the units in the brackets of comments, and whether two conflict
+spans      which bytes of a struct hold numbers of what size
 null_masks a struct -> one whose members are null in records that lack them
 """

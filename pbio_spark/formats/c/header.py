@@ -117,15 +117,20 @@ def make_header(
     return replace(said_header(said), **chosen)
 
 
+def is_header_text(said: str) -> bool:
+    """Tell the text of a header from its path, which is one line without a declaration or a directive."""
+    return not said.strip() or any(sign in said for sign in "\n;{#")
+
+
 def said_header(said: str | os.PathLike[str]) -> CHeader:
-    """A header by its text or its path; one line without a declaration or a directive is a path.
+    """A header by its text or its path.
 
     Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_HEADER, and what `opened` raises.
     """
     if not isinstance(said, str | os.PathLike):
         reason = f"a header cannot be of type {type(said).__name__}"
         raise PbioError("PBIO_BAD_HEADER", reason, hint="give its text, or its path")
-    if isinstance(said, str) and (not said.strip() or any(sign in said for sign in "\n;{#")):
+    if isinstance(said, str) and is_header_text(said):
         return CHeader(said)
     path = os.fspath(said)
     try:

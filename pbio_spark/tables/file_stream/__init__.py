@@ -21,7 +21,8 @@ archives        a log that is being compressed beside its original
 queue           whose turn it is, under a limit
 advance         how far one file can be read now
 zero_tails      a walk up to the zeros of a preallocated file
-struct_watch    the zeros and the text that a walk over a C log passes
+struct_watch    the zeros, the text and the other structs that a walk over a C log passes
+kept_headers    the header that each log has of a list
 torn_logs       torn C logs, and those of another struct
 struct_doubts   the doubts about all these
 walks           `advance` as work for a thread or an executor, by the file's index if it has one

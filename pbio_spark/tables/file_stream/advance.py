@@ -53,6 +53,7 @@ class Advance:
         zero_run: where a long run of records of only zeros begins in it, if it has one.
         may_end_torn: whether the zeros with which its last record ends may be space that was never written.
         is_text: whether it is the start of a C log, and reads as text.
+        other_size: at which the bytes of a C log repeat here, if its struct cannot explain that; otherwise 0.
     """
 
     start: Mark
@@ -73,6 +74,7 @@ class Advance:
     zero_run: int | None = None
     may_end_torn: bool = False
     is_text: bool = False
+    other_size: int = 0
 
     @property
     def is_empty(self) -> bool:
@@ -99,7 +101,7 @@ def advance(
 
     Raises PBIO_NOT_FFS, or what is wrong with a format body.
     """
-    before, is_growing = digest.copy(), _is_growing(file)
+    before, is_growing = digest.copy(), may_grow(file)
     chunker = open_chunker(known.values())
 
     def walk(tail: ZeroTail | None) -> tuple[Advance, set[int]]:
@@ -129,8 +131,8 @@ def advance(
     return step
 
 
-def _is_growing(file: ListedFile) -> bool:
-    """Whether the zeros of a file may still be filled. A date in the future does not hold its records until then."""
+def may_grow(file: ListedFile) -> bool:
+    """Whether a file may still grow, or its zeros be filled. A date in the future does not hold it until then."""
     now = time.time()
     changed = file.version.changed_ns / 1e9 if file.modified > now + ABANDONED else file.modified
     return abs(now - changed) < ABANDONED
@@ -174,7 +176,7 @@ def _walk_checking(
             may_end_torn=has_records and tail.may_tear(step.to.offset),
         )
     if isinstance(chunker, Chunker) and step.cut is not None and step.cut.offset:
-        step = replace(step, hole=find_hole(chunker.source, step.cut.offset, is_thorough=not _is_growing(file)))
+        step = replace(step, hole=find_hole(chunker.source, step.cut.offset, is_thorough=not may_grow(file)))
     if watch is not None and isinstance(chunker, RawChunker | FrameChunker):
         step = replace(
             step,
@@ -182,6 +184,7 @@ def _walk_checking(
             record_size=chunker.file_layout.record_size if has_records else 0,
             zero_run=watch.find_zeros(step.to),
             is_text=has_records and watch.is_text,
+            other_size=watch.find_other_size(step.to),
         )
     return step, used
 

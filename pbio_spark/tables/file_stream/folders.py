@@ -10,9 +10,10 @@ from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.locations import for_reading, full_path, locate, real_path
+from pbio_spark.tables.file_stream.kept_headers import KeptHeaders
 from pbio_spark.tables.file_stream.progress import Progress
 from pbio_spark.tables.file_stream.stat import FileStat, key_of, stat_files
-from pbio_spark.tables.files.raw import list_with_layouts
+from pbio_spark.tables.files.raw import list_by_paths
 from pbio_spark.tables.options.options import Options
 
 EARLIER_ROOTS = 4
@@ -29,12 +30,15 @@ class Folders:
 
     Attributes:
         absent: those that were gone at the last look, and that the stream waits for.
+        headers: chooses the header of each log; None unless `cHeader` has a list.
     """
 
     def __init__(self, paths: Sequence[str], options: Options) -> None:
         self._paths = paths
         self._options = options
         self.absent: frozenset[str] = frozenset()
+        raw = options.c_header
+        self.headers = KeptHeaders(raw) if raw is not None and raw.has_list else None
 
     def keep_roots(self, earlier: Sequence[str]) -> tuple[str, ...]:
         """The paths for the next offset, by which files are known after their folder has moved."""
@@ -53,8 +57,8 @@ class Folders:
         return {str(full_path(*locate(path))).rstrip("/"): str(real_path(path)).rstrip("/") for path in few}
 
     def files_there(self) -> list[FileStat]:
-        """The existing files, whatever is gone. Raises what `list_files` raises."""
-        return stat_files(list_with_layouts(self._paths, self._options, lambda path: True))
+        """The existing files, whatever is gone, without the headers of a list. Raises what `list_files` raises."""
+        return stat_files(list_by_paths(self._paths, self._options, lambda path: True))
 
     def look(self, start: Progress) -> list[FileStat]:
         """The existing files, the oldest first.
@@ -75,7 +79,7 @@ class Folders:
             return path in absent
 
         try:
-            stats = stat_files(list_with_layouts(self._paths, self._options, may_be_gone))
+            stats = stat_files(list_by_paths(self._paths, self._options, may_be_gone))
         except PbioError as error:
             if error.code == "PBIO_PATH_NOT_FOUND" and keys:
                 error.hint = RETURNS
@@ -83,4 +87,6 @@ class Folders:
         for path in sorted(absent - self.absent):
             log.warning("%s is gone: waiting for it to return", path, extra={"code": "PBIO_PATH_NOT_FOUND"})
         self.absent = frozenset(absent)
+        if self.headers is not None:
+            stats = self.headers.apply(stats, start)
         return sorted(stats, key=lambda stat: (stat.file.modified, stat.path))

@@ -45,6 +45,7 @@ from pbio_spark.tables.file_stream.struct_doubts import StructDoubts
 from pbio_spark.tables.file_stream.ties import SAME_TIME
 from pbio_spark.tables.file_stream.walks import FileWalk
 from pbio_spark.tables.files.chunking import chunker_of
+from pbio_spark.tables.files.length_readings import add_reading
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.splits import FILE_ERRORS, is_corrupt_file
 from pbio_spark.tables.options.options import Options
@@ -181,6 +182,9 @@ class FileFollower:
         began = time.monotonic()
         start = self._take_back_missed(given)
         stats, matched = self._look(start)
+        headers = self.folders.headers
+        if headers is not None and headers.refusals:
+            raise headers.refusals[min(headers.refusals)]
         arrivals = self._open_arrivals(start, stats, matched)
         self._structs.check_files(start, stats, matched.origins)
         for file in (file for file in matched.gone if file.has_more):
@@ -190,6 +194,7 @@ class FileFollower:
         is_being_archived = self._archives.look(stats)
         unread = [stat for stat in stats if stat.path not in matched.origins]
         held = {stat.key for stat in unread if is_being_archived(stat) or arrivals.is_still_waiting(stat)}
+        held |= set(map(key_of, headers.waiting if headers is not None else ()))
         timely = held | {key_of(waiter.path) for waiter in start.waiting}
         self._omissions.report_late(start, [stat for stat in unread if stat.key not in timely])
         self.left_out |= dict.fromkeys(self._omissions.late, "tooOldFiles")
@@ -422,13 +427,13 @@ class FileFollower:
             step, self.left_out[stat.key] = None, "corruptFiles"
         cut: TruncatedError | None = None if step is None else step.cut
         if cut is not None and self._options.truncated_tail == "error":
-            raise cut
+            raise add_reading(cut, [stat.file])
         if cut is not None and time.time() - stat.file.modified > ABANDONED:
             self.left_out[stat.key] = "truncatedFiles"
         is_strict = self._options.mode == "FAILFAST" and not self._options.ignore_corrupt_files
         junk = 0 if step is None else step.junk
         if step is not None and junk and is_strict:
-            raise junk_to_error(junk).at(file=stat.path, offset=step.to.offset)
+            raise add_reading(junk_to_error(junk).at(file=stat.path, offset=step.to.offset), [stat.file])
         if step is not None:
             self._omissions.note_rest(stat, step)
             survey.arrivals.held.note(stat, step)

@@ -107,6 +107,8 @@ def _list_for_source(
         progress = Progress()
     else:
         progress = migrate(offset, offset, follower.folders) if is_first_version else progress_from_json(offset)
+    if (headers := follower.folders.headers) is not None:
+        stats = headers.apply(stats, progress)  # A log keeps the header with which this source has read it.
     matched = follower.match(progress.files, stats)
     behind = follower.list_behind(progress, stats, matched)
     lost = {file.key: file for file in matched.gone}
@@ -116,6 +118,8 @@ def _list_for_source(
         if stat.path in behind:
             known = lost.get(stat.key)
             status = FileStatus(stat.path, 0 if known is None else known.to.ordinal, "behind")
+        elif headers is not None and stat.path in headers.waiting:
+            status = FileStatus(stat.path, 0, "more", "no header of the list can be chosen for it so far")
         else:
             status = _find_status(stat, origin)
         if status.state == "more" and origin is None and stat.key in lost:

@@ -51,10 +51,11 @@ from pbio_spark.tables.file_stream.progress import (
 )
 from pbio_spark.tables.file_stream.stat import FileStat, await_transfer, open_unchanged, stat_file, stat_files
 from pbio_spark.tables.files.indexing import index_heads, indexes_to_formats, sample_files
+from pbio_spark.tables.files.length_readings import has_lengths
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.partitions import FolderSpellings, partition_schema
 from pbio_spark.tables.files.planning import Split, pack
-from pbio_spark.tables.files.raw import list_with_layouts
+from pbio_spark.tables.files.raw import list_by_paths, list_with_layouts
 from pbio_spark.tables.files.record_lengths import RecordLengths
 from pbio_spark.tables.files.splits import read_splits
 from pbio_spark.tables.options.options import Options
@@ -224,7 +225,7 @@ class FileStream(Follower):
                 )
                 raise error
         splits = [self._split(*place) for place in self._follower.places(progress, is_latest=is_latest)]
-        if any(split.file.raw and split.file.raw.length_checks for split in splits):
+        if any(has_lengths(split.file) or (split.file.raw and split.file.raw.length_checks) for split in splits):
             self._lengths.check((replace(split.stat.file, version=split.file.version), split.start) for split in splits)
         opener = _Finder(self._paths, self._options).open
         read = partial(read_splits, options=self._options, opener=opener, is_stream=True)
@@ -479,6 +480,8 @@ class _Finder:
         comparer = Comparer(lambda mark: {form.id: form for form in split.formats})
         if stat is not None and comparer.is_same(stat, file, file.to, whole=False):
             return stat
-        stats = stat_files(list_with_layouts(self._paths, self._options, lambda path: True))
+        files = list_by_paths(self._paths, self._options, lambda path: True)
+        # If a list has chosen the header of the split, its records are only found with that.
+        stats = stat_files(replace(one, raw=before.file.raw) if one.raw and one.raw.refusal else one for one in files)
         origins = match([file], stats, comparer, lambda file: False).origins
         return next((s for s in stats if s.path in origins and origins[s.path].start is not None), None)

@@ -3,7 +3,7 @@
 | what is seen | the name that accepts it |
 | --- | --- |
 | a long run of zero records; a last record that may be half written | `zeros` |
-| text; finished logs that fit another struct; another size of the struct for a file that was read | `lengths` |
+| text; logs that fit another struct; another size of the struct for a file that was read | `lengths` |
 
 The doubts about a batch concern only its own bytes, so they end when one run has accepted and delivered them.
 """
@@ -30,7 +30,9 @@ from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged
 from pbio_spark.tables.file_stream.torn_logs import OtherSizes, find_other_sizes, find_shared_size
 from pbio_spark.tables.file_stream.walks import FileWalk
 from pbio_spark.tables.files.raw import check_finished
+from pbio_spark.tables.files.record_sizes import doubt_sizes
 from pbio_spark.tables.options.options import Options
+from pbio_spark.tables.query.schema import is_wanted
 from pbio_spark.wire.window import Window
 
 MIN_TEXT = 16
@@ -61,6 +63,10 @@ class StructDoubts:
             check_finished([stat.file for stat in stats if _is_finished(stat)], self._options)
         resized: defaultdict[tuple[int, frozenset[int]], list[str]] = defaultdict(list)
         for stat, file in _pair_with_read(start, stats, origins):
+            # With a list, the log of another firmware may well take the place of one that was read.
+            listed = self._options.c_header.list_candidates(stat.path) if file.stamp != stat.stamp else ()
+            if any(one.layout and file.record_size in one.layout.possible_sizes for one in listed):
+                continue
             if stat.file.raw is not None and (size := _find_lost_size(stat.file.raw, file)):
                 resized[size, frozenset(stat.file.raw.possible_sizes)].append(stat.path)
         for (size, sizes), paths in resized.items():
@@ -79,6 +85,7 @@ class StructDoubts:
     def check_batch(self, stats: Sequence[FileStat], taken: Mapping[str, Advance]) -> None:
         """Check the parts of files, by path, that the next batch is about to deliver."""
         torn: defaultdict[tuple[Format, ...], list[FileStat]] = defaultdict(list)
+        other_sizes: defaultdict[tuple[int, tuple[Format, ...]], dict[str, int]] = defaultdict(dict)
         for stat in stats if taken else ():
             if (step := taken.get(stat.path)) is None:
                 continue
@@ -87,8 +94,13 @@ class StructDoubts:
             if step.is_text and (is_torn or (stat.file.size >= MIN_TEXT and not all(map(_has_only_bytes, step.used)))):
                 doubt = Doubt(DoubtKind.LOG_IS_TEXT, "the file is text, such as an error page", _LEAVE_OUT)
                 self._report(doubt, "lengths", "if it holds records all the same", stat.path)
+            elif step.other_size and any(is_wanted(form, self._options) for form in step.used):
+                other_sizes[step.record_size, step.used][stat.path] = step.other_size
             elif is_torn:
                 torn[step.used].append(stat)
+        for (size, formats), by_path in other_sizes.items():
+            doubt, subject = doubt_sizes(formats[0].name, size, by_path), f"{size} {sorted(set(by_path.values()))}"
+            self._report(doubt, "lengths", "if the header is right", next(iter(by_path)), subject=subject)
         for logs in torn.values():
             self._check_lengths(logs, stats)
 

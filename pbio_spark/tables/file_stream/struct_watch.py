@@ -1,4 +1,5 @@
-"""Notices, during a walk over a C log, the bytes that pass for records and may be none: zeros, and text.
+"""Notices, during a walk over a C log, the bytes that pass for records and may be none: zeros, text, and the
+records of another struct.
 
 A few records of only zeros are ordinary. A run that could fill a sector is what reserved or lost space looks like.
 It counts as a whole, also if the walk has only a part of it.
@@ -15,6 +16,7 @@ import numpy.typing as npt
 from pbio_spark.engine.reading.walking.chunks import Chunk
 from pbio_spark.engine.reading.walking.raw import RawChunker
 from pbio_spark.engine.reading.walking.raw_frames import FrameChunker, measure_zero_record
+from pbio_spark.engine.reading.walking.raw_repeats import find_other_size, measure_sample
 from pbio_spark.tables.file_stream.digest import Mark
 from pbio_spark.wire.holes import SECTOR
 from pbio_spark.wire.window import Window
@@ -44,6 +46,8 @@ class StructWatch:
         """The bytes of the first long run of zero records, or else of the run that ends the last chunk."""
         self._leading = 0
         """The bytes of the zero records with which the walk begins."""
+        self._first: tuple[int, bytes] | None = None
+        """The offset of the first record, and a sample of the bytes from there on."""
 
     def watch(self, chunks: Iterable[Chunk]) -> Iterator[Chunk]:
         """Pass the chunks on."""
@@ -52,6 +56,10 @@ class StructWatch:
                 layout = self._chunker.file_layout
                 if chunk.ordinal == 0 and layout.record_size:
                     self.is_text = _is_text(chunk.data[:TEXT_SAMPLE].tobytes(), layout.record_size)
+                if self._first is None and layout.has_steps:
+                    first = int(chunk.positions[0])
+                    sample = chunk.data[first : first + measure_sample(layout.record_size)]
+                    self._first = chunk.offset + first, sample.tobytes()
                 self._size = layout.record_size or measure_zero_record(layout)
                 if self._size and len(self._run) < self._long * self._size:
                     self._find_runs(chunk)
@@ -70,6 +78,18 @@ class StructWatch:
             if run and run.start < to.offset and (len(run) >= long or self._measure(run, to, long) >= long):
                 return run.start
         return None
+
+    def find_other_size(self, to: Mark) -> int:
+        """Return the size at which the part up to a mark repeats, if the struct cannot explain it; otherwise 0."""
+        if self._first is None or to.offset == self._start.offset:
+            return 0
+        layout, (offset, data) = self._chunker.file_layout, self._first
+        data, size = data[: to.offset - offset], layout.record_size
+        # A log that grows by a few records at a time is looked at with those before them.
+        earlier = min(measure_sample(size) - len(data), offset - layout.skip) // size * size
+        if earlier > 0:
+            data = Window(self._chunker.source, chunk=1).read(offset - earlier, earlier) + data
+        return find_other_size(data, layout.struct_bytes)
 
     def _measure(self, run: range, to: Mark, reach: int) -> int:
         """The bytes of a run with those of its zero records that lie before and after the walked chunks."""

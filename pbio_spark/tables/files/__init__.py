@@ -9,7 +9,11 @@ chunking       a file -> the walk over its records
 indexing       files -> what is known without decoding: formats, places to split
 summaries      the same from the summaries of folders
 raw            the same for files of raw records
+struct_fit     which structs fit the bytes of a log
+header_choice  the header that a log gets of a list
+record_sizes   the doubt about logs whose bytes repeat at another size
 record_lengths samples of framed logs, for the doubt about a wrong struct
+length_readings the other reading of its lengths that a framed log fits
 ulog           the same for ULog files
 planning       files -> splits and schema
 skipping       blocks that a filter excludes, by file indexes

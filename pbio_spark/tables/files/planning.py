@@ -20,11 +20,13 @@ from pbio_spark.engine.reading.plan import METADATA_TYPE, ReadPlan
 from pbio_spark.formats import Format
 from pbio_spark.storage.pickling import pickled_as_call
 from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS, PARTITION_BYTES
+from pbio_spark.tables.files.header_choice import refuse_unchosen
 from pbio_spark.tables.files.indexing import cuts, index_files, indexes_to_formats
 from pbio_spark.tables.files.listing import ListedFile, refuse_folder_of_spaces
 from pbio_spark.tables.files.partitions import infer_partition_columns, may_have_rows, with_tested_folders
 from pbio_spark.tables.files.raw import check_lengths, list_with_layouts
 from pbio_spark.tables.files.record_lengths import RecordLengths
+from pbio_spark.tables.files.record_sizes import report_other_sizes
 from pbio_spark.tables.files.skipping import Pruner, Skip, counted_rows, joined, log_skips, with_skips
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.request import options_to_pushdown
@@ -95,14 +97,16 @@ def plan_partitions(
         plan: the plan of reading them, whose filter and predicate exclude files and blocks.
         parallelism: how many tasks can run at once, if known. Without `maxPartitionBytes`, it decides their sizes.
 
-    Raises what `check_lengths` and `RecordLengths.check` raise.
+    Raises what `refuse_unchosen`, `check_lengths`, `report_other_sizes` and `RecordLengths.check` raise.
     """
     files = _with_frames(files, file_indexes)
     if plan is not None and plan.pushdown is not None:
         are_read = may_have_rows(files, plan.pushdown.predicate, plan.selection.schema)
         files, file_indexes = list(compress(files, are_read)), list(compress(file_indexes, are_read))
+    refuse_unchosen(files)
     check_lengths(files, file_indexes, options)
     if plan is None or plan.strict != "silent":
+        report_other_sizes(files, file_indexes, options)
         RecordLengths(options).check((file, 0) for file in files)
     if plan is None or not parallelism or options.max_partition_bytes:
         return pack(_kept_splits(files, file_indexes, options, plan), options)

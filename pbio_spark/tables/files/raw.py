@@ -5,12 +5,13 @@ from __future__ import annotations
 import logging
 from bisect import bisect_left
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import BinaryIO
 
 import numpy as np
 
-from ecode.support.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy, recall_hint
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
@@ -18,12 +19,15 @@ from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK
 from pbio_spark.engine.reading.walking.raw import SHAPE_HINT, SIZE_HINT, RawLayout, check_raw
 from pbio_spark.engine.reading.walking.raw_frames import FrameChunker
+from pbio_spark.engine.reading.walking.raw_repeats import find_other_size, measure_sample
 from pbio_spark.formats import Format
 from pbio_spark.storage.compressed import Decompressed, FrameIndex
 from pbio_spark.storage.files import opened
+from pbio_spark.tables.files.header_choice import with_chosen_headers
 from pbio_spark.tables.files.listing import ListedFile, list_files
+from pbio_spark.tables.files.record_sizes import suggest_size
 from pbio_spark.tables.options.options import Options, fails_on_truncation
-from pbio_spark.wire.indexes.sidecar import STEP, FileIndex, SplitPoint
+from pbio_spark.wire.indexes.sidecar import STEP, FileIndex, OtherSize, SplitPoint
 
 MOST_POINTS = 4096
 SEARCHED, REACH = 32 << 20, 256 << 10
@@ -37,11 +41,20 @@ log = logging.getLogger("pbio_spark.source")
 def list_with_layouts(
     paths: Sequence[str], options: Options, may_be_gone: Callable[[str], bool] = lambda path: False
 ) -> list[ListedFile]:
-    """The files at paths, those of raw records with their layouts. Raises what `list_files` and `version_of` raise."""
+    """The files at paths, those of raw records with their layouts. Raises what `list_by_paths` raises."""
+    files, raw = list_by_paths(paths, options, may_be_gone), options.c_header
+    return with_chosen_headers(files, raw) if raw is not None and raw.has_list else files
+
+
+def list_by_paths(paths: Sequence[str], options: Options, may_be_gone: Callable[[str], bool]) -> list[ListedFile]:
+    """List files without opening any, so that the headers of a list are yet to be chosen.
+
+    Raises what `list_files` and `RawFiles.find_layout` raise.
+    """
     files, raw = list_files(paths, options, may_be_gone), options.c_header
     if raw is None:
         return files
-    layouts = (raw.version_of(file.path).layout for file in files)
+    layouts = (raw.find_layout(file.path) for file in files)
     return [
         file if layout is None else replace(file, raw=layout, has_sidecar=False)
         for file, layout in zip(files, layouts, strict=True)
@@ -62,13 +75,16 @@ def raw_file_index(
     layout, frames = file.raw, None
     assert layout is not None
     unknown = FileIndex(file.size, file.modified, layout.formats, (0,) * len(layout.structs), (), False)
-    is_one_task = layout.framing is not None and file.size <= (options.max_partition_bytes or SEARCHED)
+    is_one_task = not layout.has_steps and file.size <= (options.max_partition_bytes or SEARCHED)
     if not is_read or (is_one_task and layout.header is None):  # nothing is to be found out before its task
         return unknown, None
     with opened(file.path) as source:
         if not isinstance(source, Decompressed):
             check_raw(source, file.path)
         elif not walk or layout.framing is not None:
+            with suppress(PbioError):  # Its task reports that.
+                check_raw(source, file.path)
+                return replace(unknown, other_size=_find_other_size(source, layout.of_file(source, file.path))), None
             return unknown, None
         else:
             try:
@@ -76,14 +92,18 @@ def raw_file_index(
                 frames = source.frames
             except PbioError as error:
                 return unknown, error
+        if layout.refusal:
+            return unknown, None
         try:
             layout = layout.of_file(source, file.path)
         except PbioError as error:
             return unknown, error
         if (unknown_tag := layout.explain_tag(file.path)) is not None:
             return unknown, unknown_tag
+        other_size = _find_other_size(source, layout)
         if layout.framing is not None:
-            return replace(unknown, points=_boundaries(source, file, layout, options, may_walk=walk)), None
+            points = _boundaries(source, file, layout, options, may_walk=walk)
+            return replace(unknown, points=points, other_size=other_size), None
         size = file.size if frames is None else frames.size
         _warn_of_erased_tail(source, file.path, layout, layout.count(size))
         # A task checks a compressed file.
@@ -91,7 +111,18 @@ def raw_file_index(
             report_doubt(doubt, options.strict, place=file.path)
     points = _points(layout, size, frames, min(options.max_partition_bytes or STEP, STEP))
     counts = tuple(layout.count(size) if number == layout.number else 0 for number in range(len(layout.structs)))
-    return FileIndex(size, file.modified, layout.formats, counts, points, True, frames=frames), None
+    return FileIndex(
+        size, file.modified, layout.formats, counts, points, True, frames=frames, other_size=other_size
+    ), None
+
+
+def _find_other_size(source: BinaryIO, layout: RawLayout) -> OtherSize | None:
+    """Look at the first records of a log, if they lie at multiples of one size. In other logs, the frames tell."""
+    if not layout.has_steps:
+        return None
+    size = layout.record_size
+    found = find_other_size(layout.read_start(source, measure_sample(size)), layout.struct_bytes)
+    return OtherSize(layout.number, size, found) if found else None
 
 
 def _warn_of_erased_tail(source: BinaryIO, name: str, layout: RawLayout, records: int) -> None:
@@ -154,7 +185,10 @@ def check_lengths(files: Sequence[ListedFile], file_indexes: Sequence[FileIndex]
     """
     for file, file_index in zip(files, file_indexes, strict=True):
         if file_index.is_whole and (error := _misfit(file, file_index.size, file_index.frames, options)) is not None:
-            raise _with_fitting(error, file, file_index.size, options)
+            error = _with_fitting(error, file, file_index.size, options)
+            if file_index.other_size is not None:
+                error.hint = Remedies(suggest_size([file_index.other_size.found]), recall_hint(error), by="; or ")
+            raise error
 
 
 def check_finished(files: Sequence[ListedFile], options: Options) -> None:
@@ -186,7 +220,7 @@ def _with_fitting(error: PbioError, file: ListedFile, plain: int, options: Optio
 
     assert options.c_header is not None
     assert file.raw is not None
-    header, length = options.c_header.version_of(file.path).header, plain - file.raw.skip
+    header, length = options.c_header.find_version(file.path, file.raw).header, plain - file.raw.skip
     assert header is not None
     fitting: dict[int, list[str]] = {}
     for words, size in other_sizes(header) if length > 0 else ():

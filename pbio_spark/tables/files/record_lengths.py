@@ -14,7 +14,7 @@ Say that a struct has 16 bytes and the checksum 2.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
 from ecode.support.remedies import Remedies, Remedy
@@ -23,15 +23,19 @@ from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.raw import APPENDED_HINT, SHORT_HINT, LengthCheck
 from pbio_spark.engine.reading.walking.raw_frames import sample_lengths
+from pbio_spark.engine.reading.walking.raw_lengths import exceeds_far
 from pbio_spark.storage.compressed import Decompressed
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.pool import at_once
+from pbio_spark.tables.files.length_readings import doubt_reading, has_lengths
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.schema import is_wanted
 
 MIN_SAMPLE, MAX_SAMPLE, SAMPLED_SHARE = 4 << 10, 256 << 10, 128
 """A 128th of a part is sampled at each of its ends, within these bounds in bytes, and more if structs are large."""
+MAX_TRIED = 4
+"""Other readings of the lengths are tried on so many logs with odd samples, since that takes milliseconds."""
 
 _OWN_STRUCTS = Remedy("give each version its own struct, with {cTag} or with patterns in {cHeader}")
 
@@ -44,12 +48,16 @@ class RecordLengths:
         self._files: dict[LengthCheck, dict[int, str]] = {}
         """For each length, the first file that had it."""
         self._doubted: set[LengthCheck] = set()
+        self._readings: set[Doubt] = set()
 
     def check(self, parts: Iterable[tuple[ListedFile, int]]) -> None:
         """Sample files, each from a place where a record starts, or from 0. Raises the doubt if the query is strict."""
-        parts = [(file, start) for file, start in parts if self._list_checks(file)]
+        given = list(parts)
+        parts = [(file, start) for file, start in given if self._list_checks(file)]
         is_remote = any("://" in file.path for file, _ in parts)
-        samples = at_once(self._sample, parts) if is_remote else map(self._sample, parts)
+        samples = at_once(self._sample, parts) if is_remote else list(map(self._sample, parts))
+        odd = [file for (file, start), found in zip(parts, samples, strict=True) if not start and _is_odd(found)]
+        self._check_readings(odd, [file for file, start in given if not start and has_lengths(file)])
         for (file, _), sample in zip(parts, samples, strict=True):
             for check, length in sample:
                 self._files.setdefault(check, {}).setdefault(length, file.path)
@@ -58,6 +66,14 @@ class RecordLengths:
                 doubt, path = found
                 report_doubt(doubt, self._options.strict, place=path)
                 self._doubted.add(check)
+
+    def _check_readings(self, odd: Sequence[ListedFile], files: Sequence[ListedFile]) -> None:
+        """Try other readings of the lengths on the largest logs with odd samples, and on the largest of each layout."""
+        largest = {id(file.raw): file for file in sorted(files, key=lambda file: file.size)}
+        tried = (*sorted(odd, key=lambda file: -file.size)[:MAX_TRIED], *largest.values())
+        for file in {file.path: file for file in tried}.values():
+            if (doubt := doubt_reading(file)) is not None:
+                report_doubt(doubt, self._options.strict, place=file.path, reported=self._readings)
 
     def _list_checks(self, file: ListedFile) -> dict[int, LengthCheck]:
         """The checks of the structs that the query reads, by the numbers of these."""
@@ -78,6 +94,11 @@ class RecordLengths:
             found = sample_lengths(source, file.raw.of_file(source, file.path), start, end, size)
             return [(checks[number], length) for number, length in found if number in checks]
         return []
+
+
+def _is_odd(sample: Sequence[tuple[LengthCheck, int]]) -> bool:
+    """Whether a sample has no record, or only some that far exceed their structs."""
+    return all(exceeds_far(length, check.size) for check, length in sample)
 
 
 def _find_doubt(check: LengthCheck, files: dict[int, str]) -> tuple[Doubt, str] | None:

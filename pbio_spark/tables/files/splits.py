@@ -24,6 +24,7 @@ from pbio_spark.storage.compressed import Decompressed, frames_of
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.changed import check_planned, check_size, check_sums, check_unchanged
 from pbio_spark.tables.files.format_lookup import EarlierFormats
+from pbio_spark.tables.files.length_readings import add_reading
 from pbio_spark.tables.files.listing import vanished_to_error
 from pbio_spark.tables.files.partitions import partition_values
 from pbio_spark.tables.files.planning import Split
@@ -81,9 +82,13 @@ def read_splits(
                 yield from plan.counted(split.counted, _partition_of(split, plan))
 
     with closing(prefetcher):
-        for batch in gather(reader.decode(read()), plan.limits):
-            rows += batch.num_rows
-            yield batch
+        try:
+            for batch in gather(reader.decode(read()), plan.limits):
+                rows += batch.num_rows
+                yield batch
+        except PbioError as error:
+            add_reading(error, (split.file for split in splits))
+            raise
     log.info(
         "read %d records, %d bytes, %d files in %d ms",
         rows,

@@ -60,7 +60,7 @@ def scan(
     mode: Literal["FAILFAST", "PERMISSIVE", "DROPMALFORMED"] | None = None,
     strict: StrictValue | None = None,
     channel: str | None = None,
-    cHeader: Path | Mapping[str, Any] | None = None,  # noqa: N803
+    cHeader: Path | Mapping[str, Any] | Sequence[Any] | None = None,  # noqa: N803
     storage_options: Mapping[str, Any] | None = None,
     **options: Unpack[ReadOptions],
 ) -> LazyTable:
@@ -80,7 +80,7 @@ def scan(
         mode: a bad record is an error (`FAILFAST`, the default), nulls (`PERMISSIVE`) or left out (`DROPMALFORMED`).
         strict: whether a doubt is an error, not a warning: `"all"`, or `True` for those that the list of doubts marks.
         channel: the channel to read, if the path is a channel space.
-        cHeader: the text or the path of a C header, if the files hold raw structs.
+        cHeader: the text or the path of a C header, if the files hold raw structs; or a list of them, oldest first.
         storage_options: arguments for the file system of a URL, as in pandas.
         options: the other options of reading, such as `filter` and `onReject`; see docs/reference/options.md.
 

@@ -26,7 +26,7 @@ class ReadOptions(TypedDict, total=False):
     format_name: str | Sequence[str] | Format | None
     formatId: str | bytes | Format | Sequence[str | bytes | Format] | None
     format_id: str | bytes | Format | Sequence[str | bytes | Format] | None
-    c_header: Path | Mapping[str, Any] | None
+    c_header: Path | Mapping[str, Any] | Sequence[Any] | None
     cStruct: Mapping[Any, str] | str | None
     c_struct: Mapping[Any, str] | str | None
     cFrame: str | None
@@ -198,7 +198,7 @@ class DescribeOptions(TypedDict, total=False):
     format_name: str | Sequence[str] | Format | None
     formatId: str | bytes | Format | Sequence[str | bytes | Format] | None
     format_id: str | bytes | Format | Sequence[str | bytes | Format] | None
-    c_header: Path | Mapping[str, Any] | None
+    c_header: Path | Mapping[str, Any] | Sequence[Any] | None
     cStruct: Mapping[Any, str] | str | None
     c_struct: Mapping[Any, str] | str | None
     cFrame: str | None
@@ -238,6 +238,20 @@ class DescribeOptions(TypedDict, total=False):
     modified_before: datetime | str | None
     modifiedAfter: datetime | str | None
     modified_after: datetime | str | None
+    truncatedTail: Literal["error", "ignore", "wait"] | None
+    truncated_tail: Literal["error", "ignore", "wait"] | None
+    charArraysAs: Literal["string", "binary", "array"] | None
+    char_arrays_as: Literal["string", "binary", "array"] | None
+    unsignedLongAs: Literal["decimal", "long", "unsigned", "binary"] | None
+    unsigned_long_as: Literal["decimal", "long", "unsigned", "binary"] | None
+    encoding: str | None
+    readerFormat: RecordType | Sequence[RecordType] | None
+    reader_format: RecordType | Sequence[RecordType] | None
+    formatBodies: str | None
+    format_bodies: str | None
+    strict: StrictValue | None
+    onUnfilled: Literal["fail", "warn", "ignore"] | None
+    on_unfilled: Literal["fail", "warn", "ignore"] | None
     channels: str | Sequence[str] | None
     channelPattern: str | None
     channel_pattern: str | None

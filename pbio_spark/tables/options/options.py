@@ -128,8 +128,9 @@ class Options:
         None,
         *DECODES,
         doc="The C header whose struct the files hold as raw records, as `fwrite` stores them; in `from_pbio`, each "
-        "value. With patterns, the first that fits the end of a file's path decides, and `readerFormat` and "
-        "`transforms` may name versions by them. See [C structs](../c-logs.md).",
+        "value. Of a list, each file gets the header that fits its bytes; of patterns, the first that fits the end of "
+        "its path. `readerFormat` and `transforms` may name versions by these paths and patterns. "
+        "See [C structs](../c-logs.md).",
     )
     c_struct: str | Mapping[int | str, str] | None = option(
         values.c_structs,

@@ -5,54 +5,51 @@ Headers are parsed here, with the options, on the driver. Tasks get the result, 
 
 from __future__ import annotations
 
-import json
-import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
-from ecode.support.json_text import parse_json
 from ecode.support.remedies import Remedies, Remedy
-from ecode.support.suggest import suggest_names
 from morph.suspects.find import check_text
 from morph.transforms import record_to_meaning
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.keywords import respell_keywords
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CHeader, CStruct, said_header
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.machine import machine_named
 from pbio_spark.formats.suspects import suspects_to_doubts
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.storage.codecs import without_codec_suffix
-from pbio_spark.storage.globs import compile_glob, expand
+from pbio_spark.tables.options.header_entries import EVERY_FILE, MAPPING, PathRule, parse_entries
 from pbio_spark.tables.options.options import option_name
 from pbio_spark.tables.options.unit_changes import UnitChange, find_unit_changes, unit_changes_to_doubts
 
 if TYPE_CHECKING:
     from pbio_spark.engine.reading.walking.raw import RawLayout
 
-OF_HEADERS = (
-    *("cHeader", "cStruct", "machine", "skipBytes"),
-    *("cIncludePath", "cDefines", "cUnionMembers", "cSkipFields", "cEnumsAs"),
-    *("cFrame", "cSync", "cLength", "cTag", "cChecksum", "cTrailer", "cShortRecords", "cFileHeader", "recordCount"),
-)
-"""The options that describe raw records, each of which a pattern may have for itself."""
-
-EVERY_FILE = "**"
+UNSEEN = "its bytes could not be looked at"
+"""The refusal of a log whose header is yet to be chosen from a list."""
 _EXPRESSIONS = ("c_sync", "c_length", "c_tag", "skip_bytes", "record_count")
-_MAPPING = '{"v1/*": header, "v2/*": {"cHeader": header, "machine": "arm"}}'
 
 
 @dataclass(frozen=True, slots=True)
 class RawVersion:
-    """The files whose paths end in a pattern. Without header and layout they are FFS files."""
+    """One entry of `cHeader`. Without header and layout it stands for FFS files.
+
+    Attributes:
+        pattern: its label, which is the pattern of its files, or the path of a header in a list.
+    """
 
     pattern: str
     header: CHeader | None = None
     layout: RawLayout | None = None
+
+    @property
+    def key(self) -> tuple[object, ...]:
+        """All that the bytes of a log are compared with, and the label by which the result names it."""
+        assert self.layout is not None
+        layout = self.layout
+        return self.pattern, layout.skip, layout.records, layout.header, layout.framing, layout.struct_bytes
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +57,7 @@ class RawFiles:
     """The versions of a table of raw records, in the user's order, and the doubts about their layouts."""
 
     versions: tuple[RawVersion, ...]
+    rules: tuple[PathRule, ...]
     doubts: tuple[Doubt, ...] = ()
     unit_changes: tuple[UnitChange, ...] = ()
 
@@ -74,15 +72,34 @@ class RawFiles:
         """Whether no file can have another format than these."""
         return all(version.layout is not None for version in self.versions)
 
-    def version_of(self, path: str) -> RawVersion:
-        """The first version whose pattern fits a path, with or without a codec's suffix. Raises PBIO_BAD_OPTION."""
-        names = [path, without_codec_suffix(path)]
-        for version in self.versions:
-            if any(_ends_in(name.split("/"), parts) for parts in _compiled(version.pattern) for name in names):
-                return version
+    @property
+    def has_list(self) -> bool:
+        return any(rule.is_list for rule in self.rules)
+
+    def find_layout(self, path: str) -> RawLayout | None:
+        """Return the layout that a path gives a file. One of a list is yet to be chosen. Raises PBIO_BAD_OPTION."""
+        rule = self.find_rule(path)
+        layout = self.versions[rule.entries[-1]].layout
+        return layout.refuse(UNSEEN) if rule.is_list and layout is not None else layout
+
+    def list_candidates(self, path: str) -> list[RawVersion]:
+        """List the versions among which the bytes of a file choose; none if its path does. Raises PBIO_BAD_OPTION."""
+        rule = self.find_rule(path)
+        return [self.versions[number] for number in rule.entries if rule.is_list]
+
+    def find_version(self, path: str, layout: RawLayout | None) -> RawVersion:
+        """Return the version of a listed file, whose header has been chosen. Raises PBIO_BAD_OPTION."""
+        versions = [self.versions[number] for number in self.find_rule(path).entries]
+        return next((version for version in versions if version.layout == layout), versions[-1])
+
+    def find_rule(self, path: str) -> PathRule:
+        """Return the first rule whose pattern fits a path. Raises PBIO_BAD_OPTION."""
+        for rule in self.rules:
+            if rule.covers(path):
+                return rule
         raise PbioError(
             "PBIO_BAD_OPTION",
-            f"no pattern of the option 'cHeader' fits the file: {', '.join(one.pattern for one in self.versions)}",
+            f"no pattern of the option 'cHeader' fits the file: {', '.join(rule.pattern for rule in self.rules)}",
             file=path,
             hint=Remedies(
                 "a pattern fits the end of a path, such as v1/* or *.v1.bin, and ** any folders",
@@ -108,7 +125,8 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
     structs: list[CStruct] = []
     doubts: list[Doubt] = []
     ids: dict[str, set[str]] = {}
-    for pattern, own in _entries(parsed["c_header"]).items():
+    entries, rules = parse_entries(parsed["c_header"])
+    for pattern, own in entries:
         if own is None:
             versions.append(RawVersion(pattern))
             continue
@@ -122,13 +140,14 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
             check_chosen([path for name, listed in paths if name in own for path in listed], taken)
         versions.append(RawVersion(pattern, header, layout))
     versions = _tell_apart(versions, parsed.get("transforms", ()), parsed.get("format_name", ()))
+    rules = [_check_list(rule, versions) if rule.is_list else rule for rule in rules]
     for version in versions:
         for struct in version.layout.structs if version.layout else ():
             is_read = struct in _list_read(version, parsed.get("format_name", ()))
             for name in (version.pattern, *struct.names) if is_read else struct.names:
                 ids.setdefault(name, set()).add(struct.format.id.hex())
     if not structs:
-        raise PbioError("PBIO_BAD_OPTION", "option 'cHeader' has no header", hint=f"give a header, or {_MAPPING}")
+        raise PbioError("PBIO_BAD_OPTION", "option 'cHeader' has no header", hint=f"give a header, or {MAPPING}")
     check_chosen((*parsed.get("c_union_members", ()), *parsed.get("c_skip_fields", ())), structs)
     if any(version.layout is None for version in versions):  # FFS files may have other versions of that name
         del ids[structs[0].name]
@@ -147,7 +166,7 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
 
     return {
         **parsed,
-        "c_header": _with_unit_changes(RawFiles(tuple(versions), tuple(dict.fromkeys(doubts))), parsed),
+        "c_header": _with_unit_changes(RawFiles(tuple(versions), tuple(rules), tuple(dict.fromkeys(doubts))), parsed),
         "reader_format": tuple(map(named, parsed.get("reader_format", ()))),
         "transforms": tuple(map(with_ids, parsed.get("transforms", ()))),
     }
@@ -160,12 +179,33 @@ def _with_unit_changes(files: RawFiles, parsed: Mapping[str, Any]) -> RawFiles:
     return replace(files, doubts=(*files.doubts, *unit_changes_to_doubts(changes, names)), unit_changes=changes)
 
 
+def _check_list(rule: PathRule, versions: Sequence[RawVersion]) -> PathRule:
+    """Return the rule with only the first of the headers that give the same rows for any log.
+
+    Raises PBIO_BAD_OPTION if records may differ in size or struct, since their bytes then repeat at no one size.
+    """
+    distinct: dict[int, tuple[object, ...]] = {}
+    for number in rule.entries:
+        layout = versions[number].layout
+        assert layout is not None
+        if len(layout.structs) > 1 or 0 in layout.possible_sizes:
+            reason = f"a list in option 'cHeader' needs records of one struct and size, and {versions[number].pattern} "
+            hint = Remedy("give each header a pattern: {}", MAPPING)
+            raise PbioError("PBIO_BAD_OPTION", f"{reason}has a cTag or a cLength that varies", hint=hint)
+        struct = layout.struct
+        reading = struct.format, struct.size, struct.unpacking, struct.flexible, struct.short_records
+        reading_of_file = (*reading, layout.skip, layout.records, layout.header, layout.framing)
+        if reading_of_file not in distinct.values():
+            distinct[number] = reading_of_file
+    return replace(rule, entries=tuple(distinct))
+
+
 def _header(options: Mapping[str, Any], pattern: str) -> CHeader:
     header = said_header(options["c_header"])
     is_one_of_several = pattern != EVERY_FILE and header.text == options["c_header"]
     return replace(
         header,
-        name=f"header of {pattern}" if is_one_of_several else header.name,
+        name=f"header of {pattern}".replace("header of header ", "header ") if is_one_of_several else header.name,
         struct=struct if isinstance(struct := options.get("c_struct"), str) else None,
         machine=machine_named(options.get("machine", "native")),
         include_path=options.get("c_include_path", ()),
@@ -228,50 +268,3 @@ def _find_qualified(versions: Sequence[RawVersion]) -> dict[str, CStruct]:
         for name in struct.names[1:]:
             found.setdefault(name, []).append(struct)
     return {name: structs[0] for name, structs in found.items() if len(structs) == 1}
-
-
-def _entries(value: str) -> dict[str, dict[str, str] | None]:
-    """The options that each pattern has for itself. No C begins with a brace."""
-    if not value.lstrip().startswith("{"):
-        return {EVERY_FILE: {}}
-    try:
-        return {pattern: _entry(pattern, said) for pattern, said in parse_json(value).items()}
-    except (ValueError, RecursionError) as error:
-        reason = f"option 'cHeader' is no mapping from patterns to headers: {error}"
-        raise PbioError("PBIO_BAD_OPTION", reason, hint=f"write it with json.dumps: {_MAPPING}") from None
-
-
-def _entry(pattern: str, said: object) -> dict[str, str] | None:
-    _compiled(pattern)
-    if said is None:
-        return None
-    own = {"cHeader": said} if isinstance(said, str) else said
-    own = respell_keywords(own, OF_HEADERS) if isinstance(own, dict) else {}
-    if "cHeader" not in own:
-        raise ValueError(f"{pattern!r} has no header")
-    for name in own:
-        if name not in OF_HEADERS:
-            near = suggest_names(name, OF_HEADERS)
-            raise ValueError(f"{pattern!r} has the unknown option {name!r}; {near}")
-    return {name: one if isinstance(one, str) else json.dumps(one) for name, one in own.items()}
-
-
-_Parts = Sequence[re.Pattern[str] | None]
-"""A pattern for each folder and for the name of the file; None for any number of them."""
-
-
-@lru_cache(256)
-def _compiled(pattern: str) -> list[_Parts]:
-    """The alternatives of a pattern. Raises ValueError."""
-    return [
-        [None if part == EVERY_FILE else compile_glob(part, hidden=True) for part in glob.removeprefix("./").split("/")]
-        for glob in expand(pattern)
-    ]
-
-
-def _ends_in(names: Sequence[str], parts: _Parts) -> bool:
-    if not parts:
-        return True
-    if parts[-1] is None:
-        return any(_ends_in(names[:end], parts[:-1]) for end in range(len(names), -1, -1))
-    return bool(names) and parts[-1].fullmatch(names[-1]) is not None and _ends_in(names[:-1], parts[:-1])

@@ -18,7 +18,8 @@ from pbio_spark.formats.c.constants import find_constants, with_constants
 from pbio_spark.formats.c.header import CHeader, CStruct
 from pbio_spark.formats.c.members import find_member_ends
 from pbio_spark.formats.c.null_masks import with_null_masks
-from pbio_spark.formats.c.structs import header_to_struct
+from pbio_spark.formats.c.spans import list_spans
+from pbio_spark.formats.c.structs import header_to_declared, header_to_struct
 from pbio_spark.formats.c.unpacking import ShortRecords
 from pbio_spark.tables.options.letter_tags import with_letter_tags
 
@@ -38,8 +39,9 @@ def options_to_layout(header: CHeader, options: Mapping[str, Any], name: str | N
     _check(options)
     given = options.get("c_struct")
     records = replace(header, has_length="c_length" in options)
+    names = list(dict.fromkeys(given.values())) if isinstance(given, Mapping) else [header.struct]
     if isinstance(given, Mapping):
-        structs = [header_to_struct(replace(records, struct=struct)) for struct in dict.fromkeys(given.values())]
+        structs = [header_to_struct(replace(records, struct=struct)) for struct in names]
     else:
         structs = [header_to_struct(records, name)]
     as_numbers = replace(header, enums_as="number", encoding="binary")
@@ -59,7 +61,8 @@ def options_to_layout(header: CHeader, options: Mapping[str, Any], name: str | N
     checks = tuple(_make_length_check(struct, frame, options) for struct in structs)
     if options.get("c_short_records") == "null":  # only now, since expressions read the structs without masks
         structs = [with_null_masks(struct, header.machine) for struct in structs]
-    layout = replace(layout, structs=tuple(structs), length_checks=checks if any(checks) else ())
+    spans = tuple(tuple(list_spans(header_to_declared(replace(records, struct=struct)).record)) for struct in names)
+    layout = replace(layout, structs=tuple(structs), length_checks=checks if any(checks) else (), spans=spans)
     return layout, [*structs, *filter(None, (frame, top))]
 
 
@@ -211,9 +214,10 @@ def _framing(
     frame_size = _measure_frame(first, frame, options) if _allows_short(options) else (frame or first).size
     # Without `cFrame`, a short record lacks a part of its frame, and so is not even a bad record.
     may_be_short = frame is None and "c_length" in options and not _allows_short(options)
-    frame = frame or first
+    is_array = frame is None and first.size == 0 and first.flexible is not None
+    frame, frame_size = frame or first, max(frame_size, 1)
     for struct in structs.values():
-        if struct.size < max(frame.size, 1):
+        if struct.size < max(frame.size, 1) and not is_array:
             reason = f"{struct.name} has {struct.size} bytes, fewer than the frame"
             _refuse(reason, "each struct describes its record from the first byte: begin it with the frame")
         if _lacks_frame(struct, frame):
@@ -228,6 +232,10 @@ def _framing(
     checksum, trailer = options.get("c_checksum"), options.get("c_trailer", 0)
     operands, tags = Operands(frame, top), _number_tags(options)
     framing = compile_framing(operands, frame_size, structs, tags, expressions, checksum, trailer)
+    if "c_length" in options and not (framing.record_size or operands.reads_only_file(expressions["cLength"])):
+        framing = replace(
+            framing, length=options["c_length"], spans=tuple(list_spans(header_to_declared(framed).record))
+        )
     return replace(framing, hint=Remedies(framing.hint, SHORT_HINT, by="; or, ")) if may_be_short else framing
 
 

@@ -248,8 +248,9 @@ def _c_tag(key: str) -> int | str:
 
 
 def c_headers(value: str) -> str:
-    """the text or the path of a header; or a JSON object of patterns, each with a header, with its own options for \
-raw records, or with null for FFS files: `{"v1/*": header, "v2/*": {"cHeader": header, "machine": "arm"}}`"""
+    """the text or the path of a header; or a JSON list of headers, oldest first; or a JSON object of patterns, \
+each with a header, a list, its own options for raw records, or null for FFS files: \
+`{"v1/*": header, "v2/*": {"cHeader": header, "machine": "arm"}}`"""
     return value
 
 

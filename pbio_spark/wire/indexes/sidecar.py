@@ -19,7 +19,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from hashlib import sha256
 from itertools import pairwise
-from typing import TYPE_CHECKING, Annotated, Any, BinaryIO
+from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, NamedTuple
 
 import msgspec
 
@@ -108,6 +108,14 @@ class StoredDigest(msgspec.Struct, frozen=True, array_like=True):
     samples: Annotated[str, msgspec.Meta(pattern="^([0-9a-f]{4})*$")] = ""
 
 
+class OtherSize(NamedTuple):
+    """The number of a C log's format, the size of a record by its header, and the size at which its bytes repeat."""
+
+    number: int
+    own: int
+    found: int
+
+
 @pickled_as_call
 @dataclass(frozen=True, slots=True)
 class FileIndex:
@@ -124,6 +132,7 @@ class FileIndex:
         ranges: of each format, what its records hold in each of these blocks; () without.
         frames: of a compressed file. If they were not looked for, `size` is that of the file as it is stored.
         digest: of its records, if a writer or `pbio index` has made the file index.
+        other_size: set if the bytes of a C log repeat at a size that its struct cannot explain. It is never stored.
     """
 
     size: int
@@ -137,6 +146,7 @@ class FileIndex:
     ranges: tuple[Ranges, ...] = ()
     frames: FrameIndex | None = None
     digest: StoredDigest | None = field(default=None, compare=False)
+    other_size: OtherSize | None = None
 
     @property
     def stored_size(self) -> int:

@@ -8,5 +8,7 @@ raw         the same for raw records: C structs without headers; `raw_unpacking`
 ulog        the same for ULog files, which declare their structs; `ulog_walk` is their kernel
 raw_frames  the same for framed logs; `raw_walk` and `raw_expressions` compile their walk, on the driver
 raw_short   fills up their records that are shorter than their structs
+raw_lengths tries other readings of their lengths, for a hint
+raw_repeats the size at which the bytes of a log repeat
 chunkers    chooses among these
 """

@@ -6,10 +6,11 @@ records like any others, for the same kernels.
 
 from __future__ import annotations
 
+import json
 import os
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import BinaryIO
 
 import numpy as np
@@ -25,10 +26,12 @@ from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.columns import Plan, beyond_to_text, explain
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK, Chunk, read_into
+from pbio_spark.engine.reading.walking.raw_repeats import StructBytes, make_struct_bytes
 from pbio_spark.engine.reading.walking.raw_short import Bytes, Int64s
 from pbio_spark.engine.reading.walking.raw_unpacking import explain_count, unpack_structs
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CStruct
+from pbio_spark.formats.c.spans import ByteSpan
 from pbio_spark.storage.archives import UNPACK
 from pbio_spark.wire import MAGIC, TruncatedError
 from pbio_spark.wire.container import NO_DATA_HINT, archive_of, truncated_frame
@@ -115,6 +118,8 @@ class Framing:
         hint: for bytes that are no record.
         file_header: the bytes that the kernel reads as `file`; see `RawLayout.of_file`.
         record_size: that of every record, if the options fix it; otherwise 0.
+        length: the text of `cLength`, if that reads the frame.
+        spans: which bytes of the frame hold what.
     """
 
     size: int
@@ -125,6 +130,8 @@ class Framing:
     hint: str = JUNK_HINT
     file_header: bytes = b""
     record_size: int = 0
+    length: str = field(default="", compare=False)
+    spans: tuple[ByteSpan, ...] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,6 +169,8 @@ class RawLayout:
         unknown_tag: what the header of a file says, if that chooses no struct.
         length_checks: for each struct, unless there are none; None for one that fits records of any length.
         count_expression: what computes `records` from the header; empty if the user gave a number.
+        spans: of each struct, which of its bytes hold what.
+        refusal: why no header of a list has been chosen for the file, which then cannot be read; see `refuse`.
     """
 
     structs: Sequence[CStruct]
@@ -173,6 +182,8 @@ class RawLayout:
     unknown_tag: int | None = None
     length_checks: tuple[LengthCheck | None, ...] = ()
     count_expression: str = ""
+    spans: tuple[tuple[ByteSpan, ...], ...] = field(default=(), compare=False)
+    refusal: str = ""
 
     @property
     def formats(self) -> tuple[Format, ...]:
@@ -199,16 +210,35 @@ class RawLayout:
         return self.size if self.framing is None else self.framing.step or self.framing.record_size
 
     @property
+    def has_steps(self) -> bool:
+        """Whether records of one struct lie at multiples of one size, whatever their bytes are."""
+        return self.framing is None or (self.framing.step > 0 and len(self.structs) == 1)
+
+    @property
     def possible_sizes(self) -> set[int]:
         """The values that `record_size` can have, whatever the header of a file says; 0 stands for any."""
         choices = () if self.header is None else self.header.choices
         kinds = [(choice.number, choice.framing) for choice in choices] or [(self.number, self.framing)]
         return {self.structs[number].size if framing is None else framing.record_size for number, framing in kinds}
 
+    @property
+    def struct_bytes(self) -> StructBytes:
+        """What the struct says of the bytes of a record. Ask a layout that has a `record_size`."""
+        return make_struct_bytes(self.spans[self.number], self.size, self.record_size)
+
+    def refuse(self, reason: str) -> RawLayout:
+        """Return the layout of a file for which no header is chosen. Without a reason, it reads as an empty file."""
+        return RawLayout(self.structs, records=0, spans=self.spans, refusal=reason)
+
     def of_file(self, source: BinaryIO, name: str) -> RawLayout:
-        """The layout that the header of a file gives. Raises PBIO_NOT_FFS."""
-        if (header := self.header) is None:
+        """The layout that the header of a file gives. Raises PBIO_NOT_FFS, and PBIO_BAD_OPTION for a refusal."""
+        if self.refusal:
+            raise refusal_to_error(self.refusal, name)
+        if self.header is None:
             return self
+        return replace(self._apply_header(self.header, source, name), spans=self.spans)
+
+    def _apply_header(self, header: FileHeader, source: BinaryIO, name: str) -> RawLayout:
         source.seek(0)
         data = np.zeros(header.size, np.uint8)
         is_complete = read_into(source, data) == header.size
@@ -226,6 +256,11 @@ class RawLayout:
             framing = replace(framing, step=min(max(values["cLength"], 1), LONGEST))
         layout = RawLayout(self.structs, values["skipBytes"], values.get("recordCount"), framing=framing, number=number)
         return replace(layout, count_expression=self.count_expression)
+
+    def read_start(self, source: BinaryIO, length: int) -> bytes:
+        """Read at most so many bytes from the start of the first record, if all records have one size."""
+        source.seek(self.skip)
+        return source.read(length if self.records is None else min(length, self.records * self.record_size))
 
     def explain_tag(self, file: str) -> PbioError | None:
         """The error of a file whose header chooses no struct; None for any other file."""
@@ -370,6 +405,20 @@ def junk_to_error(size: int, hint: str = JUNK_HINT) -> PbioError:
     """The error of bytes between the records of a framed log."""
     reason = f"{size} bytes are no record: their frame is not valid, or the record is half written or corrupt"
     return PbioError("PBIO_BAD_ITEM", reason, hint=hint)
+
+
+def refusal_to_error(reason: str, file: str) -> PbioError:
+    """Return the error of a log for which no header of a list can be chosen."""
+    pattern = json.dumps(re.sub(r"[][*?{}\\]", r"\\\g<0>", file.rpartition("/")[2]), ensure_ascii=False)
+    hint = Remedies(
+        Remedy('give its header a path pattern, before the list: {cHeader}={{{}: header, "**": [headers]}}', pattern),
+        "add its header if the list lacks it",
+        Remedy("leave the log out with {pathGlobFilter}"),
+        by="; or ",
+    )
+    return PbioError(
+        "PBIO_BAD_OPTION", f"no header of the list can be chosen for the log: {reason}", file=file, hint=hint
+    )
 
 
 def check_raw(source: BinaryIO, name: str) -> None:

@@ -144,11 +144,15 @@ class FrameChunker:
                 boundary = chunk.offset + int(chunk.ends[records[-1]]) - address_of(chunk.data)
         return boundary
 
+    def walk_sample(self, size: int, *, is_lost: bool) -> Iterator[Chunk]:
+        """Yield the entries in the first bytes of the source, which are a sample of a log."""
+        self.is_growing = self._has_warned = True  # the last record may be cut, and the file's task will warn
+        return self._walk(0, size, size, self.file_layout.records, is_lost=is_lost)
+
     def find_lengths(self, size: int, *, is_lost: bool) -> set[tuple[int, int]]:
         """The numbers of the structs and the lengths of the valid records in the first bytes of the source."""
-        self.is_growing = self._has_warned = True  # the last record may be cut, and the file's task will warn
         found: set[tuple[int, int]] = set()
-        for chunk in self._walk(0, size, size, self.file_layout.records, is_lost=is_lost):
+        for chunk in self.walk_sample(size, is_lost=is_lost):
             keys = ((chunk.ends - chunk.starts) * len(self.formats) + chunk.formats)[chunk.is_valid]
             found.update((key % len(self.formats), key // len(self.formats)) for key in np.unique(keys).tolist())
         return found

@@ -330,6 +330,9 @@ def compile_framing(
         kernel = _compile(source, FRAME=frame_size, HAS_STEP=True, PROOF=CERTAIN, UNCHECKED=0)
         return Framing(frame_size, kernel, True, min(sizes), record_size=record_size)
     source = functions + _COMMON + _BY_POINTS
+    if "cSync" not in expressions and not any(struct.size for struct in structs.values()):
+        # Records that are only an array have no frame, and their numbers may well all be -1.
+        source = source.replace("load_uint8(at + byte) != 255", "True")
     kernel = _compile(source, FRAME=frame_size, HAS_SYNC=has_sync, MAY_COVER=has_sync and has_length)
     is_searchable = has_sync and not operands.file_may_decide(expressions["cSync"])
     return Framing(frame_size, kernel, is_searchable, record_size=record_size)

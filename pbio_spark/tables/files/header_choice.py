@@ -1,0 +1,142 @@
+"""Chooses, from a list in `cHeader`, the header that fits the bytes of a log. `struct_fit` judges each struct.
+
+A log without a chosen header has a layout without records, whose `refusal` says why. So a listing never fails for a
+log that the query will not read.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from threading import Lock
+from typing import BinaryIO
+
+from cachetools import LRUCache
+
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.forks import fork_safe
+from pbio_spark.engine.reading.walking.raw import RawLayout, check_raw, refusal_to_error
+from pbio_spark.engine.reading.walking.raw_repeats import Sample, measure_sample
+from pbio_spark.storage.files import opened
+from pbio_spark.storage.pool import at_once
+from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.tables.files.struct_fit import MIN_RECORDS, Fit, judge_structs
+from pbio_spark.tables.options.raw_files import UNSEEN, RawFiles, RawVersion
+
+_SETTLED = 2.0
+"""For so many seconds after its last change, a file may change again and keep its time."""
+_LONGER = 4
+"""If the first sample leaves the choice open, the second one is so many times as long."""
+_NAMED = 3
+
+
+@dataclass(frozen=True, slots=True)
+class HeaderChoice:
+    """What the bytes of a log say of a list of headers.
+
+    Attributes:
+        number: of the chosen header among the candidates; None if none can be chosen.
+        reason: why that is so, as a clause about the log.
+        is_final: whether further records would change nothing.
+    """
+
+    number: int | None
+    reason: str
+    is_final: bool = True
+
+
+_choices: LRUCache[tuple[object, ...], HeaderChoice] = LRUCache(1 << 17)
+_lock = fork_safe(Lock())
+
+
+def with_chosen_headers(files: Sequence[ListedFile], raw: RawFiles) -> list[ListedFile]:
+    """Give each log of a list the layout of the header that fits it, or else the reason why it has none."""
+    unchosen = [file for file in files if file.raw is not None and file.raw.refusal]
+    chosen: dict[str, ListedFile] = {}
+    for file, choice in zip(unchosen, choose_headers(unchosen, raw), strict=True):
+        assert file.raw is not None
+        if choice.number is None:
+            chosen[file.path] = replace(file, raw=file.raw.refuse(choice.reason))
+        else:
+            chosen[file.path] = replace(file, raw=raw.list_candidates(file.path)[choice.number].layout)
+    return [chosen.get(file.path, file) for file in files]
+
+
+def refuse_unchosen(files: Sequence[ListedFile]) -> None:
+    """Raise PBIO_BAD_OPTION if the bytes of a log have chosen no header. An unreadable log is left to its task."""
+    refused = [(file.path, file.raw.refusal) for file in files if file.raw and file.raw.refusal not in ("", UNSEEN)]
+    if refused:
+        (path, reason), *others = refused
+        if others:
+            more = f" and {len(others) - _NAMED} more" * (len(others) > _NAMED)
+            reason += f". Nor can one be chosen for {', '.join(path for path, _ in others[:_NAMED])}{more}"
+        raise refusal_to_error(reason, path)
+
+
+def choose_headers(files: Sequence[ListedFile], raw: RawFiles) -> list[HeaderChoice]:
+    """Choose for each log of a list by its first bytes. For one that cannot be read, the reason is `UNSEEN`."""
+
+    def choose(file: ListedFile) -> HeaderChoice:
+        return _choose_cached(file, raw.list_candidates(file.path))
+
+    return at_once(choose, files) if any("://" in file.path for file in files) else list(map(choose, files))
+
+
+def _choose_cached(file: ListedFile, candidates: Sequence[RawVersion]) -> HeaderChoice:
+    key = (file.path, file.version.stamp, *(candidate.key for candidate in candidates))
+    with _lock:
+        if (choice := _choices.get(key)) is not None:
+            return choice
+    try:
+        with opened(file.path) as source:
+            check_raw(source, file.path)
+            choice = _choose(source, candidates)
+    except (PbioError, FileNotFoundError):
+        return HeaderChoice(None, UNSEEN, is_final=False)
+    if file.version.stamp and time.time() - max(file.modified, file.version.changed_ns / 1e9) > _SETTLED:
+        with _lock:
+            _choices[key] = choice
+    return choice
+
+
+def _choose(source: BinaryIO, candidates: Sequence[RawVersion]) -> HeaderChoice:
+    layouts: dict[int, RawLayout] = {}
+    for number, candidate in enumerate(candidates):
+        assert candidate.layout is not None
+        with suppress(PbioError):  # The file does not begin with this candidate's `cFileHeader`.
+            layouts[number] = candidate.layout.of_file(source, "")
+    if not layouts:
+        return HeaderChoice(None, "it begins with the file header of none of them")
+    largest = max(layout.record_size for layout in layouts.values())
+    labels = {number: candidates[number].pattern for number in layouts}
+    choice = _judge(source, layouts, labels, measure_sample(largest))
+    if choice.number is None and choice.is_final:
+        choice = _judge(source, layouts, labels, _LONGER * measure_sample(largest))
+    return choice
+
+
+def _judge(source: BinaryIO, layouts: dict[int, RawLayout], labels: dict[int, str], length: int) -> HeaderChoice:
+    """Choose by so many bytes of a log. Layouts and labels are by the numbers of their candidates."""
+    sizes = {number: layout.record_size for number, layout in layouts.items()}
+    data = {number: layout.read_start(source, length) for number, layout in layouts.items()}
+    if all(len(data[number]) < min(size, length) for number, size in sizes.items()):
+        return HeaderChoice(min(data, key=lambda number: len(data[number])), "it has no whole record of any header")
+    samples = {start: Sample(start, max(sizes.values())) for start in set(data.values())}
+    verdicts = judge_structs([(samples[data[number]], layout.struct_bytes) for number, layout in layouts.items()])
+    fits = {number: fit for number, fit in zip(layouts, verdicts, strict=True) if fit is not Fit.DOES_NOT_FIT}
+    # Bytes cannot tell structs of one size apart, and a stream remembers its choice by the size.
+    possible = [number for number in layouts if sizes[number] in map(sizes.get, fits)]
+    if len(possible) == 1 and fits[possible[0]] is Fit.FITS:
+        return HeaderChoice(possible[0], f"its bytes repeat every {sizes[possible[0]]} bytes")
+    used = min(map(len, samples.values()))
+    is_final = used > length - max(sizes.values())
+    named = [f"{labels[number]} ({sizes[number]} bytes)" for number in possible or layouts]
+    if len(possible) > 1:
+        return HeaderChoice(None, f"its bytes fit {' and '.join(named)}", is_final)
+    if possible:
+        return HeaderChoice(None, f"its bytes fit {named[0]}, but also records of another size", is_final)
+    if used < MIN_RECORDS * max(sizes.values()) and not is_final:
+        return HeaderChoice(None, f"it has too few records to tell: {used} bytes, not counting zeros at the end", False)
+    return HeaderChoice(None, f"its bytes repeat at the size of none of these: {', '.join(named)}", is_final)

@@ -1,0 +1,51 @@
+"""The doubt that a header is not the one of a log, because its bytes repeat at another size than the struct has."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+
+from ecode.support.remedies import Remedies, Remedy
+from pbio_spark.base.doubt_kinds import DoubtKind
+from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.engine.reading.walking.raw import SIZE_HINT
+from pbio_spark.tables.files.listing import ListedFile
+from pbio_spark.tables.options.options import Options
+from pbio_spark.tables.query.schema import is_wanted
+from pbio_spark.wire.indexes.sidecar import FileIndex
+
+_NAMED = 3
+"""So many sizes are named at most, each with its first log."""
+
+
+def report_other_sizes(files: Sequence[ListedFile], file_indexes: Sequence[FileIndex], options: Options) -> None:
+    """Report one doubt for all the logs of a struct. Raises it if the query is strict."""
+    sizes: defaultdict[tuple[str, int], dict[str, int]] = defaultdict(dict)
+    for file, file_index in zip(files, file_indexes, strict=True):
+        other = file_index.other_size
+        if other is not None and is_wanted(form := file_index.formats[other.number], options):
+            sizes[form.name, other.own][file.path] = other.found
+    for (name, size), by_path in sizes.items():
+        report_doubt(doubt_sizes(name, size, by_path), options.strict, place=next(iter(by_path)))
+
+
+def doubt_sizes(name: str, own_size: int, sizes: Mapping[str, int]) -> Doubt:
+    """Return the doubt about the logs of a struct. `sizes` has, by path, the size at which their bytes repeat."""
+    paths: defaultdict[int, list[str]] = defaultdict(list)
+    for path, size in sizes.items():
+        paths[size].append(path)
+    commonest = sorted(paths, key=lambda size: -len(paths[size]))[:_NAMED]
+    places = (
+        f"every {size} bytes in {paths[size][0]}" + f" and {len(paths[size]) - 1} more" * (len(paths[size]) > 1)
+        for size in commonest
+    )
+    reason = f"a record of {name} has {own_size} bytes, but the bytes repeat {', and '.join(places)}"
+    return Doubt(DoubtKind.BYTES_REPEAT_AT_OTHER_SIZE, reason, Remedies(suggest_size(commonest), SIZE_HINT, by="; or "))
+
+
+def suggest_size(sizes: Iterable[int]) -> str:
+    """Return the hint for logs whose bytes repeat at some sizes."""
+    return Remedy(
+        "the records seem to have {} bytes: give their header, or for several firmwares a list of headers in {cHeader}",
+        " or ".join(map(str, sorted(sizes))),
+    )

@@ -13,9 +13,9 @@ import pbio_spark as pbio
 from pbio_spark.connectors.bp5.table.options import Bp5Options
 from pbio_spark.explore.inventory import CHOICES, OF_PATHS
 from pbio_spark.tables.options import values
+from pbio_spark.tables.options.header_entries import OF_HEADERS
 from pbio_spark.tables.options.options import Options, Scope, option_name
 from pbio_spark.tables.options.parse import OF_CHANNELS
-from pbio_spark.tables.options.raw_files import OF_HEADERS
 from pbio_spark.tables.write.record_writer import OF_ONE_FILE
 
 KEYWORDS = Path(__file__).parents[2] / "pbio_spark" / "tables" / "options" / "keywords.py"
@@ -58,7 +58,7 @@ SPELLINGS = {
         *(values.checksum, values.modulator, values.parameters),
     ),
     "Mapping[Any, str] | str": (values.c_structs,),
-    "Path | Mapping[str, Any]": (values.c_headers,),
+    "Path | Mapping[str, Any] | Sequence[Any]": (values.c_headers,),
     "RecordType | Sequence[RecordType]": (values.reader_formats,),
     "RecordType | Path": (values.written_format,),
     "Sequence[Mapping[str, Any]] | Path": (values.transforms,),

@@ -1,0 +1,160 @@
+"""The bytes of a log show a wrong header, and a wrong reading of its lengths. Both are named, and neither is mended."""
+
+import gzip
+import json
+import random
+import re
+import struct
+
+import numpy as np
+import pytest
+
+import pbio_spark as pbio
+from tests.c.fleets import HEADERS, draw_framed_log, pack_log
+from tests.spark.ingest.job import Job
+
+V1, V2, V3 = HEADERS.values()
+
+
+@pytest.fixture
+def read(tmp_path):
+    def read_bytes(data, **options):
+        (tmp_path / "log").write_bytes(data)
+        return pbio.read_arrow(tmp_path / "log", **{"strict": "all", **options})
+
+    return read_bytes
+
+
+@pytest.mark.parametrize(("header", "version"), [(V2, 1), (V3, 1), (V3, 2), (V2, 3), (V1, 3)])
+@pytest.mark.parametrize("options", [{}, {"cSync": "seq != 0xFFFFFFFF"}, {"scanLimit": 1}])
+@pytest.mark.parametrize("compress", [bytes, gzip.compress])
+def test_a_log_of_another_size_is_a_doubt_whose_hint_names_that_size(read, header, version, options, compress):
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_LAYOUT") as doubt:
+        read(compress(pack_log(version, 0, 240)), cHeader=header, **options)
+    assert f"the records seem to have {8 * version} bytes" in doubt.value.hint
+
+
+def test_a_folder_of_three_firmwares_warns_once_and_fails_only_under_strict_all(tmp_path, caplog):
+    for number in range(9):
+        (tmp_path / f"{number}.bin").write_bytes(pack_log(number % 3 + 1, 0, 240))
+    assert pbio.read_arrow(tmp_path, cHeader=V2, strict=True).num_rows == 2160
+    (warning,) = caplog.messages
+    assert re.search(r"16 bytes, but .* every 8 bytes in .*0.bin and 2 more, and every 24 bytes in .*2.bin", warning)
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_LAYOUT"):
+        pbio.scan(tmp_path, cHeader=V2, strict="all").count()
+
+
+def test_the_error_about_the_length_of_a_log_names_the_size_of_its_records(read):
+    with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_TRUNCATED.*hint: the records seem to have 24 bytes"):
+        read(pack_log(3, 0, 241), cHeader=V2)
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        random.Random(1).randbytes(8000),
+        b"\x07" * 8000,
+        bytes(8000),
+        pack_log(3, 0, 4),
+        b"".join(struct.pack("<IHhfI", n, 900 * (n % 3), n % 3, 2.5 ** (n % 3), n % 3) for n in range(500)),
+    ],
+    ids=["noise", "constant", "zeros", "tiny", "alternating"],
+)
+def test_bytes_that_the_struct_can_explain_are_no_doubt(read, data):
+    assert read(data, cHeader=V2).num_rows == len(data) // 16
+
+
+ORDER = "#pragma pack(1)\nstruct order { unsigned short length, zero; int id; short amount; char shop[3]; };"
+
+
+def pack_orders(count, length=13, order="<"):
+    return b"".join(struct.pack(f"{order}HHih3s", length, 0, n, 7, b"abc") for n in range(count))
+
+
+@pytest.mark.parametrize("count", [100, 1000, 1024])
+@pytest.mark.parametrize("options", [{}, {"truncatedTail": "ignore"}])
+def test_lengths_in_the_other_byte_order_are_a_doubt(read, count, options):
+    log = pack_orders(count, order=">")
+    with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_DOUBTFUL_LAYOUT.*other byte order.*such as ppc64"):
+        read(log, cHeader=ORDER, cLength="length", **options)
+    assert read(log, cHeader=ORDER, cLength="length", machine="ppc64")["id"].to_pylist() == [*range(count)]
+
+
+def test_another_byte_order_is_never_applied_and_the_error_does_not_offer_to_ignore_the_tail(read, caplog):
+    assert read(pack_orders(1024, order=">"), cHeader=ORDER, cLength="length", strict=True).num_rows == 4
+    assert "other byte order" in caplog.text
+    with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_TRUNCATED.*other byte order") as error:
+        read(pack_orders(1000, order=">"), cHeader=ORDER, cLength="length", strict=False)
+    assert "truncatedTail" not in error.value.hint
+
+
+@pytest.mark.parametrize(("stored", "wanted"), [(9, "length + 4"), (12, "length + 1"), (15, "length - 2")])
+def test_the_hint_of_a_failed_walk_names_the_meaning_of_the_length(read, stored, wanted):
+    log = pack_orders(200, stored)
+    with pytest.raises(pbio.PbioError, match=re.escape(f'the lengths fit with cLength="{wanted}"')) as error:
+        read(log, cHeader=ORDER, cLength="length", strict=False)
+    assert error.value.code != "PBIO_DOUBTFUL_LAYOUT"
+    assert read(log, cHeader=ORDER, cLength=wanted).num_rows == 200
+
+
+def test_lengths_in_words_are_named(read):
+    log = b"".join(struct.pack(f"<HH{n % 5 + 1}I", 0xA5A5, n % 5 + 2, *range(n % 5 + 1)) for n in range(99))
+    options = {"cHeader": "struct s { unsigned short magic, words; int rest[]; };", "cSync": "magic == 0xA5A5"}
+    with pytest.raises(pbio.PbioError, match=r'cLength="words \* 4"'):
+        read(log, **options, cLength="words", strict=False)
+
+
+def test_a_struct_may_declare_only_the_first_members_of_long_records(read):
+    chance = random.Random(2)
+    for payload in (bytes(3315), b"\x0d\0" * 1657 + b"\0", chance.randbytes(3315)):
+        log = b"".join(struct.pack("<HHih3s", 3328, 0, n, 7, b"abc") + payload for n in range(40))
+        assert read(log, cHeader=ORDER, cLength="length")["id"].to_pylist() == [*range(40)]
+
+
+@pytest.mark.parametrize(("length", "order", "hint"), [(13, ">", "other byte order"), (9, "<", r"length \+ 4")])
+def test_a_stream_names_the_reading_that_fits(tmp_path, length, order, hint):
+    (tmp_path / "log").write_bytes(pack_orders(1024, length, order))
+    with pytest.raises(pbio.PbioError, match=hint):
+        Job(tmp_path, cHeader=ORDER, cLength="length", strict="all").run()
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("has_sync", [False, True])
+def test_drawn_framed_logs_get_the_right_reading_or_none(read, has_sync):
+    named = 0
+    for seed in range(40):
+        shape = {"has_sync": has_sync, "is_flexible": seed % 2 == 1}
+        log = draw_framed_log(np.random.default_rng(seed), 100, **shape)
+        assert read(log.data, **log.options, cShortRecords="null" if seed % 2 == 0 else "fail").num_rows == 100
+        swapped = draw_framed_log(np.random.default_rng(seed), 100, **shape, order=">", length="size")
+        with pytest.raises(pbio.PbioError) as error:
+            read(swapped.data, **swapped.options)
+        if "the lengths fit" in error.value.hint:
+            named += 1
+            assert 'such as ppc64, and give cLength="size + 4"' in error.value.hint
+    assert named >= 38
+
+
+SCOPE = {
+    "cHeader": "struct head { int channels; }; struct sample { short values[0]; };",
+    "cFileHeader": "head",
+    "cStruct": "sample",
+    "cLength": "2 * file.channels",
+}
+
+
+def test_a_record_may_be_only_an_array_whose_length_the_file_header_gives(tmp_path):
+    rows = {"a": [[-1], [0], [-1], [3]], "b": [[-1] * 5, [-1] * 5, [0] * 5, [1, 2, 3, 4, 5]], "c": []}
+    for name, values in rows.items():
+        channels = len(values[0]) if values else 2
+        (tmp_path / name).write_bytes(struct.pack("<i", channels) + np.array(values, "<i2").tobytes())
+    assert pbio.read_arrow(tmp_path, **SCOPE, strict="all")["values"].to_pylist() == rows["a"] + rows["b"]
+    assert sorted(json.dumps(row["values"]) for row in Job(tmp_path, **SCOPE).run()) == sorted(
+        map(json.dumps, rows["a"] + rows["b"])
+    )
+
+
+@pytest.mark.parametrize(("channels", "code"), [(0, "PBIO_BAD_ITEM"), (-1, "PBIO_BAD_ITEM"), (4, "PBIO_TRUNCATED")])
+def test_an_array_of_an_impossible_length_is_an_error(read, channels, code):
+    with pytest.raises(pbio.PbioError, match=code):
+        read(struct.pack("<i6h", channels, *range(6)), **SCOPE)

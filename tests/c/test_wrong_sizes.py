@@ -11,6 +11,8 @@ import pytest
 
 import pbio_spark as pbio
 from tests.c.fleets import HEADERS, draw_framed_log, pack_log
+from tests.c.logs import UBX
+from tests.corpus import CORPUS, needs_corpus
 from tests.spark.ingest.job import Job
 
 V1, V2, V3 = HEADERS.values()
@@ -42,6 +44,23 @@ def test_a_folder_of_three_firmwares_warns_once_and_fails_only_under_strict_all(
     assert re.search(r"16 bytes, but .* every 8 bytes in .*0.bin and 2 more, and every 24 bytes in .*2.bin", warning)
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_LAYOUT"):
         pbio.scan(tmp_path, cHeader=V2, strict="all").count()
+
+
+@pytest.mark.parametrize(
+    ("header", "draw"),
+    [
+        ("struct s { unsigned time, value; };", lambda rng: np.c_[:300, rng.integers(999, size=300)].astype("u4")),
+        ("struct s { long a; int b; short c, d; };", lambda rng: rng.integers(256, size=4800, dtype="u1")),
+    ],
+    ids=["pairs", "noise"],
+)
+def test_one_wrong_log_among_many_small_ones_is_found(tmp_path, header, draw):
+    rng = np.random.default_rng(1)
+    for number in range(100):
+        (tmp_path / f"{number}.bin").write_bytes(draw(rng).tobytes())
+    (tmp_path / "z.bin").write_bytes(np.c_[:400, rng.integers(999, size=400), [77] * 400].astype("u4").tobytes())
+    with pytest.raises(pbio.PbioError, match=r"every 12 bytes in .*z.bin"):
+        pbio.read_arrow(tmp_path, cHeader=header, strict="all")
 
 
 def test_the_error_about_the_length_of_a_log_names_the_size_of_its_records(read):
@@ -158,3 +177,69 @@ def test_a_record_may_be_only_an_array_whose_length_the_file_header_gives(tmp_pa
 def test_an_array_of_an_impossible_length_is_an_error(read, channels, code):
     with pytest.raises(pbio.PbioError, match=code):
         read(struct.pack("<i6h", channels, *range(6)), **SCOPE)
+
+
+LAS = """#pragma pack(1)
+struct top { char before[96]; unsigned start; char between[5]; unsigned short size; unsigned count; char more[136];
+             unsigned long long long_count; };
+struct first { int x, y, z; };
+struct point3 { int x, y, z; unsigned short intensity; unsigned char bits, kind; signed char angle; unsigned char user;
+                unsigned short source; double time; unsigned short rgb[3]; };
+struct point6 { int x, y, z; unsigned short intensity; unsigned char turns, bits, kind, user; short angle;
+                unsigned short source; double time; };"""
+OF_LAS = {"cHeader": LAS, "cFileHeader": "top", "cSkipFields": "before,between,more", "skipBytes": "start"}
+DBN = {
+    "cHeader": "struct top { char magic[4]; unsigned length; }; struct head { unsigned char words, kind; };",
+    "cFileHeader": "top",
+    "cStruct": "head",
+    "skipBytes": "length + 8",
+    "cLength": "4 * words",
+}
+CCSDS = {"machine": "ppc64", "cLength": "length + 7"}
+PACKET = "struct packet { unsigned short version : 3, type : 2, apid : 11, sequence, length; %s };"
+ARDUPILOT = {
+    "cHeader": """#pragma pack(1)
+    struct head { unsigned char a, b, type; };
+    struct fmt { struct head head; unsigned char type, length; char name[4], format[16], labels[64]; };""",
+    "cFrame": "head",
+    "cSync": "a == 0xA3 && b == 0x95",
+    "cTag": "type",
+    "cStruct": {128: "fmt"},
+    "mode": "DROPMALFORMED",
+    "truncatedTail": "ignore",
+}
+
+
+@pytest.mark.more
+@needs_corpus
+@pytest.mark.parametrize(
+    ("path", "options", "rows"),
+    [
+        ("las/simple.las", {**OF_LAS, "cStruct": "point3", "recordCount": "count"}, 1065),
+        ("las/simple.las", {**OF_LAS, "cStruct": "first", "recordCount": "count", "cLength": "file.size"}, 1065),
+        ("las/1_4_w_evlr.las", {**OF_LAS, "cStruct": "point6", "recordCount": "long_count+0"}, 1000),
+        ("dbn/trades.dbn", DBN, 2),
+        ("dbn/trades.v3.dbn.zst", DBN, 2),
+        ("ccsds/cygnss.tlm", {**CCSDS, "cHeader": PACKET % ""}, 101),
+        ("ccsds/cygnss.tlm", {**CCSDS, "cHeader": PACKET % "unsigned char first;"}, 101),
+        ("ccsds/cygnss.tlm", {**CCSDS, "cHeader": PACKET % "unsigned char data[];"}, 101),
+        ("ubx/pygpsdata-MIXED.log", {**UBX, "formatName": "position", "mode": "DROPMALFORMED"}, 21),
+        ("ardupilot/test.BIN", ARDUPILOT, 132),
+    ],
+)
+def test_no_real_log_gets_a_false_doubt(path, options, rows):
+    assert pbio.read_arrow(CORPUS / "logs" / path, **options, strict="all").num_rows == rows
+
+
+@pytest.mark.more
+@needs_corpus
+def test_real_logs_show_their_header_and_their_lengths():
+    headers = [{"cHeader": LAS, "cStruct": name} for name in ("point3", "point6")]
+    counted = {**OF_LAS, "cHeader": headers, "pathGlobFilter": "*.las"}
+    choices = pbio.describe(CORPUS / "logs/las", **counted).headers
+    assert {row["file"]: row["header"] for row in choices} == {"simple.las": "header 1", "1_4_w_evlr.las": "header 2"}
+    packets = {"cHeader": PACKET % "unsigned char data[];", "strict": "all"}
+    with pytest.raises(pbio.PbioError, match=r'fit with cLength="length \+ 7"'):
+        pbio.read_arrow(CORPUS / "logs/ccsds/cygnss.tlm", **packets, machine="ppc64", cLength="length")
+    with pytest.raises(pbio.PbioError, match="other byte order"):
+        pbio.read_arrow(CORPUS / "logs/ccsds/cygnss.tlm", **packets, machine="x86-64", cLength="length + 7")

@@ -40,6 +40,7 @@ from pbio_spark.tables.files.chunking import CHUNKS, count_formats
 from pbio_spark.tables.files.index_cache import IndexCacheWriter, recall_index
 from pbio_spark.tables.files.listing import ListedFile, list_files, vanished_to_error
 from pbio_spark.tables.files.raw import raw_file_index
+from pbio_spark.tables.files.record_sizes import SizeFinder
 from pbio_spark.tables.files.summaries import summarized_indexes
 from pbio_spark.tables.files.ulog import index_ulog
 from pbio_spark.tables.options.options import Options, fails_on_truncation, tolerates_tail
@@ -91,15 +92,18 @@ def index_files(
     tolerates them; PBIO_PATH_NOT_FOUND unless `ignoreMissingFiles` does.
     """
     store = store_of(options)
-    cache = IndexCacheWriter()
+    cache, sizes = IndexCacheWriter(), SizeFinder()
     files = [replace(file, frames=None) if file.frames else file for file in files]
     by_path = summarized_indexes(files)
     walked = _to_walk((file for file in files if file.path not in by_path), options, all_formats=all_formats)
 
     def file_index(file: ListedFile) -> FileIndex:
         try:
-            is_read = file.path not in unread
-            indexed, error = _file_index(file, file.path in walked, options, store, cache, is_read=is_read)
+            is_read, walk = file.path not in unread, file.path in walked
+            if file.raw is not None:
+                indexed, error = raw_file_index(file, options, sizes, walk=walk, is_read=is_read)
+            else:
+                indexed, error = _file_index(file, walk, options, store, cache, is_read=is_read)
         except StillOpenError:
             if not (tolerates_tail(options) or options.ignore_missing_files):
                 raise
@@ -203,9 +207,7 @@ def paths_to_formats(paths: Sequence[str]) -> tuple[Format, ...]:
 def _file_index(
     file: ListedFile, walk: bool, options: Options, store: FormatStore | None, cache: IndexCacheWriter, *, is_read: bool
 ) -> tuple[FileIndex, PbioError | None]:
-    """The file index of a file, and why it is not more complete."""
-    if file.raw is not None:
-        return raw_file_index(file, options, walk=walk, is_read=is_read)
+    """The file index of an FFS or ULog file, and why it is not more complete."""
     known = read_sidecar(*locate(file.path), file.version, checks=True) if file.has_sidecar else None
     if known is None and file.size >= REMEMBERED:
         known = recall_index(file)

@@ -19,15 +19,14 @@ from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK
 from pbio_spark.engine.reading.walking.raw import SHAPE_HINT, SIZE_HINT, RawLayout, check_raw
 from pbio_spark.engine.reading.walking.raw_frames import FrameChunker
-from pbio_spark.engine.reading.walking.raw_repeats import find_other_size, measure_sample
 from pbio_spark.formats import Format
 from pbio_spark.storage.compressed import Decompressed, FrameIndex
 from pbio_spark.storage.files import opened
 from pbio_spark.tables.files.header_choice import with_chosen_headers
 from pbio_spark.tables.files.listing import ListedFile, list_files
-from pbio_spark.tables.files.record_sizes import suggest_size
+from pbio_spark.tables.files.record_sizes import SizeFinder, suggest_size
 from pbio_spark.tables.options.options import Options, fails_on_truncation
-from pbio_spark.wire.indexes.sidecar import STEP, FileIndex, OtherSize, SplitPoint
+from pbio_spark.wire.indexes.sidecar import STEP, FileIndex, SplitPoint
 
 MOST_POINTS = 4096
 SEARCHED, REACH = 32 << 20, 256 << 10
@@ -62,7 +61,7 @@ def list_by_paths(paths: Sequence[str], options: Options, may_be_gone: Callable[
 
 
 def raw_file_index(
-    file: ListedFile, options: Options, *, walk: bool, is_read: bool
+    file: ListedFile, options: Options, sizes: SizeFinder, *, walk: bool, is_read: bool
 ) -> tuple[FileIndex, PbioError | None]:
     """The file index of a file of raw records, and why it is not more complete.
 
@@ -84,7 +83,7 @@ def raw_file_index(
         elif not walk or layout.framing is not None:
             with suppress(PbioError):  # Its task reports that.
                 check_raw(source, file.path)
-                return replace(unknown, other_size=_find_other_size(source, layout.of_file(source, file.path))), None
+                return replace(unknown, other_size=sizes.find(file, source, layout.of_file(source, file.path))), None
             return unknown, None
         else:
             try:
@@ -100,7 +99,7 @@ def raw_file_index(
             return unknown, error
         if (unknown_tag := layout.explain_tag(file.path)) is not None:
             return unknown, unknown_tag
-        other_size = _find_other_size(source, layout)
+        other_size = sizes.find(file, source, layout)
         if layout.framing is not None:
             points = _boundaries(source, file, layout, options, may_walk=walk)
             return replace(unknown, points=points, other_size=other_size), None
@@ -114,15 +113,6 @@ def raw_file_index(
     return FileIndex(
         size, file.modified, layout.formats, counts, points, True, frames=frames, other_size=other_size
     ), None
-
-
-def _find_other_size(source: BinaryIO, layout: RawLayout) -> OtherSize | None:
-    """Look at the first records of a log, if they lie at multiples of one size. In other logs, the frames tell."""
-    if not layout.has_steps:
-        return None
-    size = layout.record_size
-    found = find_other_size(layout.read_start(source, measure_sample(size)), layout.struct_bytes)
-    return OtherSize(layout.number, size, found) if found else None
 
 
 def _warn_of_erased_tail(source: BinaryIO, name: str, layout: RawLayout, records: int) -> None:

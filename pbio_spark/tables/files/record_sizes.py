@@ -2,20 +2,54 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+from typing import BinaryIO
+
+import numpy as np
 
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
-from pbio_spark.engine.reading.walking.raw import SIZE_HINT
+from pbio_spark.engine.reading.walking.raw import SIZE_HINT, RawLayout
+from pbio_spark.engine.reading.walking.raw_repeats import StructBytes, measure_sample, needs_search, search_other_size
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.schema import is_wanted
-from pbio_spark.wire.indexes.sidecar import FileIndex
+from pbio_spark.wire.indexes.sidecar import FileIndex, OtherSize
 
 _NAMED = 3
 """So many sizes are named at most, each with its first log."""
+_SMALL, _MAX_SEARCHES, _KINDS = 1 << 20, 12, 16
+"""Of the logs below a size, so many are searched in vain for each of so many shares of zero bytes."""
+
+
+class SizeFinder:
+    """Looks at the first records of the logs of one query.
+
+    A glance clears most logs. It cannot clear noise, or structs whose members are all alike, and a search would triple
+    the time of reading many small logs of these. So once some have been searched in vain, further ones with the same
+    struct and about the same share of zero bytes are passed over.
+    """
+
+    def __init__(self) -> None:
+        self._in_vain = Counter[tuple[StructBytes, int]]()
+
+    def find(self, file: ListedFile, source: BinaryIO, layout: RawLayout) -> OtherSize | None:
+        """Return the size that a log's struct cannot explain. If its records vary in length, only their frames tell."""
+        if not layout.has_steps:
+            return None
+        struct = layout.struct_bytes
+        data = layout.read_start(source, measure_sample(struct.size))
+        if not needs_search(data, struct):
+            return None
+        kind = struct, _KINDS * (len(data) - np.count_nonzero(np.frombuffer(data, np.uint8))) // len(data)
+        if file.size < _SMALL and self._in_vain[kind] >= _MAX_SEARCHES:
+            return None
+        if found := search_other_size(data, struct):
+            return OtherSize(layout.number, struct.size, found)
+        self._in_vain[kind] += 1
+        return None
 
 
 def report_other_sizes(files: Sequence[ListedFile], file_indexes: Sequence[FileIndex], options: Options) -> None:

@@ -43,8 +43,8 @@ _STEADY, _NOISY = 0.9, 0.3
 """The shares of repeated bytes above which a column is surely steady, and below which it is surely not."""
 _SEARCHED = 16 << 10
 """The bytes that are compared at every distance."""
-_GLANCED, _DISTINCT = 32, 40
-"""So many records are looked at first, and two of their columns are distinct if their means differ by so much."""
+_GLANCED, _DISTINCT_MEAN, _DISTINCT_SHARE = 32, 80, 0.6
+"""So many records are looked at first. Two columns are distinct if their means or their shares of repeats so differ."""
 
 
 def list_parts(size: int) -> list[int]:
@@ -193,24 +193,37 @@ def find_other_size(data: bytes, struct: StructBytes) -> int:
     >>> [find_other_size(log, StructBytes((ByteSpan(0, 4), ByteSpan(4, 4)), 8, size)) for size in (8, 10)]
     [10, 0]
     """
-    if len(data) < MIN_REPEATS * struct.size or _has_distinct_columns(data, struct):
-        return 0
+    return search_other_size(data, struct) if needs_search(data, struct) else 0
+
+
+def needs_search(data: bytes, struct: StructBytes) -> bool:
+    """Return False if a glance shows that the struct's size is right, as it mostly does, or that nothing can show.
+
+    If the records had a size that is no multiple of the struct's, the columns would repeat within the struct: both the
+    means of their bytes, and how often these stay the same from record to record.
+    """
+    count = min(len(data) // struct.size, _GLANCED)
+    if count < MIN_REPEATS:
+        return False
+    rows = np.ndarray((count, struct.size), np.uint8, data)
+    if _has_distinct_columns(rows, struct, _DISTINCT_MEAN):
+        return False
+    return not _has_distinct_columns(rows[1:] == rows[:-1], struct, _DISTINCT_SHARE)
+
+
+def _has_distinct_columns(rows: Bytes | Flags, struct: StructBytes, margin: float) -> bool:
+    sums = np.add.reduce(rows, axis=0, dtype=np.int16)
+    gaps = np.maximum.reduce(sums - sums[struct.turns], axis=1).tolist()
+    # The means of fewer records differ more by chance.
+    return not gaps or bool(min(gaps) >= margin * math.sqrt(len(rows) * _GLANCED))
+
+
+def search_other_size(data: bytes, struct: StructBytes) -> int:
+    """Do as `find_other_size` does, without the glance. This takes about as long as reading two small logs."""
     sample = Sample(data, struct.size)
     if len(sample) < MIN_REPEATS * struct.size:
         return 0
     return find_better_size(sample, struct) or _find_counted_part(sample, struct)
-
-
-def _has_distinct_columns(data: bytes, struct: StructBytes) -> bool:
-    """Tell at a glance that the struct's size is right, as it mostly is.
-
-    If the records had a size that is no multiple of the struct's, the columns would repeat within the struct.
-    """
-    count = min(len(data) // struct.size, _GLANCED)
-    sums = np.add.reduce(np.ndarray((count, struct.size), np.uint8, data), axis=0, dtype=np.int16)
-    gaps = np.maximum.reduce(sums - sums[struct.turns], axis=1).tolist()
-    # The means of fewer records differ more by chance.
-    return all(gap >= 2 * _DISTINCT * math.sqrt(count * _GLANCED) for gap in gaps)
 
 
 def find_better_size(sample: Sample, struct: StructBytes) -> int:

@@ -55,6 +55,7 @@ nav:
       - notebooks/04-from-a-simulation.md
       - notebooks/05-over-the-network.md
       - notebooks/06-the-papers.md
+      - notebooks/07-from-c-logs.md
   - Reference:
       - reference/index.md
       - reference/options.md

@@ -4,6 +4,7 @@ import gzip
 import json
 import random
 import struct
+from itertools import permutations
 from pathlib import Path
 
 import numpy as np
@@ -118,6 +119,26 @@ def test_a_log_that_no_header_fits_is_an_error_that_offers_a_pattern(logs, data,
     offered = error.hint.partition("cHeader=")[2].partition(";")[0]
     pasted = offered.replace("[headers]", json.dumps(PATHS)).replace(": header", ': "v2.h"')
     assert read(logs, cHeader=pasted, strict=False).num_rows == 720 + len(data) // 16
+
+
+def test_the_offered_pattern_fits_no_namesake_in_another_folder(logs):
+    (logs / "more").mkdir()
+    (logs / "more" / "b.bin").write_bytes(pack_log(2, 0, 3))
+    offered = refuse(logs, recursiveFileLookup=True).hint.partition("cHeader=")[2].partition(";")[0]
+    pasted = offered.replace("[headers]", json.dumps(PATHS)).replace(": header", ': "v2.h"')
+    assert read(logs, cHeader=pasted, recursiveFileLookup=True).num_rows == 723
+
+
+@pytest.mark.parametrize(("first", "last"), [*permutations((1, 2, 3), 2)])
+@pytest.mark.parametrize("count", [1000, 1001])
+def test_a_log_to_which_another_firmware_has_appended_gets_no_header(logs, first, last, count):
+    (logs / "a.bin").write_bytes(pack_log(first, 0, count) + pack_log(last, count, 2000))
+    assert f"its start fits v{first}.h and its end v{last}.h" in refuse(logs, strict=False).reason
+
+
+def test_equal_structs_whose_comments_give_other_units_are_not_told_apart(logs):
+    headers = [f"struct s {{ unsigned seq; unsigned short mv; /**< [{unit}] */ short temp; }};" for unit in ("V", "mV")]
+    assert "header 1 (8 bytes) and header 2 (8 bytes)" in refuse(logs / "b.bin", cHeader=headers, strict=False).reason
 
 
 def test_a_pattern_before_the_list_shares_the_version_of_its_header(logs):

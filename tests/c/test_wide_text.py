@@ -96,3 +96,12 @@ def test_options_that_contradict_wide_text_are_refused(tmp_path, options):
     with pytest.raises(pbio.PbioError) as caught:
         read(tmp_path, b"\1\0" + wide("a", 4), cHeader=ITEM, **options)
     assert caught.value.code == "PBIO_BAD_OPTION"
+
+
+def test_half_of_a_surrogate_pair_is_no_text_and_is_not_lost(tmp_path):
+    data = struct.pack("<H", 1) + wide("abc😀", 4)
+    with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_BAD_STRING.*encoding=.?binary"):
+        read(tmp_path, data, cHeader=ITEM)
+    assert read(tmp_path, data, cHeader=ITEM, encoding="binary")[0]["name"] == [97, 98, 99, 0xD83D]
+    stored = read(tmp_path, data, cHeader=ITEM, charArraysAs="binary")[0]["name"]
+    assert stored.rstrip(b"\0").decode(errors="surrogatepass") == "abc\ud83d"

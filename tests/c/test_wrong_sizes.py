@@ -83,6 +83,14 @@ def test_bytes_that_the_struct_can_explain_are_no_doubt(read, data):
     assert read(data, cHeader=V2).num_rows == len(data) // 16
 
 
+@pytest.mark.parametrize("cycle", [16, 20, 32, 40, 50, 64])
+@pytest.mark.parametrize("noise", [0, 3])
+def test_the_three_phases_of_a_current_are_no_doubt(read, cycle, noise):
+    waves = 1000 * np.sin(2 * np.pi * (np.arange(2000)[:, None] / cycle - np.arange(3) / 3))
+    log = np.random.default_rng(0).normal(waves, noise).round().astype("<i2").tobytes()
+    assert read(log, cHeader="struct s { short a, b, c; };").num_rows == 2000
+
+
 ORDER = "#pragma pack(1)\nstruct order { unsigned short length, zero; int id; short amount; char shop[3]; };"
 
 
@@ -130,6 +138,20 @@ def test_a_struct_may_declare_only_the_first_members_of_long_records(read):
         assert read(log, cHeader=ORDER, cLength="length")["id"].to_pylist() == [*range(40)]
 
 
+@pytest.mark.parametrize("count", [5, 17, 500])
+def test_an_array_of_small_numbers_does_not_pass_for_lengths(read, count):
+    log = b"".join(struct.pack("<514H", 1028, n, *np.arange(512) % 7 + 4) for n in range(count))
+    assert read(log, cHeader="struct s { unsigned short size, seq, v[]; };", cLength="size").num_rows == count
+
+
+def test_the_hint_serves_a_log_whose_lengths_alone_have_the_other_order(read):
+    log = b"".join(struct.pack(">HH", 13, 0) + struct.pack("<ih3s", n, 7, b"abc") for n in range(100))
+    with pytest.raises(pbio.PbioError, match="declare its members as __be16"):
+        read(log, cHeader=ORDER, cLength="length")
+    header = "#include <linux/types.h>\n" + ORDER.replace("unsigned short", "__be16")
+    assert read(log, cHeader=header, cLength="length")["id"].to_pylist() == [*range(100)]
+
+
 @pytest.mark.parametrize(("length", "order", "hint"), [(13, ">", "other byte order"), (9, "<", r"length \+ 4")])
 def test_a_stream_names_the_reading_that_fits(tmp_path, length, order, hint):
     (tmp_path / "log").write_bytes(pack_orders(1024, length, order))
@@ -171,6 +193,17 @@ def test_a_record_may_be_only_an_array_whose_length_the_file_header_gives(tmp_pa
     assert sorted(json.dumps(row["values"]) for row in Job(tmp_path, **SCOPE).run()) == sorted(
         map(json.dumps, rows["a"] + rows["b"])
     )
+
+
+@pytest.mark.parametrize("short", ["null", "zero"])
+def test_a_record_that_is_only_an_array_is_never_short(read, short):
+    table = read(struct.pack("<i4h", 2, *range(4)), **SCOPE, cShortRecords=short)
+    assert table["values"].to_pylist() == [[0, 1], [2, 3]]
+
+
+def test_a_record_that_is_only_an_array_must_not_end_inside_an_element(read):
+    with pytest.raises(pbio.PbioError, match=r"PBIO_BAD_RECORD.*cLength is 3, so the array ends inside an element"):
+        read(struct.pack("<i6h", 3, *range(6)), **{**SCOPE, "cLength": "file.channels"}, strict=False)
 
 
 @pytest.mark.parametrize(("channels", "code"), [(0, "PBIO_BAD_ITEM"), (-1, "PBIO_BAD_ITEM"), (4, "PBIO_TRUNCATED")])

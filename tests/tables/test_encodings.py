@@ -347,6 +347,12 @@ def test_a_filter_may_name_stored_bytes(tmp_path, codec, test):
     assert read_ids(tmp_path, encoding=codec, filter=f"{{ return {test}; }}") == [1]
 
 
+def test_escapes_spell_latin_bytes_whatever_else_a_program_has(tmp_path):
+    write_items(tmp_path / "a.ffs", ["é", "Ã©", "ÿ"], "latin1")
+    program = r'{ /* température */ return input.s == "\303\251" || input.s == "ÿ"; }'
+    assert read_ids(tmp_path, encoding="latin1", filter=program) == [1, 2]
+
+
 @pytest.mark.more
 @pytest.mark.machine_code
 def test_ctrl_c_inside_a_filter_ends_the_read_and_drops_no_row(tmp_path, monkeypatch):

@@ -68,7 +68,7 @@ class BatchMaker:
         self._lanes: dict[int, Lane] = {}
         structs = () if part.raw is None else part.raw.structs
         padded = [struct.size for struct in structs if struct.short_records and plan.selection.has(struct.format)]
-        self._max_step = max(plan.limits.most_bytes // max(padded), 1) if padded else sys.maxsize
+        self._max_step = max(plan.limits.most_bytes // max(*padded, 1), 1) if padded else sys.maxsize
         """How many entries are decoded at once, since short records grow to the size of their struct."""
 
     def chunk_to_batches(self, chunk: Chunk) -> Iterator[pa.RecordBatch]:

@@ -13,7 +13,7 @@ from pbio_spark.formats.c_parser.declarations import CRecord
 _FLOATS = ("FLOAT", "DOUBLE", "LONGDOUBLE")
 
 
-class ByteSpan(NamedTuple):
+class MemberSpan(NamedTuple):
     """A number, or an array of some `elements`, at an offset. `size` is that of one element."""
 
     offset: int
@@ -22,14 +22,14 @@ class ByteSpan(NamedTuple):
     is_float: bool = False
 
 
-def list_spans(declared: CRecord, base: int = 0) -> Iterator[ByteSpan]:
+def list_spans(declared: CRecord, base: int = 0) -> Iterator[MemberSpan]:
     """Yield the spans of a struct in their order; padding has none. A union counts as an array of bytes.
 
     Args:
         base: the offset of the struct in its record.
     """
     if declared.is_union:
-        yield ByteSpan(base, 1, declared.size)
+        yield MemberSpan(base, 1, declared.size)
         return
     for field in declared.fields:
         offset, element, count = base + field.bit // 8, field.type, 1
@@ -38,8 +38,8 @@ def list_spans(declared: CRecord, base: int = 0) -> Iterator[ByteSpan]:
             element = element.element
         if field.width:
             end = base + (field.bit + field.width + 7) // 8
-            yield from (ByteSpan(place, 1) for place in range(offset, end))
+            yield from (MemberSpan(place, 1) for place in range(offset, end))
         elif element.record is not None and count == 1:
             yield from list_spans(element.record, offset)
         elif count and element.size > 0:
-            yield ByteSpan(offset, element.size, count, element.kind in _FLOATS)
+            yield MemberSpan(offset, element.size, count, element.kind in _FLOATS)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import numpy as np
 import numpy.typing as npt
 
-from ecode.support.recoding import recode
 from pbio_spark.base.encodings import UTF_8
 from pbio_spark.formats.c.unpacking import WideText
 from pbio_spark.formats.machine import ByteOrder
@@ -18,13 +17,16 @@ def wide_to_utf8(units: bytes, unit_size: int, order: ByteOrder) -> bytes:
     r"""Return the text before the first zero unit, or bytes that are no UTF-8 if the units are no text.
 
     >>> wide_to_utf8(b"A\0\0\x01\0\0B\0", 2, "little").decode(), wide_to_utf8(b"\xd8\0", 2, "big")
-    ('AĀ', b'\xff')
+    ('AĀ', b'\xed\xa0\x80')
     """
     end = units.find(zero := bytes(unit_size))
     while end > 0 and end % unit_size:  # These zeros are parts of two units.
         end = units.find(zero, end + 1)
-    text = recode(units if end < 0 else units[:end], f"utf-{8 * unit_size}-{order[0]}e", UTF_8)
-    return _NO_TEXT if text is None else text
+    try:  # Half of a pair of surrogates keeps its number, in three bytes that are no UTF-8.
+        text = (units if end < 0 else units[:end]).decode(f"utf-{8 * unit_size}-{order[0]}e", "surrogatepass")
+    except UnicodeError:
+        return _NO_TEXT
+    return text.encode(UTF_8, "surrogatepass")
 
 
 def unpack_wide_arrays(

@@ -183,8 +183,7 @@ class FileFollower:
         start = self._take_back_missed(given)
         stats, matched = self._look(start)
         headers = self.folders.headers
-        if headers is not None and headers.refusals:
-            raise headers.refusals[min(headers.refusals)]
+        headless, refusals = (set(), {}) if headers is None else (headers.waiting, headers.refusals)
         arrivals = self._open_arrivals(start, stats, matched)
         self._structs.check_files(start, stats, matched.origins)
         for file in (file for file in matched.gone if file.has_more):
@@ -194,10 +193,12 @@ class FileFollower:
         is_being_archived = self._archives.look(stats)
         unread = [stat for stat in stats if stat.path not in matched.origins]
         held = {stat.key for stat in unread if is_being_archived(stat) or arrivals.is_still_waiting(stat)}
-        held |= set(map(key_of, headers.waiting if headers is not None else ()))
+        held |= set(map(key_of, headless - refusals.keys()))
         timely = held | {key_of(waiter.path) for waiter in start.waiting}
         self._omissions.report_late(start, [stat for stat in unread if stat.key not in timely])
         self.left_out |= dict.fromkeys(self._omissions.late, "tooOldFiles")
+        if refused := [path for path in refusals if key_of(path) not in self._omissions.late]:
+            raise refusals[min(refused)]
         waiting: list[FileWalk] = []
         for stat in self._queue.order(stats):
             origin = matched.origins.get(stat.path)

@@ -3,6 +3,7 @@
 | the log | its header |
 | --- | --- |
 | has the records that were read of a log | the one that these were read with, which the offset knows by its size |
+| has grown since, and its end fits another header | none: that is an error |
 | fits one header | that one |
 | is too short to tell | none yet: it reads as empty, until it has not grown for ten minutes |
 | fits none or several | none: that is an error |
@@ -16,14 +17,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.reading.walking.raw import RawLayout, refusal_to_error
+from pbio_spark.engine.reading.walking.raw import UNSEEN, RawLayout, refusal_to_error
 from pbio_spark.tables.file_stream.advance import may_grow
 from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress
 from pbio_spark.tables.file_stream.stat import FileStat
-from pbio_spark.tables.files.header_choice import HeaderChoice, choose_headers
+from pbio_spark.tables.files.header_choice import HeaderChoice, check_kept_header, choose_headers
 from pbio_spark.tables.files.struct_fit import MIN_RECORDS
-from pbio_spark.tables.options.raw_files import UNSEEN, RawFiles, RawVersion
+from pbio_spark.tables.options.raw_files import RawFiles, RawVersion
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -33,7 +34,7 @@ class KeptHeaders:
 
     Attributes:
         waiting: the paths of the logs of the last look that have no header, and read as empty.
-        refusals: by path, the errors of those of them that will get none.
+        refusals: by path, the errors of the logs that will get none, or that cannot keep theirs.
     """
 
     def __init__(self, raw: RawFiles) -> None:
@@ -50,6 +51,11 @@ class KeptHeaders:
         layouts = {stat.path: read.find_layout(stat, self._raw.list_candidates(stat.path)) for stat in unchosen}
         new = [stat for stat in unchosen if layouts[stat.path] is None]
         were_waiting, self.waiting, self.refusals = self.waiting, set(), {}
+        for stat in unchosen:
+            if layouts[stat.path] is not None and not read.is_unchanged(stat):
+                kept = replace(stat.file, raw=layouts[stat.path])
+                if reason := check_kept_header(kept, self._raw.list_candidates(stat.path)):
+                    self.refusals[stat.path] = refusal_to_error(reason, stat.path)
         for stat, choice in zip(new, choose_headers([stat.file for stat in new], self._raw), strict=True):
             layouts[stat.path] = self._settle(stat, choice)
         for path in sorted(self.waiting - were_waiting - self.refusals.keys()):
@@ -87,9 +93,12 @@ class _ReadLogs:
             layouts = [layout for layout in layouts if layout.struct.format.id in self._formats]
         return layouts[0] if len(layouts) == 1 else None
 
+    def is_unchanged(self, stat: FileStat) -> bool:
+        return stat.stamp in self._unchanged
+
     def _was_read_with(self, stat: FileStat, layout: RawLayout) -> bool:
         (size,) = layout.possible_sizes
-        if stat.stamp in self._unchanged:
+        if self.is_unchanged(stat):
             return self._unchanged[stat.stamp] == size
         if size not in self._by_head:
             return False

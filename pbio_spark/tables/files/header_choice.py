@@ -6,29 +6,34 @@ log that the query will not read.
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from threading import Lock
-from typing import BinaryIO
+from typing import TYPE_CHECKING, BinaryIO
 
 from cachetools import LRUCache
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
-from pbio_spark.engine.reading.walking.raw import RawLayout, check_raw, refusal_to_error
+from pbio_spark.engine.reading.walking.raw import UNSEEN, RawLayout, check_raw, refusal_to_error
 from pbio_spark.engine.reading.walking.raw_repeats import Sample, measure_sample
+from pbio_spark.storage.compressed import Decompressed
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.pool import at_once
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.struct_fit import MIN_RECORDS, Fit, judge_structs
-from pbio_spark.tables.options.raw_files import UNSEEN, RawFiles, RawVersion
+
+if TYPE_CHECKING:
+    from pbio_spark.tables.options.raw_files import RawFiles, RawVersion
 
 _SETTLED = 2.0
 """For so many seconds after its last change, a file may change again and keep its time."""
 _LONGER = 4
 """If the first sample leaves the choice open, the second one is so many times as long."""
+_LONGEST_GAP = 1 << 20
 _NAMED = 3
 
 
@@ -101,20 +106,54 @@ def _choose_cached(file: ListedFile, candidates: Sequence[RawVersion]) -> Header
     return choice
 
 
-def _choose(source: BinaryIO, candidates: Sequence[RawVersion]) -> HeaderChoice:
+def check_kept_header(file: ListedFile, candidates: Sequence[RawVersion]) -> str:
+    """Return why a log that has grown cannot keep its layout; an empty text if it can, or if it cannot be read."""
+    with suppress(PbioError, FileNotFoundError), opened(file.path) as source:
+        layouts = _apply_layouts(source, candidates)
+        kept = next((number for number in layouts if candidates[number].layout == file.raw), None)
+        if kept is not None and (other := _choose_by_end(source, layouts, kept)) != kept:
+            return f"it has been read with {candidates[kept].pattern}, but its end fits {candidates[other].pattern}"
+    return ""
+
+
+def _apply_layouts(source: BinaryIO, candidates: Sequence[RawVersion]) -> dict[int, RawLayout]:
+    """Return the layout that each candidate gives a file, by its number, unless the file lacks its `cFileHeader`."""
     layouts: dict[int, RawLayout] = {}
     for number, candidate in enumerate(candidates):
         assert candidate.layout is not None
-        with suppress(PbioError):  # The file does not begin with this candidate's `cFileHeader`.
+        with suppress(PbioError):
             layouts[number] = candidate.layout.of_file(source, "")
-    if not layouts:
+    return layouts
+
+
+def _choose(source: BinaryIO, candidates: Sequence[RawVersion]) -> HeaderChoice:
+    if not (layouts := _apply_layouts(source, candidates)):
         return HeaderChoice(None, "it begins with the file header of none of them")
     largest = max(layout.record_size for layout in layouts.values())
     labels = {number: candidates[number].pattern for number in layouts}
     choice = _judge(source, layouts, labels, measure_sample(largest))
     if choice.number is None and choice.is_final:
         choice = _judge(source, layouts, labels, _LONGER * measure_sample(largest))
+    first = choice.number
+    if first is not None and (last := _choose_by_end(source, layouts, first, is_start_judged=True)) != first:
+        reason = f"its start fits {labels[first]} and its end {labels[last]}; split it if two firmwares wrote it"
+        return HeaderChoice(None, reason)
     return choice
+
+
+def _choose_by_end(source: BinaryIO, layouts: dict[int, RawLayout], own: int, *, is_start_judged: bool = False) -> int:
+    """Return the number of the header that the last bytes of a log choose, or else that of its own."""
+    layout = layouts[own]
+    if isinstance(source, Decompressed) or layout.records is not None:
+        return own
+    length = measure_sample(max(other.record_size for other in layouts.values()))
+    available = source.seek(0, os.SEEK_END) - layout.skip
+    start = max(available - length, 0) // layout.record_size * layout.record_size
+    if available < layout.record_size or (is_start_judged and not start):
+        return own
+    at_end = {number: replace(other, skip=layout.skip + start, records=None) for number, other in layouts.items()}
+    chosen = _judge(source, at_end, dict.fromkeys(layouts, ""), length).number
+    return own if chosen is None else chosen
 
 
 def _judge(source: BinaryIO, layouts: dict[int, RawLayout], labels: dict[int, str], length: int) -> HeaderChoice:
@@ -131,12 +170,20 @@ def _judge(source: BinaryIO, layouts: dict[int, RawLayout], labels: dict[int, st
     if len(possible) == 1 and fits[possible[0]] is Fit.FITS:
         return HeaderChoice(possible[0], f"its bytes repeat every {sizes[possible[0]]} bytes")
     used = min(map(len, samples.values()))
-    is_final = used > length - max(sizes.values())
+    is_final = used > length - max(sizes.values()) or _has_more(
+        source, layouts[max(data, key=sizes.__getitem__)], length
+    )
     named = [f"{labels[number]} ({sizes[number]} bytes)" for number in possible or layouts]
     if len(possible) > 1:
         return HeaderChoice(None, f"its bytes fit {' and '.join(named)}", is_final)
     if possible:
         return HeaderChoice(None, f"its bytes fit {named[0]}, but also records of another size", is_final)
-    if used < MIN_RECORDS * max(sizes.values()) and not is_final:
-        return HeaderChoice(None, f"it has too few records to tell: {used} bytes, not counting zeros at the end", False)
+    if used < MIN_RECORDS * max(sizes.values()) and used <= length - max(sizes.values()):
+        rest = "and then a long run of zeros" if is_final else "not counting zeros at the end"
+        return HeaderChoice(None, f"it has too few records to tell: {used} bytes, {rest}", is_final)
     return HeaderChoice(None, f"its bytes repeat at the size of none of these: {', '.join(named)}", is_final)
+
+
+def _has_more(source: BinaryIO, layout: RawLayout, length: int) -> bool:
+    """Whether written bytes follow a sample. The zeros at its end are then a gap, and no space that awaits records."""
+    return bool(layout.read_start(source, length + _LONGEST_GAP)[length:].strip(b"\0\xff"))

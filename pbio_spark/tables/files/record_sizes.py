@@ -43,7 +43,7 @@ class SizeFinder:
         data = layout.read_start(source, measure_sample(struct.size))
         if not needs_search(data, struct):
             return None
-        kind = struct, _KINDS * (len(data) - np.count_nonzero(np.frombuffer(data, np.uint8))) // len(data)
+        kind = struct, _KINDS * (len(data) - int(np.count_nonzero(np.frombuffer(data, np.uint8)))) // len(data)
         if file.size < _SMALL and self._in_vain[kind] >= _MAX_SEARCHES:
             return None
         if found := search_other_size(data, struct):

@@ -27,8 +27,6 @@ from pbio_spark.tables.options.unit_changes import UnitChange, find_unit_changes
 if TYPE_CHECKING:
     from pbio_spark.engine.reading.walking.raw import RawLayout
 
-UNSEEN = "its bytes could not be looked at"
-"""The refusal of a log whose header is yet to be chosen from a list."""
 _EXPRESSIONS = ("c_sync", "c_length", "c_tag", "skip_bytes", "record_count")
 
 
@@ -80,7 +78,7 @@ class RawFiles:
         """Return the layout that a path gives a file. One of a list is yet to be chosen. Raises PBIO_BAD_OPTION."""
         rule = self.find_rule(path)
         layout = self.versions[rule.entries[-1]].layout
-        return layout.refuse(UNSEEN) if rule.is_list and layout is not None else layout
+        return layout.refuse() if rule.is_list and layout is not None else layout
 
     def list_candidates(self, path: str) -> list[RawVersion]:
         """List the versions among which the bytes of a file choose; none if its path does. Raises PBIO_BAD_OPTION."""
@@ -124,7 +122,6 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
     versions: list[RawVersion] = []
     structs: list[CStruct] = []
     doubts: list[Doubt] = []
-    ids: dict[str, set[str]] = {}
     entries, rules = parse_entries(parsed["c_header"])
     for pattern, own in entries:
         if own is None:
@@ -140,12 +137,7 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
             check_chosen([path for name, listed in paths if name in own for path in listed], taken)
         versions.append(RawVersion(pattern, header, layout))
     versions = _tell_apart(versions, parsed.get("transforms", ()), parsed.get("format_name", ()))
-    rules = [_check_list(rule, versions) if rule.is_list else rule for rule in rules]
-    for version in versions:
-        for struct in version.layout.structs if version.layout else ():
-            is_read = struct in _list_read(version, parsed.get("format_name", ()))
-            for name in (version.pattern, *struct.names) if is_read else struct.names:
-                ids.setdefault(name, set()).add(struct.format.id.hex())
+    ids = _collect_ids(versions, parsed.get("format_name", ()))
     if not structs:
         raise PbioError("PBIO_BAD_OPTION", "option 'cHeader' has no header", hint=f"give a header, or {MAPPING}")
     check_chosen((*parsed.get("c_union_members", ()), *parsed.get("c_skip_fields", ())), structs)
@@ -166,21 +158,36 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
 
     return {
         **parsed,
-        "c_header": _with_unit_changes(RawFiles(tuple(versions), tuple(rules), tuple(dict.fromkeys(doubts))), parsed),
+        "c_header": _make_raw_files(versions, rules, doubts, parsed),
         "reader_format": tuple(map(named, parsed.get("reader_format", ()))),
         "transforms": tuple(map(with_ids, parsed.get("transforms", ()))),
     }
 
 
-def _with_unit_changes(files: RawFiles, parsed: Mapping[str, Any]) -> RawFiles:
-    """Add the units in brackets that change between headers, and a doubt for each that no transform converts."""
+def _collect_ids(versions: Sequence[RawVersion], names: Sequence[str]) -> dict[str, set[str]]:
+    """Return the IDs of the formats that each label of a header, and each name of a struct, may mean."""
+    ids: dict[str, set[str]] = {}
+    for version in versions:
+        for struct in version.layout.structs if version.layout else ():
+            is_read = struct in _list_read(version, names)
+            for name in (version.pattern, *struct.names) if is_read else struct.names:
+                ids.setdefault(name, set()).add(struct.format.id.hex())
+    return ids
+
+
+def _make_raw_files(
+    versions: Sequence[RawVersion], rules: Sequence[PathRule], doubts: Sequence[Doubt], parsed: Mapping[str, Any]
+) -> RawFiles:
+    """Check the lists, and add the units in brackets that change, with a doubt for each that no transform converts."""
     names = parsed.get("format_name", ())
-    changes = find_unit_changes(files.versions, parsed.get("transforms", ()), names)
-    return replace(files, doubts=(*files.doubts, *unit_changes_to_doubts(changes, names)), unit_changes=changes)
+    changes = find_unit_changes(versions, parsed.get("transforms", ()), names)
+    checked = tuple(_check_list(rule, versions, changes) if rule.is_list else rule for rule in rules)
+    all_doubts = (*dict.fromkeys(doubts), *unit_changes_to_doubts(changes, names))
+    return RawFiles(tuple(versions), checked, all_doubts, changes)
 
 
-def _check_list(rule: PathRule, versions: Sequence[RawVersion]) -> PathRule:
-    """Return the rule with only the first of the headers that give the same rows for any log.
+def _check_list(rule: PathRule, versions: Sequence[RawVersion], changes: Sequence[UnitChange]) -> PathRule:
+    """Return the rule with only the first of the headers that give the same rows, in the same units, for any log.
 
     Raises PBIO_BAD_OPTION if records may differ in size or struct, since their bytes then repeat at no one size.
     """
@@ -194,7 +201,10 @@ def _check_list(rule: PathRule, versions: Sequence[RawVersion]) -> PathRule:
             raise PbioError("PBIO_BAD_OPTION", f"{reason}has a cTag or a cLength that varies", hint=hint)
         struct = layout.struct
         reading = struct.format, struct.size, struct.unpacking, struct.flexible, struct.short_records
-        reading_of_file = (*reading, layout.skip, layout.records, layout.header, layout.framing)
+        label = versions[number].pattern
+        units = {(change.path, change.new.label) for change in changes if change.old.label == label}
+        units |= {(change.path, change.old.label) for change in changes if change.new.label == label}
+        reading_of_file = (*reading, units, layout.skip, layout.records, layout.header, layout.framing)
         if reading_of_file not in distinct.values():
             distinct[number] = reading_of_file
     return replace(rule, entries=tuple(distinct))

@@ -77,6 +77,33 @@ def test_a_log_keeps_its_header_when_its_later_bytes_would_choose_none(job, move
     assert len(job.run()) == 2000
 
 
+@pytest.mark.parametrize(("header", "version"), [(json.dumps([V1, V2, V3]), 1), (V1, 2)], ids=["list", "wrong"])
+def test_a_log_whose_end_fits_another_header_than_it_was_read_with_is_an_error(job, header, version):
+    append(log := job.folder / "a.bin", pack_log(version, 0, 100))
+    job.run(cHeader=header)
+    append(log, pack_log(2, 100, 500))
+    with pytest.raises(pbio.PbioError, match=r"BAD_OPTION.*read with header 1, but its end fits header 2"):
+        job.run(strict="false")
+
+
+def test_a_gap_at_the_start_of_a_log_does_not_make_it_wait(job):
+    append(job.folder / "a.bin", bytes(4096) + pack_log(2, 1, 2000))
+    assert numbers(job.run(strict="false")) == [0] * 256 + [*range(1, 2000)]
+    append(job.folder / "b.bin", bytes(65536) + pack_log(2, 1, 2000))
+    with pytest.raises(pbio.PbioError, match=r"(?s)BAD_OPTION.*long run of zeros.*b.bin"):
+        job.run()
+
+
+def test_a_log_that_is_too_old_needs_no_header(job):
+    options = {"maxFileAge": "7d", "strict": "false"}
+    (job.folder / "new.bin").write_bytes(pack_log(2, 100, 200))
+    job.run(**options)
+    (log := job.folder / "old.bin").write_bytes(pack_log(2, 0, 3))
+    os.utime(log, (time.time() - 90 * 86400,) * 2)
+    append(job.folder / "new.bin", pack_log(2, 200, 201))
+    assert numbers(job.run(**options)) == [200]
+
+
 def test_a_log_keeps_its_header_when_the_list_gains_one_of_the_same_size(job):
     (log := job.folder / "a.bin").write_bytes(pack_log(2, 0, 50))
     job.run()

@@ -69,20 +69,8 @@ def explain(
         )
 
     if isinstance(node, Text | Chars):
-        expected = f"UTF-8 (char) or {encoding} (wide characters)" if encoding in WIDE_ORDERS else encoding
-        return PbioError(
-            "PBIO_BAD_STRING",
-            f"the characters are not {expected}",
-            file=file,
-            offset=offset,
-            format=form.name,
-            field=path,
-            hint=Remedies(
-                Remedy("name their encoding with the option {encoding}"),
-                Remedy("ask for bytes, as BINARY in {schema}"),
-                by=", or ",
-            ),
-        )
+        reason, hint = _explain_text(encoding)
+        return PbioError("PBIO_BAD_STRING", reason, file=file, offset=offset, format=form.name, field=path, hint=hint)
     if isinstance(node, Scalar):
         reason, hint = beyond_to_text(node.type, is_named=bool(node.symbols))
     else:
@@ -98,6 +86,16 @@ def beyond_to_text(want: pa.DataType, *, is_named: bool) -> tuple[str, str]:
     if is_named:
         return "a number of the enumeration has no name", "ask for the numbers: BIGINT"
     return f"the value does not survive as {want}", "ask for a type that has all values of the field"
+
+
+def _explain_text(encoding: str) -> tuple[str, str]:
+    """Return the reason and the hint for characters that are no text in an encoding."""
+    expected, as_stored = encoding, Remedy("ask for bytes, as BINARY in {schema}")
+    if encoding in WIDE_ORDERS:
+        expected = f"UTF-8 (char) or {encoding} (wide characters)"
+        as_stored = Remedy("give {encoding}=binary, for the stored bytes and units")
+    hint = Remedies(Remedy("name their encoding with the option {encoding}"), as_stored, by=", or ")
+    return f"the characters are not {expected}", hint
 
 
 def _find_blamed(plan: Plan | None, status: int) -> tuple[Filled, str] | tuple[None, None]:

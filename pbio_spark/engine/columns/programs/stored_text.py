@@ -19,6 +19,7 @@ change for it, and only if it has their characters.
 from __future__ import annotations
 
 import codecs
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import cache
@@ -62,6 +63,7 @@ from morph.units import field_at
 from pbio_spark.base.encodings import LATIN_1, UTF_8
 from pbio_spark.base.errors import PbioError
 
+_LITERAL = re.compile(r'"(?:[^"\\]|\\.)*+"', re.DOTALL)
 _AS_STRINGS = 'compare text as strings, as in strndup(input.name, 12) == "abc", which needs #include <text.h>'
 
 
@@ -138,9 +140,11 @@ class _Adapter:
         return node
 
     def _encode_latin_literal(self, node: Typed) -> Typed:
-        """Encode a literal, unless the source is ASCII, in which only escapes can spell higher bytes."""
-        if isinstance(node, Constant) and isinstance(node.value, bytes) and not self._tree.source.isascii():
-            return replace(node, value=self._encode_now(node.value))
+        """Encode a literal, unless it is written in ASCII, in which only escapes can spell higher bytes."""
+        if isinstance(node, Constant) and isinstance(node.value, bytes):
+            written = _LITERAL.match(self._tree.source, node.at)
+            if not (self._tree.source if written is None else written.group()).isascii():
+                return replace(node, value=self._encode_now(node.value))
         return node
 
     def _encode_now(self, text: bytes) -> bytes:

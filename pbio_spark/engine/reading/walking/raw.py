@@ -31,7 +31,7 @@ from pbio_spark.engine.reading.walking.raw_short import Bytes, Int64s
 from pbio_spark.engine.reading.walking.raw_unpacking import explain_count, unpack_structs
 from pbio_spark.formats import Format
 from pbio_spark.formats.c.header import CStruct
-from pbio_spark.formats.c.spans import ByteSpan
+from pbio_spark.formats.c.spans import MemberSpan
 from pbio_spark.storage.archives import UNPACK
 from pbio_spark.wire import MAGIC, TruncatedError
 from pbio_spark.wire.container import NO_DATA_HINT, archive_of, truncated_frame
@@ -48,6 +48,8 @@ _CONFIRMED = "+0"
 
 SIZE_HINT: str = Remedy("check the packing of the struct (#pragma pack, packed), {machine} and {skipBytes}")
 SHAPE_HINT = Remedy("a file with a trailer needs {recordCount}, and one with several kinds of record {cFrame}")
+UNSEEN = "its bytes could not be looked at"
+"""The refusal of a log whose header is yet to be chosen from a list."""
 JUNK_HINT = Remedies(
     Remedy("check {cSync}, {cLength}, {cTag}, {cChecksum} and the frame's packing"),
     Remedy("{mode=DROPMALFORMED} passes over such bytes"),
@@ -131,7 +133,7 @@ class Framing:
     file_header: bytes = b""
     record_size: int = 0
     length: str = field(default="", compare=False)
-    spans: tuple[ByteSpan, ...] = field(default=(), compare=False)
+    spans: tuple[MemberSpan, ...] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -182,7 +184,7 @@ class RawLayout:
     unknown_tag: int | None = None
     length_checks: tuple[LengthCheck | None, ...] = ()
     count_expression: str = ""
-    spans: tuple[tuple[ByteSpan, ...], ...] = field(default=(), compare=False)
+    spans: tuple[tuple[MemberSpan, ...], ...] = field(default=(), compare=False)
     refusal: str = ""
 
     @property
@@ -226,8 +228,8 @@ class RawLayout:
         """What the struct says of the bytes of a record. Ask a layout that has a `record_size`."""
         return make_struct_bytes(self.spans[self.number], self.size, self.record_size)
 
-    def refuse(self, reason: str) -> RawLayout:
-        """Return the layout of a file for which no header is chosen. Without a reason, it reads as an empty file."""
+    def refuse(self, reason: str = UNSEEN) -> RawLayout:
+        """Return the layout of a file for which no header is chosen. With an empty reason, it has no records."""
         return RawLayout(self.structs, records=0, spans=self.spans, refusal=reason)
 
     def of_file(self, source: BinaryIO, name: str) -> RawLayout:
@@ -409,7 +411,8 @@ def junk_to_error(size: int, hint: str = JUNK_HINT) -> PbioError:
 
 def refusal_to_error(reason: str, file: str) -> PbioError:
     """Return the error of a log for which no header of a list can be chosen."""
-    pattern = json.dumps(re.sub(r"[][*?{}\\]", r"\\\g<0>", file.rpartition("/")[2]), ensure_ascii=False)
+    # The name alone would also fit its namesakes in other folders.
+    pattern = json.dumps(re.sub(r"[][*?{}\\]", r"\\\g<0>", file), ensure_ascii=False)
     hint = Remedies(
         Remedy('give its header a path pattern, before the list: {cHeader}={{{}: header, "**": [headers]}}', pattern),
         "add its header if the list lacks it",

@@ -111,7 +111,9 @@ def suggest_reading(data: bytes, layout: RawLayout) -> str:
         return Remedy("the lengths fit with {}", meaning)
     other = "x86-64" if layout.structs[0].format.byte_order == "big" else "ppc64"
     order = Remedy("the lengths fit in the other byte order: name the sender with {machine}, such as {}", other)
-    return order if reading == LengthReading(is_swapped=True) else Remedies(order, meaning, by=", and give ")
+    hint = order if reading == LengthReading(is_swapped=True) else Remedies(order, meaning, by=", and give ")
+    own = "__be16" if other == "ppc64" else "__le16"
+    return Remedies(hint, f"if only the frame has that order, declare its members as {own} or the like", by="; or, ")
 
 
 def _is_walk_sound(data: bytes, layout: RawLayout) -> bool:
@@ -150,6 +152,10 @@ def _find_reading(data: bytes, framing: Framing) -> LengthReading | None:
     found, mean, given = set(fitting[best].places), fitting[best].mean, walks[LengthReading()]
     # The given reading may be right, and have met corruption.
     if (given.fits and given.mean < 4 * mean) or (len(given.places) > _MIN_SYNCED and given.mean <= mean):
+        return None
+    # After one long step, a wrong reading may have strayed into an array of small numbers, which pass for lengths.
+    first, second, *_ = fitting[best].places
+    if second - first > 4 * mean and len(given.places) > _MIN_SYNCED:
         return None
     # A reading that only passes over some of the best one's records is no rival.
     rivals = (walk for walk in fitting.values() if walk.mean < 2 * mean)

@@ -24,7 +24,7 @@ import numpy.typing as npt
 
 from ecode.support.caching import cached_property
 from pbio_spark.engine.reading.walking.raw_short import Bytes
-from pbio_spark.formats.c.spans import ByteSpan
+from pbio_spark.formats.c.spans import MemberSpan
 
 Flags: TypeAlias = npt.NDArray[np.bool_]
 Shares: TypeAlias = npt.NDArray[np.float64]
@@ -56,9 +56,9 @@ def list_parts(size: int) -> list[int]:
 class StructBytes:
     """What a struct says of each byte of its records. The bytes after its last member count as an array."""
 
-    def __init__(self, spans: tuple[ByteSpan, ...], struct_size: int, size: int) -> None:
+    def __init__(self, spans: tuple[MemberSpan, ...], struct_size: int, size: int) -> None:
         self.size = size
-        self._spans = (*spans, ByteSpan(struct_size, 1, size - struct_size)) if size > struct_size else spans
+        self._spans = (*spans, MemberSpan(struct_size, 1, size - struct_size)) if size > struct_size else spans
 
     @cached_property
     def _roles(self) -> npt.NDArray[np.int64]:
@@ -190,7 +190,7 @@ def find_other_size(data: bytes, struct: StructBytes) -> int:
     """Return the size at which the bytes of a log plainly repeat, if its struct cannot explain that; otherwise 0.
 
     >>> log = b"".join((1000 + n).to_bytes(4, "little") + b"north" + bytes([n % 7]) for n in range(200))
-    >>> [find_other_size(log, StructBytes((ByteSpan(0, 4), ByteSpan(4, 4)), 8, size)) for size in (8, 10)]
+    >>> [find_other_size(log, StructBytes((MemberSpan(0, 4), MemberSpan(4, 4)), 8, size)) for size in (8, 10)]
     [10, 0]
     """
     return search_other_size(data, struct) if needs_search(data, struct) else 0
@@ -258,7 +258,21 @@ def find_better_size(sample: Sample, struct: StructBytes) -> int:
     # Multiples of the struct's size were passed over, but the records may have one.
     common = math.lcm(distance, size)
     is_common_better = common < len(shares) and shares[common] >= shares[distance] + MIN_GAIN
-    return sample.find_period(common if is_common_better and not sample.may_alternate(distance, common) else distance)
+    found = sample.find_period(common if is_common_better and not sample.may_alternate(distance, common) else distance)
+    return 0 if _is_phase(sample, size, distance, found) else found
+
+
+def _is_phase(sample: Sample, size: int, distance: int, found: int) -> bool:
+    """Whether one member may follow another by a part of their common cycle, as the phases of a current do.
+
+    The whole cycle is then a multiple of the struct's size near a multiple of the distance, and repeats better still.
+    """
+
+    def compare(step: int) -> float:
+        return float(np.mean(sample.data[step:] == sample.data[:-step]))
+
+    cycles = {(turns * distance // size + step) * size for turns in (2, 3, 4) for step in (-1, 0, 1)}
+    return any(compare(cycle) > compare(distance) for cycle in cycles if cycle % found and cycle > distance)
 
 
 def _find_counted_part(sample: Sample, struct: StructBytes) -> int:

@@ -80,8 +80,14 @@ def read_counts(count: ElementCount, data: Bytes, places: Int64s) -> Int64s:
 
 
 def reject_overcounted(structs: Sequence[CStruct], chunk: Chunk) -> None:
-    """Mark the records as invalid that have no room for the elements which `counted_by` announces."""
+    """Mark the records as invalid that have no room for the elements which `counted_by` announces.
+
+    So are those that are only an array, and end inside an element: nothing else would show that `cLength` is wrong.
+    """
     for number, struct in enumerate(structs):
+        if struct.flexible is not None and not struct.size:
+            rest = (chunk.ends - chunk.starts - struct.flexible.trailer) % struct.flexible.size
+            chunk.is_valid[(chunk.formats == number) & (rest > 0)] = False
         if struct.flexible is None or struct.flexible.counted_by is None:
             continue
         entries = np.flatnonzero((chunk.formats == number) & chunk.is_valid)
@@ -103,6 +109,10 @@ def _measure_array(struct: CStruct, data: Bytes, starts: Int64s, ends: Int64s) -
 def explain_count(struct: CStruct, record: bytes) -> PbioError | None:
     """Return the error of a record that `reject_overcounted` has marked, and None for any other."""
     flexible = struct.flexible
+    if flexible is not None and not struct.size and max(len(record) - flexible.trailer, 0) % flexible.size:
+        reason = f"cLength is {len(record)}, so the array ends inside an element of {flexible.size} bytes"
+        advice = Remedy("give {cLength} in bytes, and any bytes after the array in {cTrailer}")
+        return PbioError("PBIO_BAD_RECORD", reason, format=struct.format.name, hint=advice)
     if flexible is None or flexible.counted_by is None:
         return None
     if len(record) < flexible.trailer + (0 if struct.short_records else struct.size):

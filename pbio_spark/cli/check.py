@@ -85,14 +85,18 @@ def check(
 
 def _open_gate(old: str, new: str, machine: str, query: TableFlags, allowed: Sequence[str]) -> _Gate:
     """Two headers are compared with all their notes, which stored formats lack."""
-    from pbio_spark.formats.c.structs import header_to_format
+    from pbio_spark.formats.c.structs import header_to_format, header_to_struct
+    from pbio_spark.tables.options.unit_changes import list_conflicts
 
     headers = [header for said in (old, new) if (header := named_header(said, machine, query)) is not None]
     if len(headers) < 2:
         return _Gate(_formats(old, machine, query), _formats(new, machine, query), allowed, {})
-    before, after = (header_to_format(header, has_all_notes=True) for header in headers)
+    structs = [header_to_struct(header, has_all_notes=True) for header in headers]
+    before, after = (struct.format for struct in structs)
     ids = {before: header_to_format(headers[0]).id, after: header_to_format(headers[1]).id}
-    return _Gate(([before], [before]), ([after], [after]), allowed, ids)
+    gate = _Gate(([before], [before]), ([after], [after]), allowed, ids)
+    gate.rescaled = dict(list_conflicts(*structs))
+    return gate
 
 
 def _open_profiler(*arguments: str) -> Profiler:
@@ -134,6 +138,7 @@ class _Gate:
 
     Attributes:
         losses: how many were reported.
+        rescaled: by the path of a member, the two units that its comments give in brackets.
     """
 
     def __init__(self, old: _Side, new: _Side, allowed: Sequence[str], ids: Mapping[Format, bytes]) -> None:
@@ -141,6 +146,7 @@ class _Gate:
         self._graph = formats_to_graph(formats)
         self._old, self._new, self._allowed, self._ids = old[0], new[0], allowed, ids
         self._warnings: list[object] = []
+        self.rescaled: dict[str, tuple[str, str]] = {}
         self.losses, self._has_allowed_loss = 0, False
         known = {".".join(path) for form in self._old for path in record_to_paths(form.record)} if allowed else set()
         for name in sorted(set(allowed) - known):
@@ -183,6 +189,9 @@ class _Gate:
                 yield from (start + printable(line) for line in self._report(old, new))
                 if profiler is not None:
                     yield from self._suggest(old, new, profiler, has_loss=self.losses > before)
+        for path, (was, now) in self.rescaled.items():
+            said = f"the comments of {path} say [{was}] and then [{now}], which the verdict ignores"
+            yield printable(f"{start}  {'warning':8}{said}")
         count = f"{self.losses} loss{'es' * (self.losses > 1)}"
         lost = "only what is allowed" if self._has_allowed_loss else "nothing"
         yield start + (f"breaking: {count} for old readers" if self.losses else f"compatible: old readers lose {lost}")

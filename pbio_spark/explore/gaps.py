@@ -13,7 +13,7 @@ from itertools import pairwise
 
 from morph.evolution.lineages import Relative
 from morph.history import History
-from morph.units import Path
+from morph.units import Path, field_at
 from pbio_spark.explore.headers import HeaderVersions
 from pbio_spark.explore.steps import VersionStep, find_own_step
 
@@ -41,7 +41,8 @@ def find_lender(
 def _keeps_field(step: VersionStep, path: Path, headers: HeaderVersions) -> bool:
     changed = [change.path for change in step.changes]
     changed += (tuple(change.path.split(".")) for change, _ in headers.list_unit_changes(step))
-    return not any(path[: len(other)] == other for other in changed)
+    is_in_both = all(field_at(record, path) is not None for record in step.records)
+    return is_in_both and not any(path[: len(other)] == other for other in changed)
 
 
 def list_spans(

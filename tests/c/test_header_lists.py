@@ -88,7 +88,7 @@ def test_file_headers_and_their_counts_are_left_out_of_the_evidence(tmp_path):
 def test_the_length_of_a_torn_log_is_no_evidence(logs, lost):
     (logs / "a.bin").write_bytes(pack_log(3, 3000, 3240)[:-lost])
     assert read(logs, truncatedTail="ignore")["seq"].to_pylist()[480:] == [*range(3000, 3239)]
-    with pytest.raises(pbio.PbioError, match=r"PBIO_TRUNCATED.*the record's 24 bytes"):
+    with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_TRUNCATED.*the record's 24 bytes.*truncatedTail"):
         read(logs)
 
 

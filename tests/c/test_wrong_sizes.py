@@ -83,6 +83,14 @@ def test_bytes_that_the_struct_can_explain_are_no_doubt(read, data):
     assert read(data, cHeader=V2).num_rows == len(data) // 16
 
 
+@pytest.mark.parametrize("members", [6, 10, 14])
+def test_a_counter_shows_records_that_would_pass_for_alternating_ones(read, members):
+    chance = random.Random(0)
+    log = b"".join(struct.pack("<IHHHHI", n, *chance.choices(range(400, 410), k=4), 2) for n in range(840))
+    with pytest.raises(pbio.PbioError, match="the records seem to have 16 bytes"):
+        read(log, cHeader=f"struct s {{ unsigned {', '.join(f'x{n}' for n in range(members))}; }};")
+
+
 @pytest.mark.parametrize("cycle", [16, 20, 32, 40, 50, 64])
 @pytest.mark.parametrize("noise", [0, 3])
 def test_the_three_phases_of_a_current_are_no_doubt(read, cycle, noise):

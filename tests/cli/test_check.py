@@ -255,3 +255,10 @@ def test_an_enum_that_is_read_as_numbers_must_keep_them(pbio, tmp_path) -> None:
     (tmp_path / "old.h").write_text(STATE.format("OFF, ON"))
     (tmp_path / "new.h").write_text(STATE.format("ON, OFF"))
     assert pbio("check", tmp_path / "old.h", tmp_path / "new.h", "--c-enums-as", "number").code == 1
+
+
+def test_units_in_brackets_are_a_warning_and_no_loss(pbio, tmp_path) -> None:
+    for name, unit_ in (("old.h", "%"), ("new.h", "0.1 %")):
+        (tmp_path / name).write_text(f"struct pack {{ short soc; /**< [{unit_}] */ }};")
+    ran = pbio("check", tmp_path / "old.h", tmp_path / "new.h")
+    assert (ran.code, "the comments of soc say [%] and then [0.1 %]" in ran.out) == (0, True)

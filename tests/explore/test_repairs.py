@@ -11,7 +11,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pb
-from tests.explore.fleet import FIRST, HEADERS, SECOND, SOC, TEMP, VOLT, edit, write_fleet
+from tests.explore.fleet import FIRST, HEADERS, SECOND, SOC, TEMP, VOLT, edit, write_fleet, write_log
 from tests.explore.histories import write_history
 from tests.explore.test_findings import NOISE, PRICES, list_findings, write
 from tests.selection import sample
@@ -89,6 +89,17 @@ def test_a_header_without_logs_hides_neither_a_change_nor_a_wrong_entry(tmp_path
     wrong = [edit(FIRST, soc="soc / 100"), edit(SECOND, volt_mv="ticks")]
     findings = list_findings(pb.describe(tmp_path, cHeader=headers, transforms=wrong))
     assert sorted(findings) == [("soc", "still jumps"), ("volt_mv", "still jumps")]
+
+
+@pytest.mark.more
+def test_a_rename_in_a_header_without_logs_is_weighed_by_the_logs_of_the_next(tmp_path):
+    members = {"1": "int pressure_kpa;", "2": "float pressure_bar;", "3": "float pressure_bar; int more;"}
+    headers = {name: f"struct s {{ unsigned seq; {text} }};" for name, text in members.items()}
+    write_log(tmp_path / "1", "<Ii", range(len(SOC)), SOC + 400)
+    write_log(tmp_path / "3", "<Ifi", range(len(SOC)), (SOC + 400) / 100, TEMP)
+    steps = pb.describe(tmp_path, cHeader=headers).suggest_transforms()
+    table = pb.read_arrow(tmp_path, cHeader=headers, transforms=steps, readerFormat="1", strict="all")
+    assert table["pressure_kpa"].to_pylist() == [*SOC + 400] * 2
 
 
 @pytest.mark.more

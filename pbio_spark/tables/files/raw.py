@@ -17,7 +17,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK
-from pbio_spark.engine.reading.walking.raw import SHAPE_HINT, SIZE_HINT, RawLayout, check_raw
+from pbio_spark.engine.reading.walking.raw import SHAPE_HINT, SIZE_HINT, TAIL_HINT, RawLayout, check_raw
 from pbio_spark.engine.reading.walking.raw_frames import FrameChunker
 from pbio_spark.formats import Format
 from pbio_spark.storage.compressed import Decompressed, FrameIndex
@@ -176,6 +176,10 @@ def check_lengths(files: Sequence[ListedFile], file_indexes: Sequence[FileIndex]
     for file, file_index in zip(files, file_indexes, strict=True):
         if file_index.is_whole and (error := _misfit(file, file_index.size, file_index.frames, options)) is not None:
             error = _with_fitting(error, file, file_index.size, options)
+            if options.c_header is not None and options.c_header.list_candidates(file.path):
+                # The bytes have shown that the struct fits, so the log is most likely torn.
+                torn = Remedy("if the log is torn and has no trailer, {}", TAIL_HINT)
+                error.hint = Remedies(torn, recall_hint(error), by="; or ")
             if file_index.other_size is not None:
                 error.hint = Remedies(suggest_size([file_index.other_size.found]), recall_hint(error), by="; or ")
             raise error

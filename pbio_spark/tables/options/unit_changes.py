@@ -77,7 +77,7 @@ def find_unit_changes(
         (path, old, new, units)
         for old, new in pairs
         if _are_one_table(old.struct.format, new.struct.format, names)
-        for path, units in _list_conflicts(old.struct, new.struct)
+        for path, units in list_conflicts(old.struct, new.struct)
     ]
     steps = list(_list_steps(transforms, structs, names)) if conflicts else []
     return tuple(
@@ -105,7 +105,7 @@ def _are_one_table(old: Format, new: Format, names: Sequence[str]) -> bool:
     return old.name == new.name or (old.is_called(names) and new.is_called(names))
 
 
-def _list_conflicts(old: CStruct, new: CStruct) -> Iterator[tuple[str, tuple[str, str]]]:
+def list_conflicts(old: CStruct, new: CStruct) -> Iterator[tuple[str, tuple[str, str]]]:
     """Yield the members whose units conflict. A stated unit outranks brackets, and a read itself compares two."""
     brackets = dict(old.brackets), dict(new.brackets)
     for path in brackets[0] | brackets[1]:

@@ -223,7 +223,7 @@ def search_other_size(data: bytes, struct: StructBytes) -> int:
     sample = Sample(data, struct.size)
     if len(sample) < MIN_REPEATS * struct.size:
         return 0
-    return find_better_size(sample, struct) or _find_counted_part(sample, struct)
+    return find_better_size(sample, struct) or _find_counted_part(sample, struct) or _find_counted_size(sample, struct)
 
 
 def find_better_size(sample: Sample, struct: StructBytes) -> int:
@@ -273,6 +273,22 @@ def _is_phase(sample: Sample, size: int, distance: int, found: int) -> bool:
 
     cycles = {(turns * distance // size + step) * size for turns in (2, 3, 4) for step in (-1, 0, 1)}
     return any(compare(cycle) > compare(distance) for cycle in cycles if cycle % found and cycle > distance)
+
+
+def _find_counted_size(sample: Sample, struct: StructBytes) -> int:
+    """Return a size that neither divides the struct's nor is a multiple, if a counter runs only at that one; or else 0.
+
+    Records of 16 bytes pass for alternating ones of 24, since bytes repeat best at 48. But their counter does not.
+    """
+    size, shares = struct.size, sample.shares
+    if len(shares) <= size or (struct.has_same_array(1).mean() > 0.5) or sample.find_clocks(size).any():
+        return 0
+    best = 1 + int(shares[1:].argmax())
+    for other in (*list_parts(best)[1:], best):
+        is_alike = other < 2 * size and shares[other] >= (shares[size] + shares[best] + MIN_GAIN) / 2
+        if is_alike and other % size and size % other and sample.find_clocks(other).any():
+            return other
+    return 0
 
 
 def _find_counted_part(sample: Sample, struct: StructBytes) -> int:

@@ -407,20 +407,23 @@ character that the end of an array cuts. UTF-8 and ISO-8859-1 are decoded in mac
 | --- | --- |
 | `string`, `char[n]` | The bytes before the first zero byte are decoded. With UTF-16 or UTF-32 they are UTF-8. |
 | Arrays of `wchar_t`, `char16_t`, `char32_t` in `cHeader` | With UTF-16 or UTF-32 they are text up to a zero unit, \
-and otherwise numbers. Units of 2 bytes are UTF-16, and units of 4 bytes UTF-32, under either name. Their byte order \
-is that of `machine`; a name such as `UTF-16BE` that contradicts it is refused. |
+and otherwise numbers, as are typedefs of other integers. Units of 2 bytes are UTF-16, and units of 4 bytes UTF-32, \
+under either name. Their byte order is that of `machine`; a name such as `UTF-16BE` that contradicts it is refused. |
 | The format of such a struct | It has an array of `char` in UTF-8, with 3 bytes for each unit of UTF-16 and 4 for \
-each of UTF-32, so it has another ID. `cLength`, `cSync` and `cTag` cannot read these arrays. |
+each of UTF-32, so it has another ID. `charArraysAs` and `BINARY` give these bytes. `cLength`, `cSync` and `cTag` \
+cannot read these arrays. |
 | `predicate`, and the filters of Spark, Polars and DuckDB | They see the decoded text. Statistics of strings skip \
 blocks only where a column has the stored bytes, as with UTF-8. |
 | Strings in `filter`, `transform` and `transforms` | Comparisons and functions see the decoded text as UTF-8. Each \
 use decodes the string again, so a loop over one of some 2,000 bytes meets the limit of a record's memory. |
 | Literals and defaults | One that a program stores must have only characters of the encoding. A literal that is no \
 UTF-8, such as `"\\xe9"`, spells stored bytes. |
-| Single `char`s in programs | Fields and the elements of arrays are stored bytes; `strndup(input.name, 12)` is the \
-text of an array. In a program that uses such elements and indexes strings, `text[i]` and `strlen` are of stored bytes \
-too. One that would mix both, as `input.name[0] == 'A'` does in `cp037`, is refused with `PBIO_BAD_PROGRAM`. |
-| Programs with ISO-8859-1 | They see the stored bytes, each of which is one character. So are their literals. |
+| Single `char`s in programs | Fields and the elements of arrays are stored bytes; `strndup(input.name, \
+sizeof(input.name))` is the text of an array. As in C, `input.name == "abc"` compares an array's address, and is \
+false. In a program that uses such elements and indexes strings, `text[i]` and `strlen` are of stored bytes too. One \
+that would mix both, as `input.name[0] == 'A'` does in `cp037`, is refused with `PBIO_BAD_PROGRAM`. |
+| Programs with ISO-8859-1 | They see the stored bytes, each of which is one character. So are their literals, except \
+one with a character that ISO-8859-1 lacks, and those of a `modulator`; these stay UTF-8. |
 | `modulator` | It runs at the producers, so it is refused if strings are neither UTF-8 nor ISO-8859-1. |
 
 ## Text files

@@ -363,6 +363,19 @@ def running(job, pass_time):
     return job
 
 
+@pytest.fixture
+def only_lengths(monkeypatch):
+    """The bytes of a single log do not show its size, so that the lengths of several must."""
+    monkeypatch.setattr("pbio_spark.tables.file_stream.struct_watch.find_other_size", lambda *_: 0)
+
+
+@pytest.mark.parametrize("layout", ["<qdqq", "<qd", "<qdqi"])
+def test_the_first_log_of_another_struct_stops_a_running_stream_if_its_bytes_show_that(running, layout):
+    upload(running.folder / "new.bin", pack(100, 200, layout=layout))
+    assert f"the bytes repeat every {struct.calcsize(layout)} bytes" in refuse(running, "lengths").reason
+
+
+@pytest.mark.usefixtures("only_lengths")
 @pytest.mark.parametrize("layout", ["<qdqq", "<qd", "<qdqi"])
 @pytest.mark.parametrize("options", [{}, {"cSync": "time != 0"}, {"maxFilesPerTrigger": 1}], ids=str)
 def test_finished_logs_of_another_struct_stop_a_running_stream(running, layout, options):
@@ -379,6 +392,7 @@ def test_the_hint_for_logs_of_a_longer_struct_reads_them(running):
     assert sorted(times(rows)) == [*range(100, 200), *range(203, 406)]
 
 
+@pytest.mark.usefixtures("only_lengths")
 def test_a_second_log_of_a_longer_struct_is_a_doubt_that_one_run_can_accept(running):
     upload(running.folder / "monday.bin", pack(1, 101, layout="<qdqq"))
     running.run()

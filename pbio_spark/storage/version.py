@@ -14,6 +14,8 @@ from typing import Any, BinaryIO, Self
 from pbio_spark.storage.compressed import Decompressed
 from pbio_spark.storage.pickling import pickled_as_call
 
+SETTLED = 2.0
+"""How long after its last change, in seconds, a file may have changed again without a new time: FAT's resolution."""
 _STATX = struct.Struct("<I28xQQ32x" + "qI4x" * 3 + "8xII")
 """Of `struct statx`: what it holds, inode, size, the times of birth, change and modification, and the device."""
 _AT_FDCWD, _AT_EMPTY_PATH, _BASIC, _BTIME = -100, 0x1000, 0x7FF, 0x800

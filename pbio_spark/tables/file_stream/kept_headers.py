@@ -18,12 +18,12 @@ from dataclasses import replace
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.raw import UNSEEN, RawLayout, refusal_to_error
+from pbio_spark.engine.reading.walking.raw_repeats import MIN_RECORDS
 from pbio_spark.tables.file_stream.advance import may_grow
 from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress
 from pbio_spark.tables.file_stream.stat import FileStat
 from pbio_spark.tables.files.header_choice import HeaderChoice, check_kept_header, choose_headers
-from pbio_spark.tables.files.struct_fit import MIN_RECORDS
 from pbio_spark.tables.options.raw_files import RawFiles, RawVersion
 
 log = logging.getLogger("pbio_spark.source")
@@ -47,15 +47,17 @@ class KeptHeaders:
     def apply(self, stats: Sequence[FileStat], progress: Progress) -> list[FileStat]:
         """Return the existing files with their layouts, given what has been read."""
         read = _ReadLogs(progress, self._comparers)
-        unchosen = [stat for stat in stats if self._raw.list_candidates(stat.path)]
-        layouts = {stat.path: read.find_layout(stat, self._raw.list_candidates(stat.path)) for stat in unchosen}
-        new = [stat for stat in unchosen if layouts[stat.path] is None]
         were_waiting, self.waiting, self.refusals = self.waiting, set(), {}
-        for stat in unchosen:
-            if layouts[stat.path] is not None and not read.is_unchanged(stat):
-                kept = replace(stat.file, raw=layouts[stat.path])
-                if reason := check_kept_header(kept, self._raw.list_candidates(stat.path)):
-                    self.refusals[stat.path] = refusal_to_error(reason, stat.path)
+        layouts: dict[str, RawLayout | None] = {}
+        new: list[FileStat] = []
+        for stat in stats:
+            if not (candidates := self._raw.list_candidates(stat.path)):
+                continue
+            layouts[stat.path] = kept = read.find_layout(stat, candidates)
+            if kept is None:
+                new.append(stat)
+            elif not read.is_unchanged(stat) and (reason := check_kept_header(stat.path, kept, candidates)):
+                self.refusals[stat.path] = refusal_to_error(reason, stat.path)
         for stat, choice in zip(new, choose_headers([stat.file for stat in new], self._raw), strict=True):
             layouts[stat.path] = self._settle(stat, choice)
         for path in sorted(self.waiting - were_waiting - self.refusals.keys()):

@@ -32,13 +32,11 @@ from pbio_spark.storage.compressed import Decompressed, FrameIndex, decompressed
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import opened, opened_as_stored
 from pbio_spark.storage.locations import locate
-from pbio_spark.storage.version import FileVersion
+from pbio_spark.storage.version import SETTLED, FileVersion
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.files.summaries import summarized_indexes
 from pbio_spark.wire.indexes.sidecar import read_sidecar
 
-SETTLED = 2.0
-"""How long after its last change, in seconds, a file may have changed again without a new time: FAT's resolution."""
 TRANSFER = 120.0
 """How many seconds a planned batch waits for a file that is being sent again."""
 

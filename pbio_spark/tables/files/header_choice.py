@@ -19,18 +19,17 @@ from cachetools import LRUCache
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.engine.reading.walking.raw import UNSEEN, RawLayout, check_raw, refusal_to_error
-from pbio_spark.engine.reading.walking.raw_repeats import Sample, measure_sample
+from pbio_spark.engine.reading.walking.raw_repeats import MIN_RECORDS, Sample, measure_sample
 from pbio_spark.storage.compressed import Decompressed
 from pbio_spark.storage.files import opened
 from pbio_spark.storage.pool import at_once
+from pbio_spark.storage.version import SETTLED
 from pbio_spark.tables.files.listing import ListedFile
-from pbio_spark.tables.files.struct_fit import MIN_RECORDS, Fit, judge_structs
+from pbio_spark.tables.files.struct_fit import Fit, judge_structs
 
 if TYPE_CHECKING:
     from pbio_spark.tables.options.raw_files import RawFiles, RawVersion
 
-_SETTLED = 2.0
-"""For so many seconds after its last change, a file may change again and keep its time."""
 _LONGER = 4
 """If the first sample leaves the choice open, the second one is so many times as long."""
 _LONGEST_GAP = 1 << 20
@@ -100,17 +99,17 @@ def _choose_cached(file: ListedFile, candidates: Sequence[RawVersion]) -> Header
             choice = _choose(source, candidates)
     except (PbioError, FileNotFoundError):
         return HeaderChoice(None, UNSEEN, is_final=False)
-    if file.version.stamp and time.time() - max(file.modified, file.version.changed_ns / 1e9) > _SETTLED:
+    if file.version.stamp and time.time() - max(file.modified, file.version.changed_ns / 1e9) > SETTLED:
         with _lock:
             _choices[key] = choice
     return choice
 
 
-def check_kept_header(file: ListedFile, candidates: Sequence[RawVersion]) -> str:
+def check_kept_header(path: str, layout: RawLayout, candidates: Sequence[RawVersion]) -> str:
     """Return why a log that has grown cannot keep its layout; an empty text if it can, or if it cannot be read."""
-    with suppress(PbioError, FileNotFoundError), opened(file.path) as source:
+    with suppress(PbioError, FileNotFoundError), opened(path) as source:
         layouts = _apply_layouts(source, candidates)
-        kept = next((number for number in layouts if candidates[number].layout == file.raw), None)
+        kept = next((number for number in layouts if candidates[number].layout == layout), None)
         if kept is not None and (other := _choose_by_end(source, layouts, kept)) != kept:
             return f"it has been read with {candidates[kept].pattern}, but its end fits {candidates[other].pattern}"
     return ""
@@ -169,16 +168,15 @@ def _judge(source: BinaryIO, layouts: dict[int, RawLayout], labels: dict[int, st
     possible = [number for number in layouts if sizes[number] in map(sizes.get, fits)]
     if len(possible) == 1 and fits[possible[0]] is Fit.FITS:
         return HeaderChoice(possible[0], f"its bytes repeat every {sizes[possible[0]]} bytes")
-    used = min(map(len, samples.values()))
-    is_final = used > length - max(sizes.values()) or _has_more(
-        source, layouts[max(data, key=sizes.__getitem__)], length
-    )
+    used, largest = min(map(len, samples.values())), max(sizes, key=sizes.__getitem__)
+    is_full = used > length - sizes[largest]
+    is_final = is_full or _has_more(source, layouts[largest], length)
     named = [f"{labels[number]} ({sizes[number]} bytes)" for number in possible or layouts]
     if len(possible) > 1:
         return HeaderChoice(None, f"its bytes fit {' and '.join(named)}", is_final)
     if possible:
         return HeaderChoice(None, f"its bytes fit {named[0]}, but also records of another size", is_final)
-    if used < MIN_RECORDS * max(sizes.values()) and used <= length - max(sizes.values()):
+    if used < MIN_RECORDS * sizes[largest] and not is_full:
         rest = "and then a long run of zeros" if is_final else "not counting zeros at the end"
         return HeaderChoice(None, f"it has too few records to tell: {used} bytes, {rest}", is_final)
     return HeaderChoice(None, f"its bytes repeat at the size of none of these: {', '.join(named)}", is_final)

@@ -20,10 +20,8 @@ from enum import Enum
 
 import numpy as np
 
-from pbio_spark.engine.reading.walking.raw_repeats import Flags, Sample, StructBytes, find_better_size
+from pbio_spark.engine.reading.walking.raw_repeats import MIN_RECORDS, Flags, Sample, StructBytes, find_better_size
 
-MIN_RECORDS = 8
-"""Fewer records do not show their size."""
 _MANY_RECORDS = 32
 """So many records that show their size rule out a struct of which the sample has too few."""
 _MAX_ALTERNATION = 4
@@ -64,10 +62,6 @@ def _measure_margin(records: int) -> float:
     return max(0.4, 2.4 / math.sqrt(max(records - 2, 1)))
 
 
-def _find_best_distance(sample: Sample) -> int:
-    return 1 + int(sample.shares[1:].argmax())
-
-
 def _shows_size(sample: Sample, struct: StructBytes, sizes: Sequence[int]) -> bool:
     size, records = struct.size, len(sample) // struct.size
     if records < MIN_RECORDS:
@@ -75,7 +69,7 @@ def _shows_size(sample: Sample, struct: StructBytes, sizes: Sequence[int]) -> bo
     steady, margin = sample.find_steady(size, size), _measure_margin(records)
     if steady.max() < margin:
         return False
-    others = (*reversed(struct.parts), *sizes, _find_best_distance(sample), *range(1, _NEAR + 1))
+    others = (*reversed(struct.parts), *sizes, sample.best_distance, *range(1, _NEAR + 1))
     for distance in dict.fromkeys(others):
         is_rival = distance % size and len(sample) >= MIN_RECORDS * distance
         if is_rival and (steady - sample.find_steady(size, distance)).max() < margin:
@@ -99,7 +93,7 @@ def _judge_shown(sample: Sample, struct: StructBytes, sizes: Sequence[int]) -> F
             verdict = Fit.MAY_FIT
     has_clock = sample.find_clocks(size).any()
     near = range(2 * size, (_MAX_ALTERNATION + 1) * size, size)
-    for larger in dict.fromkeys((*near, *sizes, _find_best_distance(sample))):
+    for larger in dict.fromkeys((*near, *sizes, sample.best_distance)):
         if has_clock or larger <= size or larger % size or len(sample) < MIN_RECORDS * larger:
             continue
         is_counted, is_alike = sample.has_lone_clock(size, larger), sample.has_like_parts(size, larger)

@@ -29,7 +29,7 @@ from pbio_spark.formats.c.spans import MemberSpan
 Flags: TypeAlias = npt.NDArray[np.bool_]
 Shares: TypeAlias = npt.NDArray[np.float64]
 
-MIN_REPEATS = 8
+MIN_RECORDS = 8
 """A sample must hold so many records of a size to show that size."""
 MIN_SAMPLE, MAX_SAMPLE, SAMPLED_RECORDS = 4 << 10, 256 << 10, 64
 MAX_DISTANCE = 4096
@@ -129,8 +129,8 @@ class Sample:
     @cached_property
     def shares(self) -> Shares:
         """By distance, the share of the bytes that equal the byte so far on, as far as the sample can show a size."""
-        last = min(len(self) // MIN_REPEATS, 4 * self._size + 256, MAX_DISTANCE)
-        length = min(len(self) - last, _SEARCHED, max(MIN_SAMPLE // 2, MIN_REPEATS * last)) // 8 * 8
+        last = min(len(self) // MIN_RECORDS, 4 * self._size + 256, MAX_DISTANCE)
+        length = min(len(self) - last, _SEARCHED, max(MIN_SAMPLE // 2, MIN_RECORDS * last)) // 8 * 8
         counts = np.zeros(last + 1, np.int64)
         # The sum of up to 255 words of flags has the count of each place in a byte, and is faster than counting flags.
         for start in range(0, length, 255 * 8):
@@ -139,6 +139,11 @@ class Sample:
             words = (shifted == shifted[0]).view(np.uint64).sum(axis=1)
             counts += words.view(np.uint8).reshape(-1, 8).sum(axis=1, dtype=np.int64)
         return counts / max(length, 1)
+
+    @cached_property
+    def best_distance(self) -> int:
+        """The distance at which most bytes are equal."""
+        return 1 + int(self.shares[1:].argmax())
 
     def find_period(self, distance: int) -> int:
         """Return the least part of a distance at which like records follow each other, as records may alternate."""
@@ -203,7 +208,7 @@ def needs_search(data: bytes, struct: StructBytes) -> bool:
     means of their bytes, and how often these stay the same from record to record.
     """
     count = min(len(data) // struct.size, _GLANCED)
-    if count < MIN_REPEATS:
+    if count < MIN_RECORDS:
         return False
     rows = np.ndarray((count, struct.size), np.uint8, data)
     if _has_distinct_columns(rows, struct, _DISTINCT_MEAN):
@@ -221,7 +226,7 @@ def _has_distinct_columns(rows: Bytes | Flags, struct: StructBytes, margin: floa
 def search_other_size(data: bytes, struct: StructBytes) -> int:
     """Do as `find_other_size` does, without the glance. This takes about as long as reading two small logs."""
     sample = Sample(data, struct.size)
-    if len(sample) < MIN_REPEATS * struct.size:
+    if len(sample) < MIN_RECORDS * struct.size:
         return 0
     return find_better_size(sample, struct) or _find_counted_part(sample, struct) or _find_counted_size(sample, struct)
 
@@ -283,7 +288,7 @@ def _find_counted_size(sample: Sample, struct: StructBytes) -> int:
     size, shares = struct.size, sample.shares
     if len(shares) <= size or (struct.has_same_array(1).mean() > 0.5) or sample.find_clocks(size).any():
         return 0
-    best = 1 + int(shares[1:].argmax())
+    best = sample.best_distance
     for other in (*list_parts(best)[1:], best):
         is_alike = other < 2 * size and shares[other] >= (shares[size] + shares[best] + MIN_GAIN) / 2
         if is_alike and other % size and size % other and sample.find_clocks(other).any():

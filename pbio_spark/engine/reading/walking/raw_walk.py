@@ -46,6 +46,8 @@ ERASED = 8
 _COMMON = f"""
 @within
 def is_erased(at, size):
+    if IS_ARRAY:
+        return False
     for byte in range(size):
         if load_uint8(at + byte) != 255:
             return False
@@ -330,15 +332,15 @@ def compile_framing(
         kernel = _compile(source, FRAME=frame_size, HAS_STEP=True, PROOF=CERTAIN, UNCHECKED=0)
         return Framing(frame_size, kernel, True, min(sizes), record_size=record_size)
     source = functions + _COMMON + _BY_POINTS
-    if "cSync" not in expressions and not any(struct.size for struct in structs.values()):
-        # Records that are only an array have no frame, and their numbers may well all be -1.
-        source = source.replace("load_uint8(at + byte) != 255", "True")
-    kernel = _compile(source, FRAME=frame_size, HAS_SYNC=has_sync, MAY_COVER=has_sync and has_length)
+    # Records that are only an array have no frame, and their numbers may well all be -1.
+    is_array = "cSync" not in expressions and not any(struct.size for struct in structs.values())
+    kernel = _compile(source, FRAME=frame_size, HAS_SYNC=has_sync, MAY_COVER=has_sync and has_length, IS_ARRAY=is_array)
     is_searchable = has_sync and not operands.file_may_decide(expressions["cSync"])
     return Framing(frame_size, kernel, is_searchable, record_size=record_size)
 
 
-def _compile(source: str, **constants: int) -> Kernel:
+def _compile(source: str, **given: int) -> Kernel:
+    constants = {"IS_ARRAY": False, **given}
     return compile_kernel(re.sub(rf"\b({'|'.join(constants)})\b", lambda name: str(constants[name[0]]), source))
 
 

@@ -34,6 +34,8 @@ OF_HEADERS = (
 """The options that describe raw records, each of which a header may have for itself."""
 
 EVERY_FILE = "**"
+NUMBERED = "header "
+"""The label of a listed header that has no path of its own is this and its number."""
 MAPPING = '{"v1/*": header, "v2/*": {"cHeader": header, "machine": "arm"}}'
 _LIST = '["v1.h", {"cHeader": "v2.h", "machine": "arm"}]'
 
@@ -137,7 +139,7 @@ def _parse_options(name: str, value: object) -> dict[str, str]:
 def _make_label(options: Mapping[str, str], number: int, taken: Sequence[str]) -> str:
     """Label a header of a list by its path, unless it is given as text or an earlier entry has that label."""
     header = options["cHeader"]
-    return f"header {number}" if is_header_text(header) or header in taken else header
+    return f"{NUMBERED}{number}" if is_header_text(header) or header in taken else header
 
 
 _Parts = Sequence[re.Pattern[str] | None]

@@ -20,7 +20,7 @@ from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.machine import machine_named
 from pbio_spark.formats.suspects import suspects_to_doubts
 from pbio_spark.formats.transform_text import TransformText
-from pbio_spark.tables.options.header_entries import EVERY_FILE, MAPPING, PathRule, parse_entries
+from pbio_spark.tables.options.header_entries import EVERY_FILE, MAPPING, NUMBERED, PathRule, parse_entries
 from pbio_spark.tables.options.options import option_name
 from pbio_spark.tables.options.unit_changes import UnitChange, find_unit_changes, unit_changes_to_doubts
 
@@ -213,9 +213,10 @@ def _check_list(rule: PathRule, versions: Sequence[RawVersion], changes: Sequenc
 def _header(options: Mapping[str, Any], pattern: str) -> CHeader:
     header = said_header(options["c_header"])
     is_one_of_several = pattern != EVERY_FILE and header.text == options["c_header"]
+    own_name = pattern if pattern.startswith(NUMBERED) else f"header of {pattern}"
     return replace(
         header,
-        name=f"header of {pattern}".replace("header of header ", "header ") if is_one_of_several else header.name,
+        name=own_name if is_one_of_several else header.name,
         struct=struct if isinstance(struct := options.get("c_struct"), str) else None,
         machine=machine_named(options.get("machine", "native")),
         include_path=options.get("c_include_path", ()),

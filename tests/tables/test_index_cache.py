@@ -8,7 +8,7 @@ from unittest.mock import Mock, call
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.tables.files import indexing
+from pbio_spark.tables.files import index_cache, indexing
 from pbio_spark.wire import MAGIC
 
 DAY = 24 * 3600
@@ -105,3 +105,13 @@ def test_an_unchanged_file_is_walked_once(tmp_path, cache, monkeypatch):
     scan_new(tmp_path / "meters.ffs", cache)
     monkeypatch.setattr(indexing, "index_file", Mock(side_effect=AssertionError))
     assert pbio.scan(tmp_path / "meters.ffs").schema.names == ["n"]
+
+
+def test_a_log_that_has_grown_does_not_list_the_cache(tmp_path, cache, monkeypatch):
+    entry = scan_new(tmp_path / "a.ffs", cache)
+    before = entry.read_bytes()
+    monkeypatch.setattr(index_cache, "_list_shuffled", lambda _: pytest.fail("the cache was listed"))
+    with pbio.open_writer(tmp_path / "a.ffs", {"meter": {"n": "int64"}}, append=True) as writer:
+        writer.write({"n": 2})
+    assert pbio.scan(tmp_path / "a.ffs").count() == 2
+    assert entry.read_bytes() != before

@@ -55,15 +55,19 @@ class IndexCacheWriter:
         """Cache the index of a file, if there is a cache with room for it."""
         with suppress(OSError):
             entry = _find_entry(file)
-            with self._lock:
-                if self._unchecked is None:
-                    self._unchecked = _list_shuffled(entry.parent)
-                others = list(islice(self._unchecked, _CHECKED))
-            for other in others:
-                with suppress(OSError):  # Another process may have removed it.
-                    if _is_stale(other):
-                        other.unlink()
+            if not entry.exists():  # The new index of a log that has grown does not enlarge the cache.
+                self._remove_stale(entry.parent)
             write_whole(entry, f"{_make_heading(file)}\n{file_index_to_json(file_index)}".encode())
+
+    def _remove_stale(self, cache: Path) -> None:
+        with self._lock:
+            if self._unchecked is None:
+                self._unchecked = _list_shuffled(cache)
+            others = list(islice(self._unchecked, _CHECKED))
+        for other in others:
+            with suppress(OSError):  # Another process may have removed it.
+                if _is_stale(other):
+                    other.unlink()
 
 
 def _make_heading(file: ListedFile) -> str:

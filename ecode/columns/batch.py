@@ -21,7 +21,7 @@ from ecode.in_a_row import Absences, check_shared, row_names
 from ecode.library.text import BAD_TEXT
 from ecode.limits import Limits
 from ecode.native import compile_kernel
-from ecode.native.lazy import AnyKernel, try_deferring
+from ecode.native.lazy import AnyKernel, try_deferring, try_drafting
 from ecode.native.table import TableEntry
 from ecode.outcome import Statics, row_statics
 from ecode.program import Program
@@ -45,7 +45,7 @@ def _compiled(source: str, limits: Limits) -> AnyKernel:
             raise NotCompilable(message, "make the program shorter: use loops instead of repetition")
     try:
         # Python would take minutes for a loop that uses up the budget of one event.
-        lazy = None if _has_loop(source) else try_deferring(source)
+        lazy = try_drafting(source) or (None if _has_loop(source) else try_deferring(source))
         return lazy or compile_kernel(source)
     except (SyntaxError, RecursionError, MemoryError) as error:
         raise NotCompilable(f"the program is too large to be compiled: {error}") from None

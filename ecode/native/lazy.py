@@ -29,6 +29,7 @@ _LINES_PER_VALUE = 32
 """A longer text counts each element as several values."""
 
 _defer: ContextVar[Callable[[str], LazyKernel] | None] = ContextVar("defer", default=None)
+_draft: ContextVar[Callable[[str], LazyKernel] | None] = ContextVar("draft", default=None)
 
 
 class LazyKernel:
@@ -75,6 +76,13 @@ class _ShippedKernel(LazyKernel):
         return _ShippedKernel, (self.source,)
 
 
+class _DraftKernel(LazyKernel):
+    """Stands in for the kernel of any text in a plan that is not meant to run. It is compiled if it does."""
+
+    def run(self, count: int, table: Table, values: int) -> int:
+        return self._compiled(count, table)
+
+
 AnyKernel: TypeAlias = Kernel | LazyKernel
 
 
@@ -107,6 +115,32 @@ def try_deferring(source: str) -> LazyKernel | None:
     """The lazy kernel of a text if the work that is being planned is small; None if the caller should compile it."""
     defer = _defer.get()
     return defer(source) if defer is not None and is_runnable(source) else None
+
+
+@contextmanager
+def drafting() -> Iterator[None]:
+    """Plan work only to learn whether it is possible. Meanwhile `try_drafting` gives stand-ins in this thread."""
+    token = _draft.set(cache(_DraftKernel))
+    try:
+        yield
+    finally:
+        _draft.reset(token)
+
+
+def is_drafting() -> bool:
+    return _draft.get() is not None
+
+
+def try_drafting(source: str) -> LazyKernel | None:
+    """A stand-in while `drafting`. For a text that Python finds too deep, only the compiler has the answer."""
+    draft = _draft.get()
+    if draft is None:
+        return None
+    try:
+        compile(source, "<kernel>", "exec")
+    except (SyntaxError, RecursionError, MemoryError):
+        return None
+    return draft(source)
 
 
 def run_kernel(kernel: AnyKernel, count: int, table: Table, values: int) -> int:

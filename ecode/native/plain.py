@@ -180,6 +180,7 @@ def define_memory(read: Callable[[int, int], bytes], write: Callable[[int, bytes
         "copy": lambda to, from_, size: write(to, read(from_, size)),
         "zero": lambda to, size: write(to, bytes(size)),
         "find_zero": lambda address, size: len(read(address, size).partition(b"\0")[0]),
+        "find_zero_in_32": lambda address: len(read(address, 32).partition(b"\0")[0]),
         "prefetch": lambda address: None,
     }
 

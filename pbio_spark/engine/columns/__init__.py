@@ -49,6 +49,7 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.decode.plan import number_at as number_at
     from pbio_spark.engine.columns.decode.plan import slot_at as slot_at
     from pbio_spark.engine.columns.decode.planner import format_to_plan as format_to_plan
+    from pbio_spark.engine.columns.decode.steps import PADDING as PADDING
     from pbio_spark.engine.columns.decode.steps import KernelCall as KernelCall
     from pbio_spark.engine.columns.decode.steps import Stepper as Stepper
     from pbio_spark.engine.columns.decode.steps import Steps as Steps

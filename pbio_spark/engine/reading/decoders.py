@@ -65,12 +65,13 @@ class Decoders:
             self._probing[number] = with_probes(self._plan, form.id, decoder, self._name)
         return self._probing.get(number, decoder)
 
-    def find_lane(self, number: int) -> Lane | None:
-        """For a format that has been decoded and can be swept, unless prefilters would spare more."""
-        plan, converter = self._plan, self._converters.get(number)
-        if converter is None or isinstance(converter, Rejection):
+    def find_lane(self, number: int, form: Format) -> Lane | None:
+        """For a format that can be swept, unless prefilters would spare more. It compiles nothing."""
+        plan = self._plan
+        converter = self._converters.get(number) or plan.find_converter(form)
+        if isinstance(converter, Rejection | None):
             return None
-        key, decoder = converter.format.id, self.find(number, converter.format)
+        key, decoder = form.id, self.find(number, form)
         assert not isinstance(decoder, Rejection)
         predicate = plan.pushdown.predicate if plan.pushdown is not None and key in plan.stored else TRUE
         bounds = () if converter.plan is None else tuple(predicate_to_bounds(predicate, converter.plan))

@@ -126,6 +126,11 @@ class ReadPlan:
             return True
         return not set(selection.schema.names) <= set(selection.partition_columns)
 
+    def find_converter(self, form: Format) -> AnyConverter | None:
+        """The planned converter of a format; None if it is rejected, or if its ID meant another format in planning."""
+        converter = self.converters.get(form.id)
+        return None if isinstance(converter, Rejection | None) or converter.format != form else converter
+
     def result(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         """What becomes of a batch of the selection's columns."""
         return batch if self.pushdown is None else self.pushdown.result(batch)
@@ -166,10 +171,10 @@ class FilePart:
 
 def plan_to_block_filter(plan: ReadPlan, form: Format) -> BlockFilter | None:
     """The records of a format that a plan's filter or predicate certainly refuses; None if unknown."""
-    selection, converter = plan.selection, plan.converters.get(form.id)
-    if isinstance(converter, Rejection | None) or (selection.request is not None and selection.request.context.ordered):
+    selection, converter = plan.selection, plan.find_converter(form)
+    if converter is None or (selection.request is not None and selection.request.context.ordered):
         return None
-    is_read = selection.only_name in (None, form.name) and selection.has(form) and converter.format == form
+    is_read = selection.only_name in (None, form.name) and selection.has(form)
     excluding = NOTHING_EXCLUDED if converter.programs is None else converter.programs.excluding
     excluding = replace(excluding, predicate=plan.stored.get(form.id, TRUE))
     return excluding if is_read and excluding != NOTHING_EXCLUDED else None

@@ -6,9 +6,9 @@ Every read of records is planned here: files, streams, channels, subscriptions, 
     stage     gives            by
     bind      `BoundRead`      looking up the names in the request among the known formats
     match     `Matches`        finding each format's steps to the columns; MaxMatch judges them if a type is named
-    compile   `CompiledRead`   making a converter of each route, which is machine code
+    compile   `CompiledRead`   making a converter of each route, which is machine code unless the query prunes it
     check     nothing          warning of columns that nothing fills, and of doubts; it may refuse the read
-    prune     `ReadPlan`       dropping the columns and rows that the query does not need
+    prune     `ReadPlan`       dropping the columns and rows that the query does not need, and compiling the rest
 
 The `ReadPlan` pickles with its converters, and Spark broadcasts it as a part of `spark.reader.BatchReader`. Executors
 compile nothing, unless a task meets a format that planning has not seen (`plan_in_task`).
@@ -30,10 +30,12 @@ True
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from threading import Lock
 from typing import TYPE_CHECKING, NamedTuple
 
+from ecode.native.lazy import drafting
 from ecode.types import Record
 from morph import Rejection
 from morph.planning.format_plan import FormatPlan
@@ -50,8 +52,10 @@ from pbio_spark.engine.reading.planning.bind import bind_reader_types, bind_requ
 from pbio_spark.engine.reading.planning.check import CompiledRead, PlanChecker
 from pbio_spark.engine.reading.planning.compile import (
     FUSED,
+    compile_again,
     compile_converter,
     compile_matches,
+    is_fused,
     share_plans,
     warn_of_route,
     with_checked_columns,
@@ -69,7 +73,8 @@ from pbio_spark.engine.reading.planning.router import find_references, make_plan
 from pbio_spark.engine.reading.planning.summary import InputSummary
 from pbio_spark.engine.reading.planning.table_type import merge_formats
 from pbio_spark.engine.reading.request import BoundRequest, ReadRequest
-from pbio_spark.engine.reading.walking.sweep import LEAST_SWEPT, sweep_kernel
+from pbio_spark.engine.reading.walking.sweep import LEAST_SWEPT
+from pbio_spark.engine.reading.walking.sweep_loop import sweep_kernel
 from pbio_spark.engine.reading.walking.walk import walk_kernel
 from pbio_spark.formats import Format
 from pbio_spark.formats.merge import merge
@@ -101,11 +106,13 @@ class _KeptPlans:
         whole: that of all columns, with the converters of all formats so far.
         pruned: its pruned form, until it gains a converter or the query needs other columns or rows.
         awaited: `whole` with a converter for the channel's type, of which no event may have come yet.
+        is_draft: whether `whole` has converters without kernels, since it was only pruned.
     """
 
     whole: ReadPlan
     pruned: ReadPlan | None = None
     awaited: ReadPlan | None = None
+    is_draft: bool = False
 
 
 class ReadPlanner:
@@ -205,11 +212,13 @@ class ReadPlanner:
         return plan
 
     def _compile(self, summary: InputSummary, matches: Matches) -> CompiledRead:
-        """Compile the converters of all columns."""
+        """Make the converters of all columns, which decides reroutes and misfits for every query alike."""
         request, plans = self.request, self._plans[summary.channel]
         if matches.routes:
-            size = 0 if request.pushdown else summary.size  # Only the pruned plan will run.
-            plans.whole = compile_matches(matches, summary.formats, size, refuses_rejected=request.on_reject == "fail")
+            is_refusing = request.on_reject == "fail"
+            with drafting() if request.pushdown else nullcontext():  # Only the pruned plan will run.
+                plans.whole = compile_matches(matches, summary.formats, summary.size, refuses_rejected=is_refusing)
+            plans.is_draft |= request.pushdown is not None
             plans.pruned = None
             self._units = self._units.adding(plans.whole.selection.units.wanted)
         if summary.channel is None or not summary.awaits_events or request.on_unfilled == "ignore":
@@ -222,9 +231,12 @@ class ReadPlanner:
     def _prune(self, read: CompiledRead) -> ReadPlan:
         """Make the plan that tasks get."""
         summary, plan, _ = read
+        plans = self._plans[summary.channel]
         if self.request.pushdown is not None:
-            plans = self._plans[summary.channel]
             plan = plans.pruned = plans.pruned or prune_plan(plan, self.request.pushdown, summary.size)
+        elif plans.is_draft:
+            plan = plans.whole = compile_again(plan, fused=is_fused(summary.size, plan.selection.data_schema)).plan
+            plans.is_draft = False
         if summary.size >= LEAST_SWEPT:
             plan = replace(plan, sweep=sweep_kernel())
         return select_formats(plan, summary.formats, is_plain=self.request.is_plain and summary.channel is None)

@@ -13,7 +13,6 @@ from typing import BinaryIO
 
 import pyarrow as pa
 
-from morph import Rejection
 from pbio_spark.base.doubts import hold_doubts
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.batches import BatchMaker
@@ -56,9 +55,7 @@ class TaskReader:
 
     def _is_planned(self, form: Format) -> bool:
         """Whether the records of a format are decoded or passed over without a word about their file."""
-        converter = self._plan.converters.get(form.id)
-        is_converted = not isinstance(converter, Rejection | None) and converter.format == form
-        return is_converted or not self._plan.selection.has(form)
+        return self._plan.find_converter(form) is not None or not self._plan.selection.has(form)
 
     def decode(self, items: Iterable[pa.RecordBatch | FileChunk]) -> Iterator[pa.RecordBatch]:
         """Turn the results of `read` into batches, in their order. Raises what `read_batches` raises."""

@@ -10,7 +10,7 @@ from pbio_spark.base.doubts import Doubt, resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.plan import ReadPlan
-from pbio_spark.engine.reading.planner import FUSED, InputSummary, ReadPlanner
+from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.tables.files.partitions import folder_names, with_tested_folders
 from pbio_spark.tables.files.planning import FileScan
@@ -59,9 +59,7 @@ class ScanPlanner:
         size = sum(file.size for file in scan.files)
         described = scan.described
         common = replace(request, pushdown=None, selection=replace(request.selection, query=""))
-        # The converters of all columns are fused only for a query that runs them.
-        may_fuse = request.pushdown is None and size >= FUSED
-        case = common, scan.files, scan.formats, described, may_fuse, resolve_strict(scan.options.strict)
+        case = common, scan.files, scan.formats, described, resolve_strict(scan.options.strict)
         has_store = scan.options.format_store is not None  # It may have gained a version since the last query.
         planner = self._planner
         self._planner = None  # A fork or an interrupt must not leave a planner that is halfway through its work.

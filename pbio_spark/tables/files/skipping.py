@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING, BinaryIO
 import numpy as np
 import numpy.typing as npt
 
-from morph import Rejection
 from pbio_spark.engine.reading.plan import ReadPlan, plan_to_block_filter
 from pbio_spark.engine.reading.walking.raw import RawLayout
 from pbio_spark.formats import Format
@@ -111,8 +110,8 @@ def counted_rows(plan: ReadPlan, file_index: FileIndex, raw: RawLayout | None = 
         if count and plan.selection.only_name not in (None, form.name):
             return None
         if count and plan.selection.has(form):
-            converter = plan.converters.get(form.id)
-            if isinstance(converter, Rejection | None) or converter.format != form:
+            converter = plan.find_converter(form)
+            if converter is None:
                 return None
             rows += count
     return rows

@@ -231,3 +231,16 @@ def test_structures_within_structures_cost_more_than_their_bytes() -> None:
     schema = pa.schema([("n", pa.int32())])
     (batch,) = read_batches(plan_of(schema), FilePart("f"), io.BytesIO(MAGIC + format_to_item(form) + item_of(raw)))
     assert batch.to_pylist() == [{"n": count}]  # what is not asked for is not decoded
+
+
+def test_a_file_that_is_emptied_between_two_chunks_has_an_error_with_a_code(tmp_path: Path) -> None:
+    path = tmp_path / "a.ffs"
+    with path.open("wb") as file, FileWriter(file) as writer:
+        for name in "ab":
+            writer.data(Format.of({name: {"n": "int64"}}), {"n": 1})
+    with path.open("rb", buffering=0) as source:
+        chunks = Chunker(source, "a.ffs").chunks(0, path.stat().st_size, 0)
+        next(chunks)
+        path.write_bytes(b"")
+        with pytest.raises(PbioError, match=r"(?s)PBIO_ROWS_GONE.*a\.ffs"):
+            list(chunks)

@@ -1,5 +1,6 @@
 """A read that sweeps gives the rows, the places and the errors of one that does not."""
 
+import io
 import random
 from math import inf, nan
 
@@ -7,13 +8,18 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.engine.reading import planner
+from pbio_spark.engine.reading import planner, small_files
 from pbio_spark.engine.reading.counters import COUNTERS
+from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking import chunks, sweep
+from pbio_spark.formats import FieldLayout, StructLayout
+from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files import indexing, table
+from pbio_spark.tables.files.listing import ListedFile
 from tests.selection import LONG, sample
 
 FIELDS = {"id": "int64", "small": "int8", "wide": "uint32", "x": "float64", "text": "string", "marks": "int16[]"}
+PLACE = pa.struct({"offset": pa.int64(), "ordinal": pa.int64()})
 NUMBERS = {
     "small": [-128, -1, 0, 5, 127],
     "wide": [0, 5, 2**31, 2**32 - 1],
@@ -39,7 +45,7 @@ def draw_options(chance):
         "predicate": chance.choice(tests),
         "mode": chance.choice(["FAILFAST", "PERMISSIVE", "DROPMALFORMED"]),
         "recordsPerBatch": chance.choice([150, 5000]),
-        "metadataColumn": "place",
+        "metadataColumn": chance.choice([None, "place"]),
     }
 
 
@@ -52,12 +58,13 @@ def damage(chance, sound):
 @pytest.fixture
 def compare(monkeypatch):
     """Reads both ways, through small windows. Returns how many records were swept."""
-    for module, name in ((sweep, "WINDOW"), (chunks, "WINDOW"), (chunks, "FIRST_WINDOW")):
+    windows = (sweep, "WINDOW"), (chunks, "WINDOW"), (chunks, "FIRST_WINDOW"), (small_files, "FIRST_WINDOW")
+    for module, name in windows:
         monkeypatch.setattr(module, name, 4096)
     results, sweep_run = [], sweep.Sweeper.sweep
 
-    def note_sweeps(*given):
-        for swept in sweep_run(*given):
+    def note_sweeps(*given, **named):
+        for swept in sweep_run(*given, **named):
             results.append(swept.records)
             yield swept
 
@@ -144,12 +151,11 @@ def test_interleaved_types_and_versions(tmp_path, monkeypatch, compare, seed, qu
     chance, path = random.Random(f"{seed}{query}"), tmp_path / "a.ffs"
     write_interleaved(chance, path, trap=chance.randrange(2400))
     options, sound = {"formatName": "row", **QUERIES[query]}, path.read_bytes()
-    assert compare(path, mode="DROPMALFORMED", recordsPerBatch=150, **options) > 300
+    assert compare(path, mode="DROPMALFORMED", recordsPerBatch=50, **options) > 300
     for _ in range(6):
         path.write_bytes(chance.choice([sound, damage(chance, sound), sound[: chance.randrange(5000, len(sound))]]))
         sizes = {"maxPartitionBytes": chance.choice([None, 50_000]), "maxBatchBytes": chance.choice([None, 60_000])}
-        drawn = draw_options(chance) | {"metadataColumn": chance.choice([None, "place"])}
-        compare(path, resync=True, **options, **drawn, **sizes)
+        compare(path, resync=True, **options, **draw_options(chance), **sizes)
 
 
 def test_threads_give_the_rows_that_were_written(tmp_path, monkeypatch, compare):
@@ -193,7 +199,7 @@ def test_nulls_decimals_and_values_that_no_column_holds(tmp_path, compare):
     pbio.write(pa.table({"n": numbers, "price": numbers.cast(pa.decimal128(9, 2))}), tmp_path / "t")
     for predicate in ("n <= 0", "price > 98.5", "price BETWEEN 3 AND 4 AND n > 3"):
         assert compare(tmp_path / "t", predicate=predicate) > 2500
-    assert compare(tmp_path / "t", predicate="n < 5", schema=pa.schema({"n": pa.int8()}), recordsPerBatch=500) > 1000
+    assert compare(tmp_path / "t", predicate="n < 90", schema=pa.schema({"n": pa.int8()}), recordsPerBatch=500) > 1000
 
 
 @pytest.mark.more
@@ -208,3 +214,92 @@ def test_parts_of_a_channel(tmp_path, compare):
     ends = {"startingOffsets": places[333]["position"], "endingOffsets": places[999]["position"]}
     assert sum(compare(tmp_path, channel="a", **ends, **draw_options(chance)) for _ in range(8)) > 1000
     assert compare(tmp_path, channel="a", **ends, filter=FILTER, recordsPerBatch=150) > 300
+
+
+def test_a_task_begins_with_the_sweep(tmp_path, monkeypatch, compare):
+    monkeypatch.setattr(indexing, "STEP", 9000)
+    with pbio.open_writer(tmp_path / "a.ffs", {"row": {"n": "int64"}}) as writer:
+        writer.write({"n": number} for number in range(5000))
+    assert compare(tmp_path, maxPartitionBytes=40_000) == 5000
+
+
+def make_format(machine, body_version, *, has_text):
+    pointer = 8 if machine == "x86-64" else 4
+    fields = [FieldLayout("n", "integer", 4, 0), *[FieldLayout("text", "string", pointer, 8)] * has_text]
+    return pbio.Format.from_structs([StructLayout("row", tuple(fields), 16)], machine, body_version=body_version)
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("has_text", [False, True])
+@pytest.mark.parametrize(("machine", "body_version"), [("x86-64", 2), ("sparc", 2), ("x86-64", 1), ("sparc", 1)])
+def test_each_byte_of_a_header_in_a_run_is_checked(tmp_path, compare, machine, body_version, has_text):
+    form, path = make_format(machine, body_version, has_text=has_text), tmp_path / "a.ffs"
+    with path.open("wb") as file, pbio.FileWriter(file) as writer:
+        for number in range(600):
+            writer.data(form, {"n": number, "text": "t" * (number % 9)} if has_text else {"n": number})
+    assert compare(path) == 600
+    sound, offset = path.read_bytes(), pbio.read_arrow(path, metadataColumn="at")["at"][300]["offset"].as_py()
+    for at in range(offset, offset + 8 + form.header_size):
+        path.write_bytes(sound[:at] + bytes([sound[at] ^ 1 << at % 8]) + sound[at + 1 :])
+        assert compare(path, mode="PERMISSIVE", resync=True) > 200
+
+
+def test_records_that_contain_ffs_bytes(tmp_path, monkeypatch, compare):
+    monkeypatch.setattr(indexing, "STEP", 9000)
+    monkeypatch.setattr(indexing, "LEAST_SWEPT", 0)
+    form, inner = pbio.Format.of({"row": {"n": "int64", "blob": "uint8[]"}}), io.BytesIO()
+    with pbio.FileWriter(inner) as writer:
+        for _ in range(3):
+            writer.data(form, {"n": -1, "blob": []})
+    rows = [{"n": number, "blob": list(inner.getvalue()[-(number % 700) :])} for number in range(0, 3000, 7)]
+    with pbio.open_writer(tmp_path / "a.ffs", form) as writer:
+        writer.write(rows)
+    assert compare(tmp_path, maxPartitionBytes=20_000, columns=["n"]) > 300
+    monkeypatch.setattr(planner, "LEAST_SWEPT", 0)
+    assert pbio.read_arrow(tmp_path, maxPartitionBytes=20_000, columns=["n"])["n"].to_pylist() == [*range(0, 3000, 7)]
+
+
+def test_a_string_without_its_nul_does_not_end_in_the_next_record(tmp_path, compare):
+    path = tmp_path / "a.ffs"
+    with pbio.open_writer(path, {"row": {"text": "string"}}) as writer:
+        writer.write({"text": "the end" if number == 400 else "t"} for number in range(3000))
+    path.write_bytes(path.read_bytes().replace(b"the end\0", b"the end!"))
+    assert compare(path, mode="DROPMALFORMED", recordsPerBatch=200) > 500
+    assert pbio.read_arrow(path, mode="DROPMALFORMED")["text"].to_pylist() == ["t"] * 2999
+
+
+def test_a_scaled_number_beyond_float32_is_a_bad_record_among_numbers_alone(tmp_path, monkeypatch, compare):
+    old = pbio.Format.of({"row": {"x": {"type": "float32", "units": "mm"}}})
+    new = pbio.evolve(old, {"row": {"x": {"type": "float32", "units": "m"}}}, changes={})
+    with pbio.open_writer(tmp_path / "a.ffs", new) as writer:
+        writer.write({"x": 3e38 if number == 2000 else 1.0} for number in range(4000))
+    assert compare(tmp_path, readerFormat="oldest", mode="DROPMALFORMED", recordsPerBatch=500) > 1000
+    monkeypatch.setattr(planner, "LEAST_SWEPT", 0)
+    with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_VALUE_BEYOND_TYPE.*record 2000"):
+        pbio.read_arrow(tmp_path, readerFormat="oldest")
+
+
+@pytest.mark.parametrize("seed", sample(range(200 if LONG else 6), in_ci=3))
+def test_planning_counts_records_and_finds_points_as_the_walk_does(tmp_path, monkeypatch, compare, seed):
+    monkeypatch.setattr(indexing, "STEP", 9000)
+    monkeypatch.setattr(indexing, "CHUNKS", BatchLimits(100))
+    chance, path = random.Random(seed), tmp_path / "a.ffs"
+    write_interleaved(chance, path)
+    sound = path.read_bytes()
+    places = pbio.read_arrow(path, formatName=["row", "status"], schema=pa.schema({"at": PLACE}), metadataColumn="at")
+    starts = {(place["offset"], place["ordinal"]) for place in places["at"].to_pylist()}
+
+    def index(least):
+        monkeypatch.setattr(indexing, "LEAST_SWEPT", least)
+        with path.open("rb") as source:
+            file = ListedFile(str(path), FileVersion.of_stat(path.stat()))
+            found, error = indexing.index_file(file, source, resync=bool(seed % 2))
+        return (found.formats, found.counts, found.is_whole, str(error)), found.points
+
+    points = index(0)[1]
+    assert points != index(1 << 60)[1], "nothing was swept"
+    assert {(point.offset, point.ordinal) for point in points} <= starts
+    assert len(points) >= len(sound) // (9000 + 4096) - 1
+    for data in (sound, sound[: chance.randrange(5000, len(sound))], *(damage(chance, sound) for _ in range(6))):
+        path.write_bytes(data)
+        assert index(0)[0] == index(1 << 60)[0]

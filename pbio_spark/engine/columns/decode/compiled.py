@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from ecode.native import compile_kernel
 from ecode.native.compile import is_compiled
-from ecode.native.lazy import AnyKernel, is_deferring, try_deferring
+from ecode.native.lazy import AnyKernel, is_deferring, is_drafting, try_deferring
 from pbio_spark.engine.columns.decode.generate import KernelText, level_to_texts
 from pbio_spark.engine.columns.decode.levels import Level, levels_of
 from pbio_spark.engine.columns.decode.plan import Plan
@@ -35,7 +35,8 @@ class CompiledLevel:
 class CompiledPlan:
     """Holds a plan with its kernels, and serves every format that has this plan.
 
-    The driver compiles it. It pickles with its machine code, so that an executor only runs it.
+    The driver compiles it. It pickles with its machine code, so that an executor only runs it. A plan that is
+    made while `drafting` has no levels, and cannot run.
     """
 
     plan: Plan
@@ -50,11 +51,13 @@ class SharedPlans:
 
     def __init__(self, known: Iterable[CompiledPlan] = ()) -> None:
         """Start with plans that are compiled already, with either kind of kernels."""
-        self._known = {(compiled.plan, False): compiled for compiled in known}
+        self._known = {(compiled.plan, False): compiled for compiled in known if compiled.levels}
         self._parts: dict[Hashable, list[Any]] = {}
 
     def compiled(self, plan: Plan, *, fused: bool) -> CompiledPlan:
         """Compile a plan unless it is known. Its kernels are fused on request, or if those are in the cache."""
+        if is_drafting():
+            return CompiledPlan(plan, ())
         found = self._known.get((plan, fused))
         if found is None:
             found = compile_plan(plan, fused=fused or (not is_deferring() and _has_fused(plan)))

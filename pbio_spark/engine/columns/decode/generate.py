@@ -23,7 +23,7 @@ from pbio_spark.engine.columns.decode.plan import Filled, Scalar
 NODES_PER_KERNEL = 8
 
 
-HEADER = ("at", "homes", "rows", "starts", "ends", "status", "visited", "minimum", "first")
+HEADER = ("at", "homes", "rows", "starts", "ends", "status", "visited", "minimum", "first", "padding")
 """Every table starts with these entries.
 
 at, homes, rows  arrays with each instance's address, its home (see `plan`) and the index of its record
@@ -31,9 +31,10 @@ starts, ends     arrays with the addresses of each record's first byte and of th
 status, visited  arrays with each record's `Decoded.status` and the bytes that it has expanded to
 minimum          the least offset that a slot may hold, which is the end of the base record
 first            the instance to start with; unless it is 0, the kernel appends to what its last call wrote
+padding          how many bytes after the end of each record may be loaded
 """
 
-_LOOP_VARIABLES = ("i", "at", "row", "start", "home", "length", "status_", "visited_", "minimum_")
+_LOOP_VARIABLES = ("i", "at", "row", "start", "home", "length", "status_", "visited_", "minimum_", "padding_")
 """These are the first parameters of every shared function."""
 
 

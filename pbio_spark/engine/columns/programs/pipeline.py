@@ -124,6 +124,8 @@ class Programs:
         if program.calls_python:  # Only `run` keeps signals out of such calls.
             return None
         (buffers,) = program.outputs
+        if output is not None and buffers.capacities and not capacities:  # Only `run` can find the first sizes.
+            return None
         per_record = {level: capacities.get(level, 0) / records for level in buffers.capacities}
 
         def begin(max_records: int) -> Steps:

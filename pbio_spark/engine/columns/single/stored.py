@@ -85,6 +85,7 @@ class StoredColumns:
                 visited,
                 align(plan.size),
                 0,
+                0,
             ]
             for text, kernel in compiled.kernels:
                 steps.append((count, room, kernel.address, self._add_table(header, text, room).address))

@@ -75,6 +75,15 @@ def add_converters(matches: Matches, shared: SharedPlans, *, fused: bool, refuse
     return with_checked_columns(replace(matches.plan, converters=converters), matches.routes)
 
 
+def compile_again(plan: ReadPlan, *, fused: bool) -> Matches:
+    """Return a plan with new converters for its present columns, and their routes. Rejections and misfits stay."""
+    rejected = {id_: one for id_, one in plan.converters.items() if isinstance(one, Rejection)}
+    formats = [one.format for one in plan.converters.values() if not isinstance(one, Rejection)]
+    routes = {form: find_route(plan, form) for form in formats}  # The router has kept them.
+    compiled = add_converters(Matches(replace(plan, converters=rejected), routes), share_plans(plan), fused=fused)
+    return Matches(compiled, routes)
+
+
 def with_checked_columns(plan: ReadPlan, formats: Iterable[Format]) -> ReadPlan:
     """A plan that knows in which columns the values of some formats must be checked, and has their probes."""
     if plan.strict == "silent" or plan.selection.request is None:

@@ -1,6 +1,6 @@
 """Where the records are in the bytes of a file.
 
-sweep       long runs of records, read and decoded in the cache; `bounds` are its tests
+sweep       long runs of records, read and decoded in the cache; `sweep_loop` is its kernel, and `bounds` are its tests
 walk        the compiled walk over the items of a file: where its records are
 chunks      a part of a file -> chunks of records in memory, whatever their formats
 whole_file  its short cut for a small file without a fault

@@ -32,6 +32,7 @@ from pbio_spark.cli.query import (
     with_query,
 )
 from pbio_spark.cli.tables import batch_to_lines
+from pbio_spark.tables.base import FIRST_ROWS, IN_THREADS
 from pbio_spark.wire import Item, ItemKind, Scanner, items_to_json, read_block, record_to_json
 from pbio_spark.wire.jsonl import to_text
 from pbio_spark.wire.resync import items_resumed
@@ -105,7 +106,7 @@ def _print_rows(files: list[str], query: TableFlags, number: int | None, everyth
     if everything:
         raise typer.BadParameter(f"--all cannot be used with {flags_of(query)}")
     with query_files(files, query, skip_bad=skip_bad) as table:
-        scan = table.scan(is_limited=number is not None)
+        scan = table.scan(None, IN_THREADS if number is None else FIRST_ROWS)
         for line in islice(chain.from_iterable(map(batch_to_lines, scan.to_reader())), number):
             print(line)
 

@@ -212,13 +212,12 @@ class TableQuery:
     columns: pa.Schema
     is_projection: bool
 
-    def scan(self, pushdown: Pushdown | None = None, *, is_limited: bool = False) -> Scan:
-        """Plan a read in this process; `is_limited` if only its first rows are wanted."""
+    def scan(self, pushdown: Pushdown | None = None, parallelism: int = IN_THREADS) -> Scan:
+        """Plan a read in this process. `parallelism` is one of `IN_PROCESS`."""
         wanted = pushdown or Pushdown(self.columns)
-        parallelism = FIRST_ROWS if is_limited else IN_THREADS
         with hints_for(PYTHON):
             scan = self.table.scan(self.schema, wanted, is_projection=self.is_projection, parallelism=parallelism)
-        return replace(scan, is_limited=is_limited)
+        return replace(scan, is_limited=parallelism == FIRST_ROWS)
 
 
 def query_table(table: Table, schema: pa.Schema | None = None, columns: Iterable[str] | None = None) -> TableQuery:

@@ -24,6 +24,9 @@ IN_THREADS = sys.maxsize
 """The parallelism of a scan in this process. A thread holds the batches of its task, which bounds the task's size."""
 FIRST_ROWS = IN_THREADS - 1
 """The parallelism of such a scan if its reader wants only the first rows. Its tasks are as small as they can be."""
+FEW_BATCHES = IN_THREADS - 2
+"""The parallelism of such a scan if its reader cuts the batches itself, and pays for each. They may have more rows."""
+IN_PROCESS = (IN_THREADS, FIRST_ROWS, FEW_BATCHES)
 
 Offset: TypeAlias = dict[str, Any]
 """How far a stream has read, as the JSON of its checkpoint."""

@@ -18,6 +18,8 @@ LEAST_BYTES = 16 << 20
 """A task that reads fewer bytes costs more to start than it saves."""
 NARROW = 4
 """A task that decodes a share of the columns reads more bytes in proportion, up to so many times as many."""
+_HEADERS = 24
+"""The bytes of the usual item and header of an FFS record, which no column holds."""
 
 
 def count_tasks(size: int, most: int, parallelism: int, plan: ReadPlan) -> int:
@@ -27,7 +29,7 @@ def count_tasks(size: int, most: int, parallelism: int, plan: ReadPlan) -> int:
     return max(1, min(rounds * parallelism, size // LEAST_BYTES))
 
 
-def count_in_threads(size: int, records: int, plan: ReadPlan) -> int:
+def count_in_threads(size: int, records: int, plan: ReadPlan, *, has_headers: bool) -> int:
     """The fewest tasks, in whole rounds of the cores, whose batches fit into what a thread reads ahead.
 
     Each task costs some milliseconds of Python. But what it has not read ahead is left to a single core.
@@ -35,6 +37,7 @@ def count_in_threads(size: int, records: int, plan: ReadPlan) -> int:
     selected = set(plan.schema.names)
     left_out = [column.type for column in plan.selection.reader_schema if column.name not in selected]
     dropped_bytes = sum(type_.bit_width // 8 for type_ in left_out if pa.types.is_primitive(type_))
+    dropped_bytes += _HEADERS if has_headers else 0
     tasks = max((size - records * dropped_bytes) / AHEAD, size / PARTITION_BYTES, 1)
     cores: int = pa.cpu_count()
     return math.ceil(tasks / cores) * cores

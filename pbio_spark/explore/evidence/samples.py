@@ -16,7 +16,7 @@ from pbio_spark.explore.evidence.profiles import Profiles, profile_fields
 from pbio_spark.explore.inventory import Inventory, Origin
 from pbio_spark.formats import Format
 from pbio_spark.tables.api import TableQuery, open_table, query_table
-from pbio_spark.tables.base import Table
+from pbio_spark.tables.base import FIRST_ROWS, Table
 
 ORIGINS, RECORDS = 8, 4096
 """From how many files or channels a sample comes, and how many records it has at most."""
@@ -107,7 +107,7 @@ def open_sample(form: Format, origin: Origin, reader: Format | None, **more: Any
 
 def read_in_turn(query: TableQuery, pushdown: Pushdown | None = None) -> Iterator[pa.RecordBatch]:
     """The batches that have rows, of which none is read ahead."""
-    scan = replace(query.scan(pushdown, is_limited=True), uses_threads=False)
+    scan = replace(query.scan(pushdown, FIRST_ROWS), uses_threads=False)
     return (batch for batch in scan.to_reader() if batch.num_rows)
 
 

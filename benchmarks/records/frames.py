@@ -11,6 +11,7 @@ import numpy as np
 import pandas as pd
 import polars as pl
 import pyarrow as pa
+import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
 import pbio_spark as pbio
@@ -18,7 +19,9 @@ from benchmarks import Row, side_by_side
 
 ROWS = 8_000_000
 WIDE_ROWS = 3_000_000
+NAMES = 2_000_000
 ROW_GROUP = 131_072
+REPEATS = 15
 
 
 def rows() -> Iterator[Row]:
@@ -39,13 +42,15 @@ def rows() -> Iterator[Row]:
             times = side_by_side(partial(read, ours + suffix, cores), partial(read, ours + suffix, 1), 7)
             yield Row(f"read_arrow on {cores} cores, {what}", "one core", *times, goal=1.6)
         pa.set_cpu_count(cores)
-        yield compare_polars("trips", ours, sum_long_trips, 0.35)
-        yield compare_duckdb("trips", ours, "SELECT zone, sum(fare) FROM t WHERE km > 0.9::DOUBLE GROUP BY zone", 0.6)
+        yield compare_polars("trips", ours, sum_long_trips, 0.7)
+        yield compare_duckdb("trips", ours, "SELECT zone, sum(fare) FROM t WHERE km > 0.9::DOUBLE GROUP BY zone", 1.1)
         duckdb.execute("CREATE TABLE zones AS SELECT 'zone ' || range AS zone, range % 5 AS city FROM range(250)")
         join = "SELECT city, sum(fare + tip) FROM t JOIN zones USING (zone) GROUP BY city"
         yield compare_duckdb("trips joined with 250 zones", ours, join, 0.5)
     with TemporaryDirectory() as folder:
         yield from query_wide(f"{folder}/wide")
+    with TemporaryDirectory() as folder:
+        yield from query_names(f"{folder}/names")
 
 
 def query_wide(path: str) -> Iterator[Row]:
@@ -72,10 +77,23 @@ def query_wide(path: str) -> Iterator[Row]:
     yield Row("pandas: two columns", "Parquet", *times, goal=0.8)
 
 
+def query_names(path: str) -> Iterator[Row]:
+    """Queries on long strings, nearly all of which differ."""
+    numbers = pa.array(np.random.default_rng(1).integers(0, 10**9, NAMES)).cast(pa.string())
+    table = pa.table({"id": np.arange(NAMES), "name": pc.binary_join_element_wise("customer number", numbers, " ")})
+    pbio.write(table, path)
+    pq.write_table(table, f"{path}.parquet", row_group_size=ROW_GROUP)
+
+    results = pl.col("name").str.len_bytes().sum(), pl.max("name").alias("last")
+    yield compare_polars("long distinct strings", path, lambda frame: frame.select(*results), 0.75)
+    yield compare_duckdb("long distinct strings", path, "SELECT sum(strlen(name)), max(name) FROM t", 0.7)
+
+
 def compare_polars(name: str, path: str, query: Callable[[pl.LazyFrame], pl.LazyFrame], goal: float) -> Row:
     times = side_by_side(
         lambda: query(pbio.scan(path).to_polars()).collect(),
         lambda: query(pl.scan_parquet(f"{path}.parquet")).collect(),
+        REPEATS,
     )
     return Row(f"Polars: {name}", "Parquet", *times, goal=goal)
 
@@ -85,7 +103,9 @@ def compare_duckdb(name: str, path: str, sql: str, goal: float) -> Row:
         duckdb.execute(sql).fetchall()
 
     on_parquet = sql.replace("FROM t", f"FROM '{path}.parquet'")
-    times = side_by_side(lambda: run(pbio.scan(path).to_duckdb()), lambda: duckdb.execute(on_parquet).fetchall())
+    times = side_by_side(
+        lambda: run(pbio.scan(path).to_duckdb()), lambda: duckdb.execute(on_parquet).fetchall(), REPEATS
+    )
     return Row(f"DuckDB: {name}", "Parquet", *times, goal=goal)
 
 

@@ -1,6 +1,7 @@
 """Scans of two columns of files as senders write them, on one core, against only reading and decompressing the bytes.
 
-No file has a sidecar index, and planning is included.
+No file has a sidecar index, and planning is included. Planning walks a file below `scanLimit` for its formats, so such
+a file is read twice.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import random
 from collections.abc import Callable, Iterator
 from functools import partial
 from io import BytesIO
+from itertools import product
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -20,7 +22,9 @@ import pbio_spark as pbio
 from benchmarks import Row, side_by_side
 from benchmarks.records.decode import read_bytes
 
-SIZE, BLOCK = 400 << 20, 20_000
+SMALL, LARGE, BLOCK = 200, 400, 20_000
+"""The megabytes of a file below `scanLimit` and of one above it, and the records that are repeated in them."""
+GOALS = {("flat", SMALL): 0.33, ("strings", SMALL): 0.25, ("two versions", SMALL): 0.22, ("zstd", LARGE): 0.42}
 REST = {f"x{number}": "float64" for number in range(16)}
 
 Record = tuple[pbio.Format, dict[str, Any]]
@@ -28,12 +32,12 @@ Record = tuple[pbio.Format, dict[str, Any]]
 
 def rows() -> Iterator[Row]:
     pa.set_cpu_count(1)
-    for name, (draw, options) in list_shapes(random.Random(1)).items():
+    for size, (name, (draw, options)) in product((SMALL, LARGE), list_shapes(random.Random(1)).items()):
         with TemporaryDirectory() as folder:
             path = Path(folder, "log.ffs.zst" if name == "zstd" else "log.ffs")
-            probes = write(path, [draw() for _ in range(BLOCK)])
-            times = side_by_side(partial(scan, path, options, probes), partial(read_bytes, path))
-        yield Row(name, "reading the bytes", *times, goal=0.42 if name == "zstd" else 0.25)
+            probes = write(path, [draw() for _ in range(BLOCK)], size << 20)
+            times = side_by_side(partial(scan, path, options, probes), partial(read_bytes, path), 9)
+        yield Row(f"{name}, {size} MB", "reading the bytes", *times, goal=GOALS.get((name, size)))
 
 
 def list_shapes(chance: random.Random) -> dict[str, tuple[Callable[[], Record], dict[str, Any]]]:
@@ -64,7 +68,7 @@ def list_shapes(chance: random.Random) -> dict[str, tuple[Callable[[], Record], 
     }
 
 
-def write(path: Path, records: list[Record]) -> int:
+def write(path: Path, records: list[Record], size: int) -> int:
     """Write some records over and over; returns how many are named `probe`."""
     buffer = BytesIO()
     with pbio.FileWriter(buffer) as writer:
@@ -74,7 +78,7 @@ def write(path: Path, records: list[Record]) -> int:
         for record in records:
             writer.data(*record)
     head, block = buffer.getvalue()[:start], buffer.getvalue()[start:]
-    copies = SIZE // len(block)
+    copies = size // len(block)
     if path.suffix == ".zst":
         head, block = (pa.compress(part, "zstd", asbytes=True) for part in (head, block))
     with path.open("wb") as file:

@@ -2,6 +2,7 @@
 
 The peers are numpy in `mapInArrow`, and a Parquet or Avro table for each firmware with SQL. Those tables are written
 beforehand, at no charge. Each run includes the listing of the files, and all ways must give the same answers.
+The aggregate also has a bound: `mapInArrow` that reads no log, and only sends one ready batch again and again.
 A first run has a new JVM and an empty kernel cache, and includes the start of the session.
 """
 
@@ -34,7 +35,8 @@ if TYPE_CHECKING:
 
 ROWS = int(os.environ.get("PBIO_BENCH_ROWS", "6_000_000"))
 FILES, REPEATS = 60, 5
-OURS = "pbio"
+OURS, READY = "pbio", "ready batches"
+GOALS = {"numpy": 1.5, "Parquet": 1.0, "Avro": 1.0}
 
 
 def rows() -> Iterator[Row]:
@@ -49,11 +51,12 @@ def rows() -> Iterator[Row]:
             pbio.register(spark)
             write_copies(spark, folder, has_avro="Avro" in peers)
             for what, job in (("an aggregate", aggregate), ("an ingest into Parquet", ingest)):
+                others = [*peers, READY] if job is aggregate else peers
                 runs: dict[str, Callable[[], object]] = {
-                    way: partial(job, spark, folder, way) for way in (OURS, *peers)
+                    way: partial(job, spark, folder, way) for way in (OURS, *others)
                 }
                 times = in_turns(runs, REPEATS, is_written=True, choose=median)
-                yield from (Row(what, peer, times[OURS], times[peer], goal=1) for peer in peers)
+                yield from (Row(what, peer, times[OURS], times[peer], goal=GOALS.get(peer)) for peer in others)
             check_answers(spark, folder, peers)
         with ProcessPoolExecutor(1, get_context("spawn"), max_tasks_per_child=1) as processes:
             first = {way: processes.submit(time_first_run, folder, way).result() for way in (OURS, *peers)}
@@ -76,8 +79,8 @@ def write_copies(spark: SparkSession, folder: Path, *, has_avro: bool) -> None:
 def load(spark: SparkSession, folder: Path, way: str, names: Sequence[str]) -> DataFrame:
     if way == OURS:
         return spark.read.load(f"{folder}/logs/*", "pbio", **OPTIONS).select(*names)
-    if way == "numpy":
-        return load_by_hand(spark, folder, names)
+    if way in ("numpy", READY):
+        return load_by_hand(spark, folder, names, is_ready=way == READY)
     versions = (
         spark.read.load(f"{folder}/{way}/{version}", way).selectExpr(*(f"{terms.get(n, n)} AS {n}" for n in names))
         for version, terms in SQL.items()
@@ -85,7 +88,7 @@ def load(spark: SparkSession, folder: Path, way: str, names: Sequence[str]) -> D
     return reduce(lambda one, other: one.union(other), versions)
 
 
-def load_by_hand(spark: SparkSession, folder: Path, names: Sequence[str]) -> DataFrame:
+def load_by_hand(spark: SparkSession, folder: Path, names: Sequence[str], *, is_ready: bool) -> DataFrame:
     """Each core gets one task with an equal share of each firmware. Python opens the files, which spares the JVM."""
     paths, cores = sorted(folder.glob("logs/*/*.bin")), spark.sparkContext.defaultParallelism
 
@@ -94,7 +97,13 @@ def load_by_hand(spark: SparkSession, folder: Path, names: Sequence[str]) -> Dat
             for path in paths[batch["id"][0].as_py() :: cores]:
                 yield from convert_by_hand(path, names)
 
-    return spark.range(0, cores, 1, cores).mapInArrow(convert, ", ".join(f"{name} {COLUMNS[name]}" for name in names))
+    def repeat(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        ready = next(convert_by_hand(paths[0], names))
+        for _ in batches:
+            yield from [ready] * (ROWS // cores // len(ready))
+
+    columns = ", ".join(f"{name} {COLUMNS[name]}" for name in names)
+    return spark.range(0, cores, 1, cores).mapInArrow(repeat if is_ready else convert, columns)
 
 
 def aggregate(spark: SparkSession, folder: Path, way: str) -> list[Any]:

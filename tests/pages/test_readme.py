@@ -26,7 +26,7 @@ SOURCES_OF_FIGURES = {
     ("six Spark queries", "Parquet"): ("Queries", ".*", "with the adapter"),
     ("the same", "Avro"): ("Queries", ".*", "against Avro"),
     ("decoding records", "the FFS library in C"): ("Records", "records of (100 B to Arrow|10 kB)", "ratio"),
-    ("eight queries in Polars", "Parquet"): ("Data frames", "(Polars|DuckDB|pandas): .*", "speed"),
+    ("ten queries in Polars", "Parquet"): ("Data frames", "(Polars|DuckDB|pandas): .*", "speed"),
     ("live events", "pyzmq"): ("Live channels", "(100 k?B|batches).*", "relative speed"),
 }
 """For each row of the README's table, in order: the section, the rows and the columns on the page of benchmarks."""

@@ -237,7 +237,7 @@ class ReadPlanner:
         elif plans.is_draft:
             plan = plans.whole = compile_again(plan, fused=is_fused(summary.size, plan.selection.data_schema)).plan
             plans.is_draft = False
-        if summary.size >= LEAST_SWEPT:
+        if summary.may_sweep and summary.size >= LEAST_SWEPT:
             plan = replace(plan, sweep=sweep_kernel())
         return select_formats(plan, summary.formats, is_plain=self.request.is_plain and summary.channel is None)
 

@@ -410,7 +410,12 @@ class FileStream(Follower):
         formats = [form for form in described if form.id in with_records and is_wanted(form, self._options)]
         size = max((sum(split.bytes for split in group) for group in groups), default=0)
         summary = InputSummary(
-            formats, size=size, units=progress.units, earlier=self._formats_read(progress), kept=progress.references
+            formats,
+            size=size,
+            units=progress.units,
+            earlier=self._formats_read(progress),
+            kept=progress.references,
+            may_sweep=any(split.file.may_be_swept for group in groups for split in group),
         )
         folders = [tuple(name for name, _ in group[0].file.partition) for group in groups]
         planners = {names: self._planner_for(names, progress) for names in dict.fromkeys(folders)}

@@ -88,6 +88,11 @@ class ListedFile:
     def modified(self) -> float:
         return self.version.modified
 
+    @property
+    def may_be_swept(self) -> bool:
+        """False if it is known to be compressed or to hold raw records. A sweep reads only plain FFS files."""
+        return self.raw is None and self.frames is None
+
 
 class ListingOptions(Protocol):
     """The options that select files."""

@@ -3,6 +3,7 @@
 import io
 import random
 from math import inf, nan
+from unittest.mock import patch
 
 import pyarrow as pa
 import pytest
@@ -174,6 +175,19 @@ def test_a_rare_type_after_many_others(tmp_path, compare):
             row = dict.fromkeys(SHARED, 1) | {"text": "t", "share": number}
             writer.data(*(OLD, row) if number % 2000 == 1999 else (OTHER, {"code": number}))
     assert compare(tmp_path, formatName="row") > 4000
+
+
+def test_the_loop_is_compiled_only_if_a_file_can_be_swept(tmp_path, monkeypatch, compare):
+    rows = pa.table({"n": range(5000)})
+    pbio.write(rows, tmp_path / "t", compression="zstd")
+    (tmp_path / "log.bin").write_bytes(rows["n"].to_numpy().astype("<i8").tobytes())
+    monkeypatch.setattr(planner, "LEAST_SWEPT", 0)
+    with patch.object(planner, "sweep_kernel") as loop:
+        assert pbio.read_arrow(tmp_path / "t")["n"] == rows["n"]
+        assert pbio.read_arrow(tmp_path / "log.bin", cHeader="struct row { long long n; };")["n"] == rows["n"]
+    loop.assert_not_called()
+    pbio.write(rows, tmp_path / "t", mode="append")
+    assert compare(tmp_path / "t") > 4000
 
 
 def test_few_rows_do_not_hold_the_room_of_many(tmp_path, monkeypatch, compare):

@@ -25,6 +25,7 @@ class InputSummary:
         channel: the type of the channel that the records come from.
         awaits_events: whether events of the channel's type are still to come, so that its fields count as filled.
         files: the histories of the single files, if the records are those of a batch of files.
+        may_sweep: False if no record can be swept, so that the sweep's loop need not be compiled.
     """
 
     formats: Sequence[Format] = ()
@@ -37,3 +38,4 @@ class InputSummary:
     awaits_events: bool = False
     kept: tuple[tuple[Path, str], ...] = ()
     files: FileHistories = NO_FILES
+    may_sweep: bool = True

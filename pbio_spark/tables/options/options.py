@@ -314,7 +314,7 @@ class Options:
         Scope.READ,
         doc="Whether reading resumes after corruption between the records of a file, at the next place where three "
         "valid items of known formats follow each other. Without it, reading resumes at the next item of an index "
-        "or a sidecar index.",
+        "or a sidecar index. A sidecar counts only while its file has the same size and time.",
     )
     truncated_tail: Literal["error", "ignore", "wait"] | None = option(
         values.one_of("error", "ignore", "wait"),

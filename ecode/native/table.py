@@ -4,21 +4,26 @@ from __future__ import annotations
 
 import array as arrays
 import ctypes
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
 if TYPE_CHECKING:
     import numpy as np
 
 
-def loads(names: Iterable[str]) -> str:
+def loads(names: Iterable[str], address: str = "table", layout: Sequence[str] = ()) -> str:
     """The first lines of a kernel's text, which give names to the entries of its table.
+
+    If only some entries are wanted, `layout` has the names of all.
 
     >>> print(loads(["data", "size"]))
         data = load_int64(table)
         size = load_int64(table + 8)
+    >>> print(loads(["size"], "row", ["data", "size"]))
+        size = load_int64(row + 8)
     """
-    return "\n".join(f"    {name} = load_int64(table{f' + {8 * i}' if i else ''})" for i, name in enumerate(names))
+    entries = ((layout.index(name), name) for name in names) if layout else enumerate(names)
+    return "\n".join(f"    {name} = load_int64({address}{f' + {8 * i}' if i else ''})" for i, name in entries)
 
 
 class Memory(Protocol):

@@ -18,7 +18,7 @@ from collections.abc import Sequence
 from functools import cache
 from textwrap import indent
 
-from ecode.native import Kernel, compile_kernel
+from ecode.native import Kernel, compile_kernel, loads
 from pbio_spark.engine.columns import KernelCall
 from pbio_spark.engine.reading.walking.bounds import FieldBound
 from pbio_spark.engine.reading.walking.walk import (
@@ -71,10 +71,7 @@ _CURSOR = 8 * OF_LANE.index("cursor")
 
 
 def _load(names: Sequence[str], address: str, depth: int, layout: Sequence[str] = ()) -> str:
-    """Write the statements that load some entries of a table. By default it has no others."""
-    positions = [8 * (layout or names).index(name) for name in names]
-    lines = (f"{name} = load_int64({address} + {position})" for name, position in zip(names, positions, strict=True))
-    return _indent("\n".join(lines), depth)
+    return _indent(loads(names, address, layout), depth - 1)
 
 
 def _indent(text: str, depth: int) -> str:

@@ -100,9 +100,9 @@ class Decoders:
 
     def _converter(self, form: Format) -> AnyConverter | Rejection:
         plan = self._plan
-        converter = plan.converters.get(form.id)
-        # Only IDs of version 2 are hashes: other IDs may mean different formats in two files.
-        if converter is None or (not isinstance(converter, Rejection) and converter.format != form):
+        planned = plan.converters.get(form.id)
+        converter = planned if isinstance(planned, Rejection) else plan.find_converter(form)
+        if converter is None:
             from pbio_spark.engine.reading.planner import plan_in_task  # which most tasks never need
 
             self._plan, converter, self._shared = plan_in_task(plan, form, self._name, self._shared)

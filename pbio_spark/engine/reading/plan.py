@@ -129,6 +129,7 @@ class ReadPlan:
     def find_converter(self, form: Format) -> AnyConverter | None:
         """The planned converter of a format; None if it is rejected, or if its ID meant another format in planning."""
         converter = self.converters.get(form.id)
+        # Only IDs of version 2 are hashes: other IDs may mean different formats in two files.
         return None if isinstance(converter, Rejection | None) or converter.format != form else converter
 
     def result(self, batch: pa.RecordBatch) -> pa.RecordBatch:

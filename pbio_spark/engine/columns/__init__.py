@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.decode.decoder import Decoder as Decoder
     from pbio_spark.engine.columns.decode.explain import beyond_to_text as beyond_to_text
     from pbio_spark.engine.columns.decode.explain import explain as explain
+    from pbio_spark.engine.columns.decode.one_call import OneCallDecoder as OneCallDecoder
     from pbio_spark.engine.columns.decode.plan import Absent as Absent
     from pbio_spark.engine.columns.decode.plan import Deref as Deref
     from pbio_spark.engine.columns.decode.plan import Items as Items
@@ -53,6 +54,7 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.decode.steps import KernelCall as KernelCall
     from pbio_spark.engine.columns.decode.steps import Stepper as Stepper
     from pbio_spark.engine.columns.decode.steps import Steps as Steps
+    from pbio_spark.engine.columns.decode.steps import WalkCall as WalkCall
     from pbio_spark.engine.columns.decode.steps import chain_steppers as chain_steppers
     from pbio_spark.engine.columns.decode.symbols import schema_to_symbols as schema_to_symbols
     from pbio_spark.engine.columns.encode.encoder import Encoded as Encoded
@@ -62,6 +64,7 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.encode.null_value import BLANK as BLANK
     from pbio_spark.engine.columns.encode.null_value import NullValue as NullValue
     from pbio_spark.engine.columns.encode.null_value import null_replacement as null_replacement
+    from pbio_spark.engine.columns.encode.one_call import OneCallEncoder as OneCallEncoder
     from pbio_spark.engine.columns.encode.planner import format_to_encode_plan as format_to_encode_plan
     from pbio_spark.engine.columns.encode.unreadable import UnreadableCheck as UnreadableCheck
     from pbio_spark.engine.columns.encoders import Encoders as Encoders

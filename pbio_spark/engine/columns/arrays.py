@@ -15,6 +15,18 @@ from pbio_spark.engine.values.lists import bitmap
 
 Mask: TypeAlias = npt.NDArray[np.bool_]
 
+HAS_HIGH_BITS = """
+@inline
+def has_high_bits(at, size):
+    bits = 0
+    for i in range(size >> 3):
+        bits |= load_int64(at + 8 * i)
+    for i in range(size & -8, size):
+        bits |= as_int64(load_uint8(at + i))
+    return as_int64((bits & -0x7F7F7F7F7F7F7F80) != 0)
+"""
+"""This helper of kernels returns 1 unless some bytes are ASCII, which is UTF-8 wherever strings are cut."""
+
 
 def intersect(mask: Mask | None, other: Mask | None) -> Mask | None:
     """None stands for all."""

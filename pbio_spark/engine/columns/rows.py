@@ -66,6 +66,14 @@ class RowWriter:
         """`item` for most dicts, and None for other rows; it never raises."""
         return (lambda _: None) if self._of_few is None else self._of_few.item
 
+    def quick_items(self, rows: list[Any]) -> list[bytearray] | None:
+        """`quick_item` of each row; None if it has none for some row, or if columns are faster for so many."""
+        encoder = self._of_few
+        if encoder is None or not (encoder.is_flat or len(rows) <= FEW_ROWS):
+            return None
+        items: list[Any] = list(map(encoder.item, rows))
+        return items if all(items) else None
+
     def records(self, rows: Rows) -> list[bytes]:
         """Rows as records with their headers. Raises what `items` raises."""
         encoded = self.items(rows)

@@ -52,4 +52,5 @@ record ends before its second point:
 [3]
 
 `steps` offers step 4 to a compiled loop that reads a file piece by piece. `symbols` prepares step 1 for enumerations.
+`one_call` does steps 4 and 5 of a small message in one kernel, for the plans that `ipc_layout` can lay out.
 """

@@ -53,6 +53,11 @@ def assemble(
     return pa.RecordBatch.from_struct_array(pa.Array.from_buffers(type_, count, [None], children=arrays))
 
 
+def build_absent(node: Absent, count: int) -> pa.Array:
+    """Build the array of a column that the format lacks."""
+    return pa.nulls(count, node.type) if node.value is None else pa.repeat(pa.scalar(node.value, node.type), count)
+
+
 class _Assembler:
     def __init__(self, outputs: Outputs, status: npt.NDArray[np.int32]) -> None:
         self.outputs = outputs
@@ -83,10 +88,8 @@ class _Assembler:
             case Deref():
                 is_present = intersect(outputs.array((node.number, "addresses"), np.int64, count) != 0, present)
                 return self.build(node.target, count, is_present, outputs.rows[node.number])
-            case Absent(type=type_, value=None):
-                return pa.nulls(count, type_)
-            case Absent(type=type_, value=value):
-                return pa.repeat(pa.scalar(value, type_), count)
+            case Absent():
+                return build_absent(node, count)
 
     def _valid(self, node: Text | Chars | Items, count: int, present: Mask | None) -> Mask | None:
         if not has_validity(node):

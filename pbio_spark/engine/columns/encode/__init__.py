@@ -8,5 +8,6 @@ generate    plan -> text of the one kernel
 text        what that text is written with: its table, helpers, functions and calls
 parts       a batch -> the arrays that the kernel reads
 encoder     `Encoder`: a plan and its kernel; running it
+one_call    `OneCallEncoder`: the same for small batches, with a kernel in the place of `parts`
 unreadable  the doubts about values that are stored, and that no plain read takes
 """

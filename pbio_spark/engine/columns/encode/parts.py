@@ -108,6 +108,15 @@ def room_of(plan: EncodePlan, parts: Sequence[ColumnData], count: int) -> int:
     return _Room(plan, parts).nodes(plan.nodes, count)
 
 
+def find_room_factors(plan: EncodePlan) -> tuple[int, list[int]]:
+    """Return what `room_of` counts for each row, and for each element or byte of each column.
+
+    Raises NotImplementedError if the room also depends on values.
+    """
+    per_element = [_UnitRoom(plan, column).nodes(plan.nodes, 0) for column in range(len(plan.columns))]
+    return _UnitRoom(plan, None).nodes(plan.nodes, 1), per_element
+
+
 class _Room:
     def __init__(self, plan: EncodePlan, parts: Sequence[ColumnData]) -> None:
         self.plan = plan
@@ -131,8 +140,8 @@ class _Room:
                 if not isinstance(place, int):
                     room += len(blank) * elements + 7 * count + self.padding(node.control, elements)
                 return room
-            case NullMarks(item=item, place=place):
-                return 0 if isinstance(place, int) else self.parts[item].count + 7 * count
+            case NullMarks(columns=columns, place=place):
+                return 0 if isinstance(place, int) else self.size(columns[-1]) + 7 * count
             case Deref(blank=blank, target=target):
                 return (len(blank) + 7) * count + self.node(target, count)
             case Structure(nodes=nodes):
@@ -153,3 +162,19 @@ class _Room:
             greatest = int.from_bytes(greatest, "big")
         null = 0 if self.plan.null_value is None else self.plan.null_value.of(self.plan.columns[control].names)
         return int(min(max(greatest, null if isinstance(null, int | float) else 0, 0) * count, _MAX_PADDING))
+
+
+class _UnitRoom(_Room):
+    """Measures a batch in which one column has one element, and all others have none."""
+
+    def __init__(self, plan: EncodePlan, column: int | None) -> None:
+        super().__init__(plan, ())
+        self._column = column
+
+    def size(self, column: int) -> int:
+        return int(column == self._column)
+
+    def padding(self, control: int | None, count: int) -> int:
+        if control is not None:
+            raise NotImplementedError
+        return 0

@@ -11,6 +11,7 @@ from functools import partial
 from typing import Any, Protocol, Self
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.storage.errors import PLAN_AGAIN
 from pbio_spark.storage.locations import full_path
 from pbio_spark.storage.pool import REQUESTS, submit
 from pbio_spark.storage.version import FileVersion
@@ -113,7 +114,7 @@ class Download(ViewFile):
                     "PBIO_FILE_CHANGED",
                     "the file was replaced while it was read",
                     file=full_path(self._bucket.fs, self.path),
-                    hint="start the query again; have writers give new files new names",
+                    hint=f"{PLAN_AGAIN}; have writers give new files new names",
                 )
             self._position += len(view)
             yield view

@@ -32,6 +32,9 @@ PASSING = frozenset({"PBIO_FILE_SYSTEM", "PBIO_NO_PERMISSION", "PBIO_NO_ROOM", U
 FREE_ROOM = "free some space and try again; in a channel space, `pbio space vacuum` may free some"
 """The hint for a full disk."""
 
+PLAN_AGAIN = "start the query again, or call `scan` again, since a scan keeps the files that it has listed"
+"""The hint for a file that has changed since a read was planned."""
+
 _OWN = frozenset({"builtins", "click", "ecode", "morph", "pbio_spark", "numba", "numpy", "pyarrow", "typer"})
 """Modules whose exceptions do not come from a file system."""
 

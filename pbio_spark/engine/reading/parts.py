@@ -25,6 +25,7 @@ from pbio_spark.engine.reading.walking.raw import RawChunker
 from pbio_spark.engine.reading.walking.raw_frames import FrameChunker
 from pbio_spark.formats.store import FormatFinder
 from pbio_spark.storage.compressed import Decompressed
+from pbio_spark.storage.errors import PLAN_AGAIN
 
 
 def read_batches(
@@ -76,7 +77,7 @@ def decode_chunks(maker: BatchMaker, chunks: Iterable[Chunk]) -> Iterator[pa.Rec
             "or overwritten meanwhile",
             file=part.name,
             offset=part.start,
-            hint="start the query again",
+            hint=PLAN_AGAIN,
         )
     maker.log_omissions()
 

@@ -7,13 +7,14 @@ from typing import BinaryIO
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.compressed import frames_of
+from pbio_spark.storage.errors import PLAN_AGAIN
 from pbio_spark.storage.version import FileVersion
 from pbio_spark.tables.files.planning import Split
 from pbio_spark.wire import Scanner
 from pbio_spark.wire.indexes.index import last_block
 from pbio_spark.wire.indexes.sidecar import sample_of, sampled
 
-HINT = "start the query again; have writers create new files and rename them when complete"
+HINT = f"{PLAN_AGAIN}; have writers create new files and rename them when complete"
 
 
 def check_planned(split: Split, source: BinaryIO, current: FileVersion) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from itertools import pairwise
+from itertools import pairwise, takewhile
 from typing import Any
 
 from ecode.support.caching import cached_property
@@ -71,8 +71,8 @@ class RowWriter:
         encoder = self._of_few
         if encoder is None or not (encoder.is_flat or len(rows) <= FEW_ROWS):
             return None
-        items: list[Any] = list(map(encoder.item, rows))
-        return items if all(items) else None
+        items: list[Any] = list(takewhile(bool, map(encoder.item, rows)))
+        return items if len(items) == len(rows) else None
 
     def records(self, rows: Rows) -> list[bytes]:
         """Rows as records with their headers. Raises what `items` raises."""

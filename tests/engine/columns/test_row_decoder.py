@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pyarrow as pa
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -39,6 +40,20 @@ def test_rows_come_back(data):
     for item in by_columns(form, rows).to_array().to_pylist():
         row = format_to_row_decoder(form).row(item)
         assert len(item) > 2048 or (same(row, by_oracle(form, item)) and list(row) == schema.names)
+
+
+@MANY
+@given(st.data())
+def test_a_message_of_flat_rows_with_nulls_is_read_by_the_generated_function_alone(data):
+    types = {"n": pa.int16(), "text": pa.string(), "data": pa.binary(), "f": pa.float64()}
+    values = {"n": st.integers(0, 9), "text": arrow_rows.TEXTS, "data": st.binary(max_size=3), "f": st.floats(0, 1)}
+    rows = data.draw(st.lists(st.fixed_dictionaries({name: st.none() | values[name] for name in types}), min_size=1))
+    form = record_to_format(columns_to_record(pa.schema(types), "r", "mask"), data.draw(st.sampled_from(MACHINES)))
+    items, decoder = memoryview(by_columns(form, rows).buffer).cast("B"), format_to_row_decoder(form)
+    decoder.rows.__globals__["decode"] = None
+    assert decoder.rows(items, len(rows)) == rows
+    assert decoder.rows(items, len(rows) - 1) is decoder.rows(items, len(rows) + 1) is None
+    assert decoder.rows(items[:-1], len(rows)) is None
 
 
 @MANY

@@ -35,9 +35,10 @@ _PIECE = 128
 
 _DONE, _NOT_ASCII, _SHORT, _BAD = range(4)
 
-# A *cell* is the address of the table entry that holds a buffer's address or a count. A *place* is an offset in the head.
-_TABLE = ("data", "length", "block", "shares", "head", "head_size", "array_count", "walk", "status", "visited", "cost")
-_TABLE += ("calls", "call_count", "buffers", "buffer_count", "bitmaps", "bitmap_count")
+# A *cell* is the address of a table entry with a buffer's address or a count. A *place* is an offset in the head.
+_LISTS = ("calls", "call_count", "buffers", "buffer_count", "bitmaps", "bitmap_count")
+_KNOWN = ("head", "head_size", "array_count", "walk", "status", "visited", "cost")
+_TABLE = ("data", "length", "block", "shares", *_KNOWN, *_LISTS)
 _CALL = ("entry", "own")
 _BUFFER = ("cell", "place", "per_record", "share", "capacity_cell", "used_cell", "item_size", "array_place", "is_text")
 _BITMAP = ("target_cell", "nulls_place", "first_cell", "first_mask", "first_wanted", "cell", "mask", "wanted")

@@ -121,7 +121,7 @@ class OneCallEncoder:
         per_row, per_element = find_room_factors(plan)
         per_row += 8 * encoder.wrap + plan.format.header_size + align(len(plan.blank))
         has_symbols = any(node is not None and node.notes.symbols for _, nodes in plan.checked for node in nodes)
-        columns = np.array(_describe_columns(plan, per_element) or [0], np.int64)
+        columns = np.array(_describe_columns(plan, per_element) or [(0,)], np.int64)
         constants = np.frombuffer(encoder.constants, np.uint8)
         own = 0, 0, 0, 0, int(has_symbols), encoder.kernel.address, per_row, columns, len(plan.columns)
         inner = [constants if name == "constants" else 0 for name in HEADER]

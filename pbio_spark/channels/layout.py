@@ -35,6 +35,7 @@ from __future__ import annotations
 import hashlib
 import re
 import uuid
+from collections.abc import Iterable
 from typing import Literal
 
 from pbio_spark.formats.store import FORMAT_NAME as FORMAT_NAME
@@ -175,9 +176,10 @@ def _name_digest(name: str) -> str:
     return hashlib.sha256(name.encode()).hexdigest()[:32]
 
 
-def is_subscriber_named(path: str, name: str) -> bool:
-    """Whether a subscriber's file is that of a given name, on any channel."""
-    return path.endswith(f"-{_name_digest(name)}.json")
+def names_to_channels(names: Iterable[str], subscriber: str) -> list[int]:
+    """The channels of those among some files that have the positions of one subscriber's name."""
+    ending = f"-{_name_digest(subscriber)}.json"
+    return [int(channel) for name in names if (channel := name.removesuffix(ending)) != name and channel.isdecimal()]
 
 
 def name_to_commit(name: str) -> int | None:

@@ -365,8 +365,9 @@ class Control:
     ) -> tuple[str, ChannelInfo] | None:
         """The name of a returning subscriber's channel that has its code, or began with it, and the parent as seen."""
         named, parent, attached = parent.format, self.history.channel(parent.id) or parent, None
-        channels = {stored.channel for stored in subscribers.of_name(folder, subscriber)}
-        for child in self.history.children(parent.id):
+        children = {child.id: child for child in self.history.children(parent.id)}
+        channels = {stored.channel for stored in subscribers.of_name(folder, subscriber, children)}
+        for child in children.values():
             if child.id in channels and (how := self._derivation(child)).is_temporary:
                 with suppress(PbioError):  # the code is for another version
                     own, checked = self.derivation(seen := parent.as_of(child.input), modulator, is_temporary=True)
@@ -404,7 +405,7 @@ class Control:
         """Whether a subscriber has already given code to a channel's sources under the same name."""
         children = self.history.children(parent.id)
         others = {child.id for child in children if child.is_temporary} - {own.id}
-        return any(one.channel in others for one in subscribers.of_name(folder, subscriber))
+        return bool(subscribers.of_name(folder, subscriber, others))
 
     def _holder(self, name: AnyChannel, state: State) -> ChannelInfo | SharedBlock:
         """The channel or the block of a name. Raises PBIO_UNKNOWN_CHANNEL."""

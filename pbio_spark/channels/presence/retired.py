@@ -87,4 +87,5 @@ def _find(folder: Folder, channels: Container[int], name: str) -> Iterator[tuple
 
 
 def _list(folder: Folder) -> Iterator[tuple[str, int, int]]:
-    return ((f"{SUBSCRIBERS}/{name}", *ids) for name in folder.names(SUBSCRIBERS) if (ids := name_to_retired(name)))
+    names = [name for name in folder.names(SUBSCRIBERS) if not name.endswith(".json")]  # most are positions
+    return ((f"{SUBSCRIBERS}/{name}", *ids) for name in names if (ids := name_to_retired(name)))

@@ -38,7 +38,7 @@ def find_last_position(
 def read_positions(folder: Folder, history: CommitHistory, channel: int, name: str) -> list[Subscriber]:
     """The positions of a name on a channel, and on the channels of the code that it has given to its sources."""
     family = {channel, *(child.id for child in history.children(channel) if child.is_temporary)}
-    return [one for one in subscribers.of_name(folder, name) if one.channel in family]
+    return subscribers.of_name(folder, name, family)
 
 
 def _in_parent(history: CommitHistory, parent: int, subscriber: Subscriber) -> Position:

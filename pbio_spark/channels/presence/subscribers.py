@@ -6,7 +6,7 @@ import json
 import time
 import uuid
 from collections import Counter
-from collections.abc import Container
+from collections.abc import Collection, Container
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from datetime import timedelta
@@ -31,9 +31,9 @@ from pbio_spark.channels.commits.checked import (
 )
 from pbio_spark.channels.layout import (
     SUBSCRIBERS,
-    is_subscriber_named,
     missing_path,
     name_to_channel,
+    names_to_channels,
     running_path,
     subscriber_path,
 )
@@ -49,6 +49,8 @@ ANONYMOUS = "~"
 waits for them."""
 
 _LONGEST = 10_000
+_FEW_CHANNELS = 4
+"""Asking for the files of so many channels costs less than a listing."""
 _RENEWALS = 4
 """How often, within `expire_after`, a subscriber with nothing to acknowledge records its presence."""
 
@@ -171,11 +173,17 @@ def files(folder: Folder, channels: Container[int] | None = None) -> list[str]:
     ]
 
 
-def of_name(folder: Folder, name: str) -> list[Subscriber]:
-    """The subscribers of a name on all channels. Raises PBIO_BAD_LOG."""
+def list_channels(folder: Folder, name: str) -> list[int]:
+    """The IDs of the channels on which a name has a position. It reads none of their files."""
     check_name(name, "subscriber")
-    found = (read_file(folder, path) for path in files(folder) if is_subscriber_named(path, name))
-    return [one for one in found if one is not None]
+    return names_to_channels(folder.names(SUBSCRIBERS), name)
+
+
+def of_name(folder: Folder, name: str, channels: Collection[int]) -> list[Subscriber]:
+    """The subscribers of a name on some channels. Raises PBIO_BAD_LOG."""
+    if len(channels) > _FEW_CHANNELS:
+        channels = set(channels).intersection(list_channels(folder, name))
+    return [found for channel in sorted(channels) if (found := read(folder, channel, name)) is not None]
 
 
 def read_file(folder: Folder, path: str) -> Subscriber | None:

@@ -53,15 +53,18 @@ class EagerSubscription(Subscription):
     def _resume_stages(self, name: str, demodulator: Demodulator | None) -> None:
         """A subscriber that has left shared code first reads what that code had made for it."""
         consumer = self._consumer
-        stored = {known.channel: known for known in subscribers.of_name(consumer.folder, name)}
+        own = subscribers.read(consumer.folder, consumer.channel.id, name)
         while (
-            (own := stored.pop(consumer.channel.id, None))
-            and own.after in stored
+            own is not None
+            and own.after is not None
+            and all(stage.channel.id != own.after for stage in consumer.stages)
+            and (before := subscribers.read(consumer.folder, own.after, name))
             and (left := consumer.history.channel(own.after))
         ):
             later = consumer.stages[0]._replace(first=own.position.version)
             consumer.stages[:1] = ChannelStage(left, 0, [(0, demodulator)]), later
             consumer.follow_type(channel_format(as_read(left, consumer.options.version), consumer.formats))
+            own = before
 
     def replace(
         self,

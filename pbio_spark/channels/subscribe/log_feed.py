@@ -244,9 +244,11 @@ class LogFeed:
 
     def _check_former(self, name: str) -> None:
         """Raise PBIO_EVENTS_GONE if the subscriber has unread events of an earlier channel of the same name."""
-        for former in subscribers.of_name(self._folder, name):
-            is_there = self._history.channel(former.channel) is not None
-            entry = None if is_there else self._history.entry(former.channel)
+        channels = subscribers.list_channels(self._folder, name)
+        with self._history.lock:
+            dropped = set(channels).difference(self._history.catch_up().channels)
+        for former in subscribers.of_name(self._folder, name, dropped):
+            entry = self._history.entry(former.channel)
             if (
                 entry is None
                 or not isinstance(entry.change, Create)

@@ -36,7 +36,7 @@ def test_the_name_of_a_fold_is_parsed_as_its_span(first: int, count: int) -> Non
 def test_a_subscriber_is_found_by_channel_and_by_name(channel: int, name: str, other: str) -> None:
     path = layout.subscriber_path(channel, name)
     assert layout.name_to_channel(layout.name_of(path)) == channel
-    assert layout.is_subscriber_named(path, other) == (name == other)
+    assert layout.names_to_channels([layout.name_of(path)], other) == ([channel] if name == other else [])
     assert layout.name_to_channel(layout.name_of(layout.missing_path(channel, name))) is None
 
 

@@ -117,3 +117,13 @@ def test_a_damaged_file_is_an_error_that_names_it(folder: Folder, text: str) -> 
         with pytest.raises(PbioError, match="PBIO_BAD_LOG") as caught:
             look()
         assert caught.value.file == f"_subscribers/{path.name}"
+
+
+def test_subscribing_reads_no_position_that_the_name_has_on_other_channels(space, monkeypatch):
+    channels = [space.create_channel(f"c{n}", {"count": {"n": "int64"}}) for n in range(8)]
+    for channel in channels[:-1]:
+        channel.subscribe(name="me").close()
+    paths, read_file = set(), subscribers.read_file
+    monkeypatch.setattr(subscribers, "read_file", lambda folder, path: paths.add(path) or read_file(folder, path))
+    channels[-1].subscribe(name="me").close()
+    assert paths == set(subscribers.files(space.folder, {channels[-1].id}))

@@ -148,7 +148,6 @@ STILL_TOO_LARGE: dict[str, set[str]] = {
         "pbio_spark.channels.channel.subscribe",
         "pbio_spark.channels.space.__init__",
         "pbio_spark.channels.space.derive_channel",
-        "pbio_spark.channels.subscribe.delivered.new_event",  # the fields of an event, without an object between
         "pbio_spark.channels.space.create",
         "pbio_spark.cli.convert.convert",
         "pbio_spark.cli.generate.c_sender",

@@ -24,6 +24,7 @@
     batcher    collects events, and commits them in batches
     layout     the files of a space
     lifetime   what happens when the process forks or ends
+    wakeup     waiting without a lock
     named      a channel as callers name it: by name, or as an open object
     position   the position of an event in a space
 

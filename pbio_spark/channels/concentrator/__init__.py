@@ -6,7 +6,6 @@ when the commit is durable. It decides nothing: the log does, and a process that
 address       the location of a space's socket, and who may use it
 frames        messages on it
 serialize     encoded events <-> the bytes of a message
-group_commit  publications of several processes -> one commit
 server        `Concentrator`: gathers, commits, answers
 connection    a process at the other end, as the concentrator sees it
 client        the other end

@@ -18,8 +18,8 @@ from pbio_spark.channels.batcher import Batcher
 from pbio_spark.channels.concentrator.address import CODE, ListeningSocket, is_own_peer, place_of
 from pbio_spark.channels.concentrator.connection import Allowance, ClientConnection
 from pbio_spark.channels.concentrator.frames import PROTOCOL, FrameError, error_to_json, frame
-from pbio_spark.channels.concentrator.group_commit import Publication, publish_each
 from pbio_spark.channels.concentrator.serialize import Part, message_to_parts, parts_to_prepared
+from pbio_spark.channels.publish.group_commit import Publication, publish_each
 from pbio_spark.channels.publish.publisher import Published, Publisher
 from pbio_spark.formats.store import stored_format
 from pbio_spark.storage.backoff import Backoff

@@ -84,16 +84,16 @@ def find_item_offsets(items: bytes | memoryview, count: int, largest: int = (1 <
 
 def items_to_prepared(
     form: Format,
-    items: bytes | bytearray,
+    items: bytes | bytearray | memoryview,
     offsets: Int64s,
     channel: int,
     producer: str | None,
     sequence: int | None = None,
-    times: Int64s | None = None,
+    times: Int64s | int | None = None,
 ) -> Prepared:
-    """Consecutive data items as one group; `times` are their event times."""
-    first = None if times is None else int(times[0])
-    said = producer, sequence, first, None, None, times
+    """Consecutive data items as one group; `times` are their event times, or the one that all have."""
+    first, each = (times, None) if times is None or isinstance(times, int) else (int(times[0]), times)
+    said = producer, sequence, first, None, None, each
     group = Group(channel, 0, 0, len(items), 0, len(offsets) - 1, form.id.hex(), *said)
     return Prepared(form, Encoded(pa.py_buffer(items), offsets), Groups.of([group]))
 

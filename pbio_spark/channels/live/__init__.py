@@ -6,10 +6,13 @@
     cursor        the messages of a queue -> single events or batches
     queue         the messages that wait for one subscriber, and the gaps between them
     gaps          counting and reporting lost events
+    rows          the records of a message or a run -> the events that a subscriber wants
     deliveries    the records of a message -> the columns that a subscriber wants
-    rows          the records of a small message -> the values that a subscriber wants
-    source        `LiveSource`: submissions -> messages, through the code of derived channels
-    given         single rows with `format=` -> data items that their channel admits
+    source        `LiveSource`: encoded events -> messages
+    lane          a handle's events -> their encoding, and their channel's flow
+    deriving      the events of a channel -> those of the channels derived from it
+    flows         where the events of each channel go
+    sending       one submission on its way
     backlog       events that wait at their source for `dequeue`
     inlet         a process as a sink: what it asks of sources and grants them, and where they stand
     absences      for which subscriptions a lost source of another machine is a gap
@@ -20,12 +23,12 @@
     evidence      what entries and ports say about peers that are not heard
     peers         the links of a process: facts for `liveness`, and its actions
     reader        which thread reads the socket
+    runs          the events of a burst, joined
     outage        going on while the space is out of reach
     sockets       the listener of a process, and its link to one peer
     directory     the processes of a space, where they listen, and what they subscribe to and publish on
     counts        how many events a source has numbered, for sinks that get no answer or outlive it
     descriptors   the open files of the process
-    wakeup        waiting without a lock
     tcp           `LiveTcp`: an address and CURVE keys
     liveness      whether a peer lives: the states and times, without I/O
     messages      what travels

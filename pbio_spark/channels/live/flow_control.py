@@ -2,7 +2,7 @@
 
 A full queue still takes what it has granted, as a debt of the source, which is granted that much less until the reader
 has made room. A queue that makes none within `max_wait` is stalled: it holds no source back, and loses events, until it
-is half empty.
+is half empty. It loses those that come, unless it `drops_oldest`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import math
 import time
 from collections.abc import Callable
 
-from pbio_spark.channels.live.wakeup import Wakeup
+from pbio_spark.channels.wakeup import Wakeup
 
 _SLICE = 0.1
 """Seconds between two looks of a thread that waits for room at whether the process is leaving."""
@@ -26,9 +26,10 @@ class FlowControl:
         wakeup: of the threads that wait for room.
     """
 
-    def __init__(self, capacity: int, max_wait: float) -> None:
+    def __init__(self, capacity: int, max_wait: float, drops_oldest: bool = False) -> None:
         self.capacity = capacity
         self.max_wait = max_wait
+        self.drops_oldest = drops_oldest
         self.size = 0
         self.debts: dict[str, int] = {}
         self.is_stalled = False
@@ -46,10 +47,13 @@ class FlowControl:
         """The bytes that the queue takes before a source has to wait."""
         return self.capacity - self.size if self.is_patient else math.inf
 
-    def wait_for_room(self, is_ending: Callable[[], bool]) -> None:
+    def wait_for_room(self, is_ending: Callable[[], bool], free_read: Callable[[], None]) -> None:
         """Hold back the thread of a source that takes no grants."""
         deadline = time.monotonic() + self.max_wait
-        while self.size >= self.capacity and not self.is_stalled:
+        while not self.is_stalled:
+            free_read()
+            if self.size < self.capacity:
+                return
             left = deadline - time.monotonic()
             if left <= 0 or is_ending():
                 self.is_stalled = True

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.option_values import one_of, parse_option
 from pbio_spark.base.quantities import Duration, Size, to_bytes, to_seconds
 from pbio_spark.channels.live.feed import SocketFeed, no_past_to_error
 from pbio_spark.channels.live.gaps import Gap
@@ -123,18 +124,22 @@ def live_options(
     max_wait: Duration | None,
     capacity: Size | None,
     on_gap: Callable[[Gap], object] | None,
+    on_full: str | None = None,
 ) -> LiveOptions:
     """Raises PBIO_BAD_OPTION."""
     if name is not None or start != "latest":
         raise no_past_to_error(info, "start=" if name is None else "name=")
-    seconds = 5.0 if max_wait is None else to_seconds(max_wait, "max_wait")
+    choices = one_of("drop_newest", "drop_oldest")
+    drops_oldest = on_full is not None and parse_option("on_full", on_full, choices) == "drop_oldest"
+    seconds = (0.0 if drops_oldest else 5.0) if max_wait is None else to_seconds(max_wait, "max_wait")
     if seconds > LONGEST_WAIT:
         reason = f"max_wait cannot be more than {LONGEST_WAIT:g} s"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="give a larger capacity, or use a durable channel")
     if on_gap is not None and not callable(on_gap):
         raise PbioError("PBIO_BAD_OPTION", f"on_gap cannot be {on_gap!r:.80}", hint="give a function of a Gap")
     on_gap = None if on_gap is None else refuse_async(on_gap, "on_gap")
-    return LiveOptions(seconds, 16 << 20 if capacity is None else to_bytes(capacity, "capacity", least=1), on_gap)
+    size = 16 << 20 if capacity is None else to_bytes(capacity, "capacity", least=1)
+    return LiveOptions(seconds, size, on_gap, drops_oldest)
 
 
 def subscribe(

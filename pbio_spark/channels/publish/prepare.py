@@ -28,6 +28,7 @@ from pbio_spark.channels.publish.tagged import TagVerdict, doubt_conversion, hee
 from pbio_spark.channels.types import channel_format
 from pbio_spark.channels.versions import find_labelled
 from pbio_spark.engine.columns import (
+    Encoder,
     Encoders,
     NullValue,
     RowWriter,
@@ -82,6 +83,7 @@ class Preparer:
 
     Attributes:
         encoders: of the formats of events.
+        unreadable, admission: the checks of encoded events.
         meant: by the ID of a channel, the version that this program last named, or that was its only one.
         unless_restarted: a doubt that must be an error, unless the rows come from a stream that may have restarted.
     """
@@ -117,8 +119,8 @@ class Preparer:
         self._reported: set[Doubt] = set()
         self.unless_restarted: Doubt | None = None
         self.encoders = Encoders()
-        self._unreadable = UnreadableCheck(strict)
-        self._admission = Admission(formats, strict=strict)
+        self.unreadable = UnreadableCheck(strict)
+        self.admission = Admission(formats, strict=strict)
         self.meant: dict[int, str] = {}
         self._row_versions: dict[tuple[int, tuple[str, ...], HandleVersion], RowVersions] = {}
         self._evolved: dict[int, ChannelInfo] = {}
@@ -142,10 +144,10 @@ class Preparer:
         key = info.id, info.types, binding or self.bind(info)
         if key not in self._row_versions:
             versions = load_versions(info.types, self._formats)
-            self._row_versions[key] = RowVersions(info, versions, key[-1], self._writer_of, self.report)
+            self._row_versions[key] = RowVersions(info, versions, key[-1], self.writer_of, self.report)
         return self._row_versions[key]
 
-    def _writer_of(self, form: Format) -> RowWriter:
+    def writer_of(self, form: Format) -> RowWriter:
         return self._writers.get(form) or self._writers.setdefault(form, RowWriter(form, strict=self._strict))
 
     def as_version(self, info: ChannelInfo, form: Format) -> Format:
@@ -194,7 +196,7 @@ class Preparer:
         parts = (part for part in self._by_type(submission, find_version) if part.rows.num_rows)
         events = [one for part in parts for one in self._of_columns(part, submission)]
         if self._evolved:
-            self._admission.admit_evolved(events, self._evolved)
+            self.admission.admit_evolved(events, self._evolved)
         return events
 
     def _in_version(self, info: ChannelInfo, submission: Submission) -> ChannelInfo:
@@ -219,6 +221,26 @@ class Preparer:
                 raise with_row(error, getattr(submission, "events", ())) from None
         return by_channel(made)
 
+    def find_list_writer(self, info: ChannelInfo, submission: Submission) -> RowWriter | None:
+        """The writer of all dicts with the keys of a prepared list's first row, if the channel need not check them."""
+        assert isinstance(submission.events, list)
+        if submission.format is not None:
+            form: Format | None = self.as_version(info, submission.format)
+        else:
+            form = self.row_versions(info, _binding_of(submission, info)).find_full_version(submission.events[0])
+        if form is None or not self.admission.is_safe(info, form):
+            return None
+        self.admission.store(form)
+        return self.writer_of(form)
+
+    def find_table_encoder(self, info: ChannelInfo, submission: Submission) -> Encoder | None:
+        """The encoder of all tables with the schema of a prepared one, if the channel need not check their records."""
+        assert isinstance(submission.events, pa.RecordBatch | pa.Table)
+        version, schema = self._in_version(info, submission), rows_to_batch(submission.events.slice(0, 0), None).schema
+        form, _ = self._format_of(version, schema, submission)
+        is_safe = self.admission.is_safe(version, form) and self.admission.is_safe(info, form)
+        return self.encoders.find(form, schema, self._null_value) if is_safe else None
+
     def check(self, submission: Submission) -> None:
         """Raise what `prepare` raises for all events with such columns, on any channel."""
         check_submission(submission)
@@ -241,8 +263,8 @@ class Preparer:
             return own
         nothing = _Alike([info], [0], rows_to_batch(events, None).slice(0, 0), np.empty(0, np.int64))
         form = self._of_columns(nothing, submission)[0].format
-        if evolved is not None and not self._admission.is_safe(evolved, form):
-            self._admission.plans(evolved, [form])
+        if evolved is not None and not self.admission.is_safe(evolved, form):
+            self.admission.plans(evolved, [form])
         if form == own:
             self._warm.add(key)
         return form
@@ -255,13 +277,13 @@ class Preparer:
         if submission.format is None:
             runs = self.row_versions(info, _binding_of(submission, info)).encode_all(rows)
         else:
-            runs = [(form := self.as_version(info, submission.format), self._writer_of(form).items(rows))]
+            runs = [(form := self.as_version(info, submission.format), self.writer_of(form).items(rows))]
         events, count = [], 0
         for form, encoded in runs:
             if count and submission.sequence is not None:
                 submission = replace(submission, sequence=submission.sequence + count)
             groups = one_group(info.id, count := len(encoded.offsets) - 1, submission)
-            self._admission.admit(info, [form], encoded)
+            self.admission.admit(info, [form], encoded)
             events += split(encoded, groups, [form])
         return events
 
@@ -274,8 +296,8 @@ class Preparer:
         encoder = self.encoders.find(form, rows.schema, self._null_value)
         if len(part.infos) == 1:
             encoded = encoder.encode(rows)
-            self._unreadable.check(encoder.plan, rows)
-            self._admission.admit(part.infos[0], [form], encoded)
+            self.unreadable.check(encoder.plan, rows)
+            self.admission.admit(part.infos[0], [form], encoded)
             return split(encoded, groups, [form])
         forms = [channel_format(info, self._formats) for info in part.infos]
         counts = np.bincount(groups.rows["format"], groups.rows["count"]).astype(np.int64)  # without duplicates
@@ -285,7 +307,7 @@ class Preparer:
             for form, end, count in zip(forms, np.cumsum(counts).tolist(), counts.tolist(), strict=True):
                 self.encoders.find(form, rows.schema, self._null_value).encode(rows.slice(end - count, count))
             raise
-        self._unreadable.check(encoder.plan, rows)
+        self.unreadable.check(encoder.plan, rows)
         return split(encoded, groups, forms)
 
     def _format_of(self, info: ChannelInfo, schema: pa.Schema, submission: Submission) -> tuple[Format, list[str]]:

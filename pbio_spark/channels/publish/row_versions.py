@@ -97,13 +97,25 @@ class RowVersions:
         self._by_schema: dict[bytes, Format] = {}
 
     @cached_property
-    def _quick_item(self) -> Callable[[Any], bytearray | None]:
-        return self._writer_of(self.own).quick_item if len(self._preferred.likely) == 1 else lambda _: None
+    def quick(self) -> tuple[Format, Callable[[Any], bytearray | None]]:
+        """A version, and the encoder of the dicts that have all its fields and are known to mean it."""
+        return self.own, self._writer_of(self.own).quick_item if len(self._preferred.likely) == 1 else lambda _: None
+
+    def find_full_version(self, row: Any) -> Format | None:
+        """The version that every dict with the keys of a row means, if these are all its fields."""
+        if len(self._versions.formats) == 1:
+            return self.own
+        if type(row) is not dict or self._structures or (choice := self._choose_for(row)).ambiguity is not None:
+            return None
+        return choice.versions[0] if self._writer_of(choice.versions[0]).quick_item(row) is not None else None
 
     def encode(self, row: Any) -> tuple[Format, bytes | bytearray]:
         """The version of a row, and its data item. Raises PBIO_REJECTED, and what `RowWriter.item` raises."""
-        if (quick := self._quick_item(row)) is not None:
-            return self.own, quick
+        version, quick_item = self.quick
+        if (quick := quick_item(row)) is not None:
+            return version, quick
+        if len(self._preferred.likely) > 1 and (full := self.find_full_version(row)) is not None:
+            self.quick = full, self._writer_of(full).quick_item
         choice = self._choose_for(row)
         items, errors = {}, []
         for version in choice.versions:

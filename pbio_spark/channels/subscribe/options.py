@@ -140,6 +140,7 @@ class Subscribing(TypedDict, total=False):
     on_gap: Callable[[Any], object] | None
     on_error: OnError | None
     arrays: Literal["list", "numpy"]
+    on_full: Literal["drop_newest", "drop_oldest"] | None
     onReject: Literal["fail", "drop"]
     onUnfilled: Literal["fail", "warn", "ignore"] | None
     failOnLoss: bool
@@ -148,6 +149,7 @@ class Subscribing(TypedDict, total=False):
     maxWait: Duration | None
     onGap: Callable[[Any], object] | None
     onError: OnError | None
+    onFull: Literal["drop_newest", "drop_oldest"] | None
 
 
 def seconds_of(timeout: Duration | None) -> float | None:

@@ -26,7 +26,6 @@ from pbio_spark.channels.concentrator import server
 from pbio_spark.channels.concentrator.address import is_own_peer
 from pbio_spark.channels.concentrator.connection import Allowance
 from pbio_spark.channels.concentrator.frames import PREFIX, PROTOCOL, Words, frame
-from pbio_spark.channels.concentrator.group_commit import Announce, Publication
 from pbio_spark.channels.concentrator.serialize import (
     Lookup,
     message_to_parts,
@@ -35,6 +34,7 @@ from pbio_spark.channels.concentrator.serialize import (
     size_of,
 )
 from pbio_spark.channels.publish.admission import Admission
+from pbio_spark.channels.publish.group_commit import Announce, Publication
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.publisher import Publisher
 from pbio_spark.channels.upkeep.check import problems

@@ -42,10 +42,10 @@ def live(space):
 class Peer:
     """Another process, which runs lines of Python with the open `space` and its channel `live`."""
 
-    def __init__(self, root, opening="", prefix=(), **environment):
+    def __init__(self, root, opening="", prefix=(), code=ROOT, **environment):
         command = [*prefix, sys.executable, "-m", "tests.channels.live.peer", root, opening]
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-        self.process = subprocess.Popen(command, cwd=ROOT, env=os.environ | environment, text=True, **pipes)
+        self.process = subprocess.Popen(command, cwd=code, env=os.environ | environment, text=True, **pipes)
 
     def start(self, line):
         print(json.dumps(line), file=self.process.stdin, flush=True)

@@ -47,7 +47,8 @@ def source(root, table, place, size):
         print("ready", flush=True)
         for n in count():
             _submit(live, rows[place], size)
-            time.sleep(0.02 * (n % 20 == 0))
+            if n % (500 if size == 1 else 20) == 0:  # small events come in bursts, which subscribers join
+                time.sleep(0.02)
             if forks and not has_forked:
                 has_forked = True
                 with deferring_interrupt():  # Python drops a Ctrl-C that comes in a hook of fork, such as logging's

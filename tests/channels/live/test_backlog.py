@@ -8,7 +8,7 @@ import pyarrow as pa
 import pytest
 
 from pbio_spark import Columns, Modulator
-from pbio_spark.channels.live import source
+from pbio_spark.channels.live import deriving
 from tests.channels.live.conftest import numbers, sample
 
 URGENT = {
@@ -64,7 +64,7 @@ def test_events_that_wait_leave_through_the_code_that_made_them(live):
 
 
 def test_a_full_backlog_holds_the_source_back_and_then_is_a_gap(live, monkeypatch):
-    monkeypatch.setattr(source, "MOST_BYTES", 1000)
+    monkeypatch.setattr(deriving, "MOST_BYTES", 1000)
     with live.subscribe(modulator=Modulator(**ALL), capacity=1, max_wait=0.01, fail_on_loss=False) as mine:
         for n in range(20):
             live.submit(sample(n))

@@ -33,7 +33,7 @@ def test_create_publish_record_and_tail(space, pbio, tmp_path):
             recorder.send_signal(signal.SIGTERM)
             assert (recorder.stdout.read(), recorder.wait()) == ("kept: events stored: 3, lost: 0\n", 0)
             now = space.channel("now")
-            while not space.live._outlet.is_wanted(now.id):
+            while not space.live.flows.outlet.is_wanted(now.id):
                 now.submit(sample(0))
             now.submit(sample(7))
             assert any(json.loads(line)["event"] == sample(7) for line in tail.stdout)

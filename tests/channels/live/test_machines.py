@@ -101,7 +101,7 @@ def test_a_source_that_ends_before_its_subscriber_could_find_it_is_a_gap(machine
     with machine(**closed).subscribe(max_wait=0) as mine:
         source = machine()
         source.submit(sample(1))
-        source.space.live._node.close()
+        source.space.live.flows.node.close()
         assert until(lambda: mine.gaps, mine) == []
         assert [gap.size for gap in mine.gaps] == [None]
 
@@ -111,7 +111,7 @@ def test_a_source_that_cannot_be_dialled_says_at_its_end_how_much_was_lost(machi
         monkeypatch.setattr(node, "PATIENCE", 0.1)
         source = machine(**closed)
         source.submit([sample(1), sample(2)])
-        own = source.space.live._node
+        own = source.space.live.flows.node
         until(lambda: own.peers.is_cut_off(mine._feed._node.id) and own.peers.links()[0].is_up)
         own.parts["source"].take_leave()
         assert until(lambda: mine.lost, mine) == []
@@ -258,7 +258,7 @@ def test_events_go_on_with_one_warning_for_each_peer_while_the_space_hangs(machi
             until(lambda: caplog.text.count("out of reach") >= 2)
         finally:
             is_reachable.set()
-        until(lambda: not source.space.live._node.guard.is_out)
+        until(lambda: not source.space.live.flows.node.guard.is_out)
         assert caplog.text.count("out of reach") == 2
         with machine(root).subscribe() as newcomer:
             source.submit(sample(4))

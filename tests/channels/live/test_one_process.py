@@ -16,10 +16,11 @@ import pytest
 
 import ecode
 from pbio_spark import ChannelSpace, Columns, Modulator, NotDeliveredError, PbioError, Source, Submission
+from pbio_spark.channels.live.deriving import LiveDeriver
 from pbio_spark.channels.live.inlet import Inlet, _Source
 from pbio_spark.channels.live.messages import Events, Starts
 from pbio_spark.channels.live.node import LiveNode
-from pbio_spark.channels.live.source import LiveSource
+from pbio_spark.channels.live.rows import MessageRows
 from pbio_spark.channels.live.subscription import LiveSubscription
 from pbio_spark.channels.subscribe.delivered import Delivery
 from tests.channels.live.conftest import SAMPLE, numbers, sample
@@ -393,26 +394,27 @@ def test_closing_reports_what_was_not_delivered(live):
 
 def test_ctrl_c_while_a_message_is_decoded_costs_no_event(live):
     def interrupted(*_):
-        del mine._feed._cursor._rows_to_events
+        del mine._feed._cursor._maker.message_to_rows
         raise KeyboardInterrupt
 
     with live.subscribe() as mine:
         live.submit([sample(0), sample(1)])
-        mine._feed._cursor._rows_to_events = interrupted
+        mine._feed._cursor._maker.message_to_rows = interrupted
         with pytest.raises(KeyboardInterrupt):
             next(mine.events())
         assert numbers(mine.events()) == [0, 1]
 
 
-def test_ctrl_c_while_events_are_made_of_a_batch_doubles_none(live, monkeypatch):
-    def interrupted(delivery):
+@pytest.mark.parametrize(("kind", "keywords"), [(MessageRows, {}), (Delivery, {"filter": "{ return 1; }"})])
+def test_ctrl_c_while_events_are_made_of_a_batch_doubles_none(live, monkeypatch, kind, keywords):
+    def interrupted(batch):
         monkeypatch.undo()
-        yield next(iter(delivery.events()))
+        yield next(iter(batch.events()))
         raise KeyboardInterrupt
 
-    with live.subscribe() as mine:
+    with live.subscribe(**keywords) as mine:
         live.submit([sample(n) for n in range(500)])
-        monkeypatch.setattr(Delivery, "events", interrupted)
+        monkeypatch.setattr(kind, "events", interrupted)
         with pytest.raises(KeyboardInterrupt):
             next(mine.events())
         assert numbers(mine.events()) == [*range(500)]
@@ -423,13 +425,13 @@ def test_ctrl_c_in_submit_does_not_part_the_state_of_a_modulator_from_its_events
     def interrupted(*arguments):
         monkeypatch.undo()
         signal.raise_signal(signal.SIGINT)
-        LiveSource._send_made(*arguments)
+        LiveDeriver._send_made(*arguments)
 
     waiting = {"filter": "{ state.n += 1; return 1; }", "dequeue": "{ state.n -= 1; return state.n == 0; }"}
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
         with live.subscribe(modulator=Modulator(state={"n": 0}, **waiting)) as mine:
-            monkeypatch.setattr(LiveSource, "_send_made", interrupted)
+            monkeypatch.setattr(LiveDeriver, "_send_made", interrupted)
             with pytest.raises(KeyboardInterrupt):
                 live.submit(sample(0))
             live.submit(sample(1))

@@ -38,6 +38,7 @@ def test_every_event_arrives_or_is_counted(space, live, tmp_path, seed):
 
     def subscribe():
         options = {"capacity": choose.choice([1, "20k", "16m"]), "max_wait": choose.choice([0, 0.05, 0.3])}
+        options["on_full"] = choose.choice([None, None, "drop_oldest"])
         subscribers.add(start(schedule.subscriber, choose.random() < 0.5, options))
 
     def end(process):

@@ -10,8 +10,10 @@ import ecode
 from pbio_spark import ChannelSpace, Modulator, PbioError, Source, evolve
 from pbio_spark.channels.derive.single import SingleStep
 from pbio_spark.channels.live import cursor
+from pbio_spark.channels.live.deriving import LiveDeriver
 from pbio_spark.channels.live.node import note_change
-from pbio_spark.channels.live.source import LiveSource
+from pbio_spark.channels.live.rows import EventMaker
+from pbio_spark.channels.live.sending import Sending
 from tests import selection
 from tests.channels.live.conftest import SAMPLE, numbers, sample
 from tests.selection import LONG
@@ -87,13 +89,13 @@ def play(space, seed, caplog, names):
 def test_derived_events_and_reports_are_those_of_the_batch_path(tmp_path, monkeypatch, caplog, seed, names):
     single = play(ChannelSpace.create(tmp_path / "single"), seed, caplog, names)
     monkeypatch.setattr(SingleStep, "run", lambda *_: None)
-    monkeypatch.setattr(cursor, "FEW_EVENTS", 0)
+    monkeypatch.setattr(EventMaker, "_find_reader", lambda *_: None)
     assert single == play(ChannelSpace.create(tmp_path / "batch"), seed, caplog, names)
 
 
 @pytest.fixture
 def no_columns(monkeypatch):
-    for owner, method in ((LiveSource, "_derive"), (cursor.MessageDecoder, "decode")):
+    for owner, method in ((LiveDeriver, "derive"), (cursor.MessageDecoder, "decode")):
         monkeypatch.setattr(owner, method, lambda *_, **__: pytest.fail("the batch path was taken"))
 
 
@@ -150,7 +152,7 @@ def test_the_state_forgets_an_event_that_ctrl_c_keeps_from_being_sent(live, monk
 
     with live.subscribe(modulator=Modulator(filter=THIRD)) as mine:
         with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):  # noqa: PT012
-            patch.setattr(LiveSource, "_send", interrupted)
+            patch.setattr(Sending, "send", interrupted)
             live.submit(sample(0))
         for n in range(1, 5):
             live.submit(sample(n))

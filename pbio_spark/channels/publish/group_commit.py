@@ -1,4 +1,4 @@
-"""Publications of several programs in one commit, with the same result as separate commits."""
+"""Publications of several programs or threads in one commit, with the same result as separate commits."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ that were announced under it and not withdrawn, and of no others."""
 
 @dataclass(frozen=True, slots=True)
 class Publication:
-    """A publication of another program.
+    """A publication of another program or thread.
 
     Attributes:
         events: the events to publish.
@@ -35,12 +35,12 @@ class Publication:
 
 
 def publish_each(
-    publisher: Publisher, handed: Sequence[Publication], announce: Announce
+    publisher: Publisher, handed: Sequence[Publication], announce: Announce | None = None
 ) -> list[Published | PbioError | None]:
     """Publish the events of several processes in one commit, as if they published one after another.
 
     Args:
-        announce: called before each attempt with what it will publish.
+        announce: called before each attempt with what it will publish; without it, the commit is no transaction.
 
     Returns:
         The outcome of each: as `Publisher.publish` returns or raises it; None if it was prepared for channels that have
@@ -73,9 +73,10 @@ def publish_each(
             draft.pack(state)
             # Repeated before each attempt, after reading the log: a writer that hung up may have looked there
             # meanwhile.
-            transaction, gone = announce(list(included))
+            transaction, gone = (None, set[int]()) if announce is None else announce(list(included))
             withdrawn.update(gone)
-            if gone or (version := draft.append(state, Transaction(*transaction), holder)) is None:
+            numbered = None if transaction is None else Transaction(*transaction)
+            if gone or (version := draft.append(state, numbered, holder)) is None:
                 return None
         return [
             Published(version if new[i] else None, new[i], own.events - new[i]) if i in new else errors.get(i)

@@ -30,7 +30,7 @@ from pbio_spark.channels.derive.services import ServiceCalls
 from pbio_spark.channels.derive.single import Fork, plan_fork
 from pbio_spark.channels.derive.timer import Period, PeriodTimer
 from pbio_spark.channels.live.backlog import MOST_BYTES, SourceBacklog
-from pbio_spark.channels.live.flows import Flow, Flows
+from pbio_spark.channels.live.flows import ChannelFlow, Flows
 from pbio_spark.channels.live.inlet import Inlet
 from pbio_spark.channels.live.messages import LARGEST_EVENT, MESSAGE_BYTES, Events, Refusal, prepared_to_messages
 from pbio_spark.channels.live.outlet import LARGE
@@ -65,13 +65,13 @@ class LiveDeriver:
         self._control = 0
         self._code: dict[int, tuple[object, object]] = {}
         """By ordered channel, its code and what that keeps."""
-        self.adopted: dict[int, Flow] = {}
+        self.adopted: dict[int, ChannelFlow] = {}
         """By channel, the flow whose code has the states and the backlogs below it."""
         self._backlogs: dict[int, tuple[ChannelInfo, SourceBacklog]] = {}
         """By derived channel, with the channel that it is derived from in the end; none stays empty."""
         self._is_pumping, self._pumping = False, threading.Lock()
 
-    def derive_event(self, flow: Flow, form: Format, event: Events, sending: Sending) -> None:
+    def derive_event(self, flow: ChannelFlow, form: Format, event: Events, sending: Sending) -> None:
         """Derive the descendants of one event, without columns if their code allows."""
         assert flow.state is not None
         if (fork := flow.forks.get(event.format)) is None:
@@ -89,7 +89,7 @@ class LiveDeriver:
                     with route.lock:
                         sending.send(route, Events(child.id, 0, 1, event.format, item, now, *stamp))
 
-    def _derive_single(self, flow: Flow, fork: Fork, item: Item, stamp: _Stamp, sending: Sending) -> None:
+    def _derive_single(self, flow: ChannelFlow, fork: Fork, item: Item, stamp: _Stamp, sending: Sending) -> None:
         """Derive the children of an event's channel, and theirs."""
         (now, producer, when), left = stamp, fork.others
         for step in fork.steps:
@@ -122,7 +122,7 @@ class LiveDeriver:
 
     def derive(
         self,
-        flow: Flow,
+        flow: ChannelFlow,
         events: Sequence[Prepared],
         sending: Sending,
         quiet: Sequence[Period] = (),
@@ -141,7 +141,7 @@ class LiveDeriver:
                 self._dequeue(flow, sending, 0 if sending.seconds is not None else MOST_BYTES)
 
     def _made_of(
-        self, flow: Flow, events: Sequence[Prepared], quiet: Sequence[Period] = (), part: State | None = None
+        self, flow: ChannelFlow, events: Sequence[Prepared], quiet: Sequence[Period] = (), part: State | None = None
     ) -> Derivatives:
         state, deriver = part or flow.state, self._deriver
         assert state is not None
@@ -152,7 +152,7 @@ class LiveDeriver:
         made.due, made.waiting = ordered.due, ordered.waiting
         return made
 
-    def _written(self, flow: Flow, derive: Callable[[], Derivatives]) -> Derivatives:
+    def _written(self, flow: ChannelFlow, derive: Callable[[], Derivatives]) -> Derivatives:
         """Derive events from the master copies of blocks, and commit what code writes to them; again if another commit
         is faster."""
         if not flow.writes:
@@ -176,7 +176,7 @@ class LiveDeriver:
                 attempt(None)  # which refuses that code alone
         return made
 
-    def _send_made(self, flow: Flow, made: Derivatives, sending: Sending) -> None:
+    def _send_made(self, flow: ChannelFlow, made: Derivatives, sending: Sending) -> None:
         state, deriver, now = flow.state, self._deriver, times.now()
         assert state is not None
         messages: list[Events] = []
@@ -209,7 +209,7 @@ class LiveDeriver:
                 inlet.receive(self._flows.node.id, loss)
                 sending.local += inlet.deliver(self._flows.node.id, Events(channel, route.position))
 
-    def adopt(self, flow: Flow, sending: Sending) -> None:
+    def adopt(self, flow: ChannelFlow, sending: Sending) -> None:
         """Go on with a flow. Events that wait for code that it lacks first leave through that code."""
         if (former := self.adopted.get(flow.channel)) is flow:
             return
@@ -231,7 +231,7 @@ class LiveDeriver:
         self.adopted[flow.channel] = flow
         flow.is_plain = flow.state is None
 
-    def _dequeue(self, flow: Flow, sending: Sending, most: float) -> None:
+    def _dequeue(self, flow: ChannelFlow, sending: Sending, most: float) -> None:
         """Send as much of the backlogs below a channel as has room, and leave at most some bytes in each."""
         if (state := flow.state) is None:
             return
@@ -289,7 +289,7 @@ class LiveDeriver:
                 self._dequeue(flow, sending, most)
             self._finish(sending)
 
-    def _tell_refusals(self, flow: Flow, state: State) -> None:
+    def _tell_refusals(self, flow: ChannelFlow, state: State) -> None:
         """Tell the subscribers of channels that this source does not derive, and of their descendants."""
         name, inlet = self._deriver.source.name, self._flows.node.parts.get("sink")
         for number, info in state.channels.items():

@@ -11,6 +11,7 @@ import math
 import time
 from collections.abc import Callable
 
+from pbio_spark.channels.live.messages import OVERHEAD
 from pbio_spark.channels.wakeup import Wakeup
 
 _SLICE = 0.1
@@ -73,13 +74,15 @@ class FlowControl:
             self.is_stalled = True
             self.debts.clear()
 
-    def pass_on(self, size: int) -> None:
-        """Give the room of a message to the sources in turn, so that none waits for the whole debt of another."""
+    def pass_on(self, size: int, *, is_of_run: bool = False) -> None:
+        """Give the room of each message to the sources in turn, so that none waits for the whole debt of another."""
         self._moved = time.monotonic()
+        share = OVERHEAD if is_of_run else size  # each message of a run has at least so many bytes
         while size > 0 and self.debts:
             debt = self.debts.pop(source := next(iter(self.debts)))
-            if debt > size:
-                self.debts[source] = debt - size
-            size -= debt
+            paid = min(debt, share, size)
+            if debt > paid:
+                self.debts[source] = debt - paid
+            size -= paid
         self.is_stalled = self.is_stalled and self.size > self.capacity // 2
         self.wakeup.tell()

@@ -1,6 +1,6 @@
 """`Flows`: where the events of each channel go, as the log and the wishes of subscribers say.
 
-A `Flow` is made at a channel's first event, and holds until the node's epoch changes or a subscriber rings the bell.
+A flow is made at a channel's first event, and holds until the node's epoch changes or a subscriber rings the bell.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from pbio_spark.formats import Format
 
 
 @dataclass(slots=True)
-class Flow:
+class ChannelFlow:
     """What happens to the events of a channel, until the log or the subscribers change.
 
     Attributes:
@@ -73,7 +73,7 @@ class Flows:
 
     def _reset(self) -> None:
         """A forked child is a new source."""
-        self._flows: dict[int, Flow] = {}
+        self._flows: dict[int, ChannelFlow] = {}
         self.known = self._last_read = State(self._space)
         self.derived = Derived()
         self._planning = threading.RLock()
@@ -83,7 +83,7 @@ class Flows:
         self.node, self.outlet, self._epoch = node, node.part("source", Outlet), -1
         node.followers.add(weakref.ref(self))
 
-    def find(self, info: ChannelInfo) -> Flow:
+    def find(self, info: ChannelInfo) -> ChannelFlow:
         """The flow after all the changes that other programs have announced. Raises PBIO_UNKNOWN_CHANNEL."""
         if self._epoch == self.node.epoch and not self.outlet.is_behind() and (flow := self._flows.get(info.id)):
             return flow
@@ -104,8 +104,9 @@ class Flows:
             if self._epoch != epoch:
                 self._flows, self._epoch = {}, epoch
             now = self.known.named(info, self._folder.root)
-            flow = self._flows[info.id] = self._make_flow(now, self.known)
-        return flow
+            if info.id not in self._flows:  # a lane may hold the one of another thread, which must stay known here
+                self._flows[info.id] = self._make_flow(now, self.known)
+            return self._flows[info.id]
 
     def _read_log(self) -> State:
         with self._history.lock:
@@ -125,7 +126,7 @@ class Flows:
                 if self._has_subscribers(info.id):
                     self._deriver.format_of(info)
 
-    def find_surely(self, info: ChannelInfo) -> Flow:
+    def find_surely(self, info: ChannelInfo) -> ChannelFlow:
         """For `sync`, which must know even of a subscriber that could not tell this source."""
         self.find(info)
         if links := self.node.guard.attempt(self.outlet.survey):
@@ -134,9 +135,9 @@ class Flows:
             self.node.ping(link for link in links if link.id in concerned)
         return self.find(info)
 
-    def _make_flow(self, info: ChannelInfo, known: State) -> Flow:
+    def _make_flow(self, info: ChannelInfo, known: State) -> ChannelFlow:
         form = self._deriver.format_of(info)
-        flow = Flow(info.id, form, self.outlet, self.outlet.route(info.id), info, self._epoch)
+        flow = ChannelFlow(info.id, form, self.outlet, self.outlet.route(info.id), info, self._epoch)
         flow.is_unheard = not self._has_subscribers(info.id)
         if wanted := self._wanted(info.id, known):
             flow.state = State(known.space)

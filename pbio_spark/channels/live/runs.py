@@ -1,6 +1,6 @@
 """Joins the single events of a burst at their subscriber, which then queues, grants and decodes them as one message.
 
-A source hands each event to ZeroMQ before `submit` returns, so a burst is many small messages. A `Run` keeps these
+A source hands each event to ZeroMQ before `submit` returns, so a burst is many small messages. A *run* keeps these
 messages as they were sent. Whatever cannot take it whole, such as `deliveries` or an error, gets them one by one.
 """
 
@@ -30,7 +30,7 @@ class _Single(Events, tag=EVENTS_TAG):
     spent: None = None
 
 
-class Run(Events):
+class JoinedRun(Events):
     """Consecutive single events of one source, channel, format and derivation. It has no `items`, and is never sent."""
 
     parts: list[Events] = []  # noqa: RUF012 - msgspec copies it
@@ -48,7 +48,9 @@ def join(parts: list[Events]) -> Events:
     if len(parts) == 1:
         return first
     size = sum([len(part.items) for part in parts]) + OVERHEAD * len(parts)
-    return Run(first.channel, first.number, len(parts), first.format, time=parts[-1].time, parts=parts, overhead=size)
+    return JoinedRun(
+        first.channel, first.number, len(parts), first.format, time=parts[-1].time, parts=parts, overhead=size
+    )
 
 
 def drain(receiver: Receiver, channel: int, room: int, runs: Runs) -> tuple[int, Received | None]:

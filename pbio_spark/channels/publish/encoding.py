@@ -33,7 +33,7 @@ _SCHEMAS = 8
 """For how many schemas of tables the choice is kept."""
 
 
-class Records(NamedTuple):
+class EncodedEvents(NamedTuple):
     """Consecutive data items; `offsets` says where each starts, then where the last one ends."""
 
     format: Format
@@ -94,13 +94,13 @@ class Encoding:
         self.quick = form, form.id.hex(), quick_item
         return encoded
 
-    def encode_many(self, events: Any) -> Records | None:
+    def encode_many(self, events: Any) -> EncodedEvents | None:
         """Return the records of a list or a table like one that it has learned; None if `Preparer` must encode them."""
         if type(events) is list:
             writer = self._list_writer
             if writer is None or not (items := writer.quick_items(events)):
                 return None
-            return Records(writer.format, b"".join(items), len(items), accumulate(map(len, items), initial=0))
+            return EncodedEvents(writer.format, b"".join(items), len(items), accumulate(map(len, items), initial=0))
         if type(events) not in MANY or not events.num_rows:
             return None
         if (choice := self._find_choice(events.schema)) is None or choice.one_call is None:
@@ -110,7 +110,7 @@ class Encoding:
             return None
         if encoded.may_be_unreadable:
             self._preparer.unreadable.check(choice.encoder.plan, batch)
-        return Records(choice.encoder.plan.format, encoded.items, batch.num_rows, encoded.offsets)
+        return EncodedEvents(choice.encoder.plan.format, encoded.items, batch.num_rows, encoded.offsets)
 
     def learn(self, submission: Submission) -> None:
         """Keep the choices of `Preparer` for a submission without `columns` that it has just encoded."""

@@ -18,8 +18,9 @@ import zmq
 from ecode.native import compile as compiling
 from pbio_spark import ChannelSpace, Format, LiveTcp, PbioError, evolve
 from pbio_spark.channels.live import inlet, messages, reader
-from pbio_spark.channels.live.rows import EventMaker
-from pbio_spark.channels.live.runs import Run
+from pbio_spark.channels.live.flow_control import FlowControl
+from pbio_spark.channels.live.rows import RowEventMaker
+from pbio_spark.channels.live.runs import JoinedRun
 from pbio_spark.engine.columns import RowWriter
 from tests import selection
 from tests.channels.live.conftest import SAMPLE, numbers, sample
@@ -156,7 +157,7 @@ def test_closing_in_the_middle_of_a_run_counts_the_rest(live, peer, joined):
 
 @pytest.mark.parametrize("method", ["run_to_events", "join"])
 def test_ctrl_c_while_a_run_is_joined_or_decoded_costs_no_event(live, peer, joined, monkeypatch, method):
-    owner = EventMaker if method == "run_to_events" else reader
+    owner = RowEventMaker if method == "run_to_events" else reader
     original, source = getattr(owner, method), peer()
 
     def interrupted(*_):
@@ -188,6 +189,13 @@ def test_a_slow_subscriber_holds_its_source_back_although_a_run_takes_longer_tha
         assert (seen, mine.lost, source.result()) == ([*range(3000)], 0, None)
         assert (list(mine.events()), mine._feed.queue.flow.size) == ([], 0)
     assert max(joined) * 0.02 > 2
+
+
+def test_the_room_of_a_run_goes_to_all_sources_in_turn():
+    flow = FlowControl(1000, 5)
+    flow.debts = dict.fromkeys("abc", 100 * messages.OVERHEAD)
+    flow.pass_on(30 * messages.OVERHEAD, is_of_run=True)
+    assert flow.debts == dict.fromkeys("abc", 90 * messages.OVERHEAD)
 
 
 @pytest.mark.parametrize("what", MALFORMED)
@@ -308,4 +316,4 @@ for n in range(500, 1500, 100):
 def test_a_run_counts_the_bytes_of_its_messages():
     parts = [messages.Events(1, n, 1, "", b"x" * n) for n in range(3)]
     run = reader.join(parts)
-    assert (type(run), len(run.items) + run.overhead) == (Run, 3 + 3 * messages.OVERHEAD)
+    assert (type(run), len(run.items) + run.overhead) == (JoinedRun, 3 + 3 * messages.OVERHEAD)

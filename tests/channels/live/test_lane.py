@@ -44,7 +44,7 @@ def list_submissions():
     given = [{"format": SAMPLE}, {"format": "sample@1"}, {"format": Format.of(WIDER)}, {"delivery": "sync"}]
     return [
         *((events, keywords) for events in plain + odd for keywords in ({}, stamp)),
-        *((events, keywords) for events in plain[:2] for keywords in wrong + given),
+        *((events, keywords) for events in (*plain[:2], []) for keywords in wrong + given),
     ]
 
 

@@ -12,7 +12,7 @@ from pbio_spark.channels.derive.single import SingleStep
 from pbio_spark.channels.live import cursor
 from pbio_spark.channels.live.deriving import LiveDeriver
 from pbio_spark.channels.live.node import note_change
-from pbio_spark.channels.live.rows import EventMaker
+from pbio_spark.channels.live.rows import RowEventMaker
 from pbio_spark.channels.live.sending import Sending
 from tests import selection
 from tests.channels.live.conftest import SAMPLE, numbers, sample
@@ -89,7 +89,7 @@ def play(space, seed, caplog, names):
 def test_derived_events_and_reports_are_those_of_the_batch_path(tmp_path, monkeypatch, caplog, seed, names):
     single = play(ChannelSpace.create(tmp_path / "single"), seed, caplog, names)
     monkeypatch.setattr(SingleStep, "run", lambda *_: None)
-    monkeypatch.setattr(EventMaker, "_find_reader", lambda *_: None)
+    monkeypatch.setattr(RowEventMaker, "_find_reader", lambda *_: None)
     assert single == play(ChannelSpace.create(tmp_path / "batch"), seed, caplog, names)
 
 

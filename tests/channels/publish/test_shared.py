@@ -15,7 +15,9 @@ import ecode
 from pbio_spark import ChannelSpace, PbioError
 from pbio_spark.channels import Published, Source, Submission
 from pbio_spark.channels.log.history import CommitHistory
+from pbio_spark.channels.publish.prepare import Preparer
 
+ODD = "{ return input.n % 2; }"
 COUNT = {"count": {"n": "int64"}}
 
 
@@ -150,24 +152,46 @@ def test_a_forked_child_waits_for_no_thread_of_its_parent(space, counts):
     assert stored(counts) == [1]
 
 
+def test_ctrl_c_in_a_thread_whose_events_are_taken_waits_for_their_commit(space, counts, monkeypatch, ctrl_c):
+    shared, prepare, rows = space._shared, Preparer.prepare_all, [{"n": 1}]
+
+    def slowly(*arguments):
+        monkeypatch.setattr(Preparer, "prepare_all", prepare)
+        ctrl_c()
+        time.sleep(0.2)
+        return prepare(*arguments)
+
+    def lead():
+        until(lambda: shared._waiting)
+        shared._commit_waiting()
+
+    monkeypatch.setattr(Preparer, "prepare_all", slowly)
+    shared._is_led = True
+    (leader := threading.Thread(target=lead)).start()
+    with pytest.raises(KeyboardInterrupt):
+        counts.submit(rows)
+    rows[0] = {"n": 2}
+    assert stored(counts) == [1]
+    leader.join()
+
+
 @pytest.mark.more
-def test_many_threads_store_each_event_once_in_fewer_commits_and_derive_from_all(space, counts):
-    calls = []
-    source = Source(services=[ecode.service("long note(long n)", lambda n: calls.append(n) or n % 2)])
-    here = ChannelSpace.open(space.root, source=source)
-    odd = here.derive_channel("odd", "counts", filter="{ return note(input.n); }", services=["long note(long n)"])
-    channel = here.channel("counts")
+@pytest.mark.parametrize("has_service", [False, True])
+def test_many_threads_store_each_event_once_and_a_service_runs_in_the_thread_that_submits(space, counts, has_service):
+    own = threading.local()
+    services = [ecode.service("long is_odd()", lambda: own.n % 2)] if has_service else []
+    here = ChannelSpace.open(space.root, source=Source(services=services))
+    code = {"filter": "{ return is_odd(); }", "services": ["long is_odd()"]} if has_service else {"filter": ODD}
+    odd, channel = here.derive_channel("odd", "counts", **code), here.channel("counts")
 
     def submit(thread):
-        return [channel.submit({"n": 30 * thread + n}, producer=str(thread), sequence=n) for n in range(30)]
+        for own.n in range(30 * thread, 30 * thread + 30):
+            results[own.n] = channel.submit({"n": own.n}, producer=str(thread), sequence=own.n)
 
+    results = {}
     with ThreadPoolExecutor(8) as pool:
-        results = [result for own in pool.map(submit, range(8)) for result in own]
+        list(pool.map(submit, range(8)))
     versions = {event.values["n"]: event.position.version for event in counts.subscribe(start="earliest").events()}
-    assert results == [Published(versions[n], 1, 0) for n in range(240)]
-    assert (sorted(stored(counts)), sorted(calls), sorted(stored(odd))) == (
-        [*range(240)],
-        [*range(240)],
-        [*range(1, 240, 2)],
-    )
-    assert len(set(versions.values())) < 240
+    assert results == {n: Published(versions[n], 1, 0) for n in range(240)}
+    assert (sorted(stored(counts)), sorted(stored(odd))) == ([*range(240)], [*range(1, 240, 2)])
+    assert (len(set(versions.values())) == 240) == has_service

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import pytest
 
-from pbio_spark import Modulator, PbioError
+from pbio_spark import Format, Modulator, PbioError
 from pbio_spark.channels.subscribe.plan import SubscriberPlanner
 from tests.channels.live.conftest import SAMPLE, numbers, runtime, sample  # noqa: F401
 
@@ -58,7 +58,8 @@ def test_the_loop_runs_while_a_format_is_planned(channel, monkeypatch):
         may_go_on.set()
         return await first
 
-    with channel.subscribe() as subscription:
+    # A live channel's own flat type needs no plan.
+    with channel.subscribe({Format.of({"sample": {"n": "int64"}}): None}) as subscription:
         channel.submit(samples(100))
         monkeypatch.setattr(SubscriberPlanner, "plan_of", slowly)
         assert asyncio.run(main()).values["n"] == 0

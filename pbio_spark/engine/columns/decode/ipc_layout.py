@@ -24,7 +24,7 @@ BODY_SIZE_AT, ROWS_AT, ARRAYS_AT = 40, 72, 96
 """The head has the size of the body, the number of rows, and the first array at these offsets."""
 
 
-class Condition(NamedTuple):
+class ByteTest(NamedTuple):
     """Holds for each record whose byte in a buffer has `wanted` in the bits of `mask`."""
 
     key: Key
@@ -40,7 +40,7 @@ class Bitmap(NamedTuple):
     """
 
     key: Key
-    conditions: tuple[Condition, ...]
+    conditions: tuple[ByteTest, ...]
     array: int | None
 
 
@@ -58,13 +58,13 @@ class IpcLayout:
     bitmaps: list[Bitmap] = field(default_factory=list)
     element_arrays: dict[int, int] = field(default_factory=dict)
 
-    def add(self, node: Node, conditions: tuple[Condition, ...] = ()) -> None:
+    def add(self, node: Node, conditions: tuple[ByteTest, ...] = ()) -> None:
         """Add a node, which is null where a condition fails. Raises NotImplementedError if it needs `assemble`."""
         if isinstance(node, Text | Chars | Items) and has_validity(node):
-            conditions = (*conditions, Condition((node.number, "valid"), 1, 1))
+            conditions = (*conditions, ByteTest((node.number, "valid"), 1, 1))
         match node:
             case Masked(flags, bit, inner):
-                self.add(inner, (*conditions, Condition((flags.number, "values"), 1 << bit, 0)))
+                self.add(inner, (*conditions, ByteTest((flags.number, "values"), 1 << bit, 0)))
             case Structure(_, nodes):
                 self._add_array(conditions)
                 for child in nodes:
@@ -73,7 +73,7 @@ class IpcLayout:
                 self._add_array(conditions, (number, "values"))
             case Scalar(number, type_) if pa.types.is_boolean(type_) and node.store == "bool":
                 self._add_array(conditions, (number, "bits"))
-                self.bitmaps.append(Bitmap((number, "bits"), (Condition((number, "values"), 1, 1),), None))
+                self.bitmaps.append(Bitmap((number, "bits"), (ByteTest((number, "values"), 1, 1),), None))
             case Text(number, type_) | Chars(number, type_) if node.codec == UTF_8 and type_ in _TEXTS:
                 self._add_array(conditions, (number, "offsets"), (number, "data"))
             case Items(number, type_, _, (_,), item=Scalar(is_as_stored=True), marks=None) if pa.types.is_list(type_):
@@ -83,7 +83,7 @@ class IpcLayout:
             case _:
                 raise NotImplementedError
 
-    def _add_array(self, conditions: tuple[Condition, ...], *buffers: Key) -> None:
+    def _add_array(self, conditions: tuple[ByteTest, ...], *buffers: Key) -> None:
         validity = (self.array_count, "validity") if conditions else None
         if validity is not None:
             self.bitmaps.append(Bitmap(validity, conditions, self.array_count))

@@ -128,8 +128,8 @@ def connect_peer(bench: Bench, job: Job, stack: ExitStack) -> tuple[Send, Connec
 
 
 def compare_paced(bench: Bench) -> Row:
-    """Nothing can be joined, and the pauses would hide all else from the clock. So this is CPU time."""
-    job = Job("100 B every 0.3 ms, CPU time of both processes", "row", ROW, 1500, None)
+    """Nothing can be joined, and the pauses would hide all else. So this is CPU time, which is counted in 10 ms."""
+    job = Job("100 B every 0.3 ms, CPU time of both processes", "row", ROW, 6000, None)
 
     def send_slowly(send: Send, pipe: Connection) -> None:
         for _ in range(job.calls):

@@ -27,7 +27,7 @@ SOURCES_OF_FIGURES = {
     ("the same", "Avro"): ("Queries", ".*", "against Avro"),
     ("decoding records", "the FFS library in C"): ("Records", "records of (100 B to Arrow|10 kB)", "ratio"),
     ("ten queries in Polars", "Parquet"): ("Data frames", "(Polars|DuckDB|pandas): .*", "speed"),
-    ("live events", "pyzmq"): ("Live channels", "(100 k?B|batches).*", "relative speed"),
+    ("live events", "pyzmq"): ("Live channels", "(100 k?B|lists|batches).*", "against pyzmq"),
 }
 """For each row of the README's table, in order: the section, the rows and the columns on the page of benchmarks."""
 

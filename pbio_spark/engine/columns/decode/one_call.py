@@ -25,7 +25,7 @@ from pbio_spark.engine.columns.decode.buffers import BATCH_ALLOWANCE, Key, size_
 from pbio_spark.engine.columns.decode.compiled import CompiledPlan, LevelKernel
 from pbio_spark.engine.columns.decode.generate import HEADER
 from pbio_spark.engine.columns.decode.ipc_layout import ARRAYS_AT, BODY_SIZE_AT, ROWS_AT, IpcLayout, locate_array
-from pbio_spark.engine.columns.decode.plan import Absent, Filled, Scalar
+from pbio_spark.engine.columns.decode.plan import Absent, Filled
 from pbio_spark.engine.columns.decode.steps import WalkCall
 from pbio_spark.wire import EXPANSION_ROOM, VALUE_COST
 from pbio_spark.wire.images import align
@@ -216,7 +216,7 @@ class OneCallDecoder:
         counts = self._cells[node.number, "capacity"], self._cells[node.number, "used"]
         elements = layout.element_arrays.get(node.number)
         array_place = 0 if elements is None else locate_array(elements)
-        is_text = not isinstance(node, Scalar) and pa.types.is_string(node.type)
+        is_text = pa.types.is_string(node.type)
         return self._cells[key], layout.locate_buffer(key), 0, 0, *counts, size, array_place, is_text
 
     def _add_bitmaps(self, layout: IpcLayout, buffers: list[Sequence[int]]) -> list[Sequence[int]]:

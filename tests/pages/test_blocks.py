@@ -24,6 +24,7 @@ RUN_BY = {
     "docs/changes.md": {"bash python": "tests/pages/test_explore.py", "console": "tests/cli/test_check.py"},
     "docs/channels.md": {"bash python": "tests/pages/test_channels.py"},
     "docs/code.md": {"python": "tests/pages/test_eager_handlers.py", "ecode": "tests/ecode/test_pages.py"},
+    "docs/concepts.md": {"python": "tests/pages/test_evolution.py"},
     "docs/gateways.md": {"bash python toml": "tests/pages/test_gateways.py"},
     "docs/hdfs.md": {"python": "tests/storage/test_hdfs_in_spark.py"},
     "docs/internals/maxmatch.md": {"pycon": "tests/pages/test_matching.py"},

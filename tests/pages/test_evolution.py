@@ -21,6 +21,14 @@ def test_the_page_prints_what_it_shows(page, tmp_path, monkeypatch) -> None:
     assert "pbio" in run_examples(blocks(page))
 
 
+def test_the_concepts_print_and_log_what_they_show(tmp_path, monkeypatch, caplog) -> None:
+    monkeypatch.chdir(tmp_path)
+    page = DOCS / "concepts.md"
+    run_examples(blocks(page))
+    _, warning = blocks(page, "Doubts")[-1]
+    assert caplog.messages == [" ".join(warning.split())]
+
+
 def test_the_longer_examples_run() -> None:
     results = doctest.testfile(str(EXAMPLES / "evolution.md"), module_relative=False)
     assert (results.failed, results.attempted > 20) == (0, True)

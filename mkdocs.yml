@@ -47,7 +47,7 @@ nav:
   - Reading and writing: [python.md, spark.md, streams.md, lakehouse.md, c-logs.md, bp5.md]
   - Changing records: [versions.md, changes.md]
   - Events: [channels.md, machines.md, code.md, kafka.md, gateways.md]
-  - Production: [operating.md, hdfs.md, speed.md, upgrading.md, changelog.md]
+  - Production: [operating.md, hdfs.md, speed.md, upgrading.md, faults.md, changelog.md]
   - Notebooks:
       - notebooks/01-evolving-formats.md
       - notebooks/02-channels.md
@@ -82,4 +82,3 @@ nav:
           - reference/gateways.md
           - reference/operating.md
           - reference/hdfs.md
-          - reference/upgrading.md

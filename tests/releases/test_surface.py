@@ -16,7 +16,7 @@ SUPERSEDED = {
     "0.1.0": {("ecode:Limits", "budget=10000000"), ("ecode:Function", "cost at 9"), ("morph:Lineage", "formats at 0")},
     "0.9.0": {("pbio_spark:Channel.subscribe", "on_unfilled=fail")},
 }
-"""Where releases contradict each other, the later one stands; docs/reference/upgrading.md lists these."""
+"""Where releases contradict each other, the later one stands; docs/upgrading.md lists these."""
 
 
 def breaks(release):

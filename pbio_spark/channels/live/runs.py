@@ -13,7 +13,7 @@ import zmq
 from msgspec import Meta, MsgspecError
 
 from pbio_spark.channels.live.messages import EVENTS_TAG, OVERHEAD, Events
-from pbio_spark.channels.live.sockets import NOW, Received, Receiver
+from pbio_spark.channels.live.sockets import NOW, Received, Receiver, identity_to_process
 
 _SMALL = 4096
 """Only messages of fewer bytes are joined."""
@@ -66,7 +66,7 @@ def drain(receiver: Receiver, channel: int, room: int, runs: Runs) -> tuple[int,
             if (identity := recv(NOW)) != sender:
                 if run and not receiver.has_more():
                     del run[-1]
-                    return 0, (receiver.end_message(sender, b"")[0], None)
+                    return 0, (identity_to_process(sender), None)
                 sender, run = identity, runs.setdefault(identity, [])
                 last = run[-1] if run else None
             size = len(data := recv(NOW))

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import importlib
 import shlex
+import sys
 from types import ModuleType
 
 from pbio_spark.base.errors import PbioError
 
 EXTRAS = {
-    "spark": ("pyspark>=4.0.5", "pandas>=2.2,<3"),
+    "spark": ("pyspark>=4.0.5", "pandas>=2.2,<3" if sys.version_info < (3, 15) else "pandas>=3"),
     "connect": ("pyspark[connect]>=4.0.5",),
     "s3": ("s3fs>=2024.12",),
     "azure": ("adlfs>=2026.2",),

@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 import zipfile
+from importlib.metadata import PackageNotFoundError, metadata
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import require
@@ -34,7 +35,21 @@ def check_spark() -> str:
     version: str = require("pyspark", "spark").__version__
     from pbio_spark.spark.compat import LACKING
 
-    return f"{version}, {LACKING}" if LACKING else version
+    found = f"{version}, {LACKING}" if LACKING else version
+    newest = _find_newest_python()
+    if newest is not None and sys.version_info[:2] > (3, newest):
+        found += f"; it does not support Python 3.{sys.version_info[1]}, so run Spark's jobs on Python 3.{newest}"
+    return found
+
+
+def _find_newest_python() -> int | None:
+    """Return the minor version of the newest Python that PySpark says it supports; None if it does not say."""
+    try:
+        classifiers = metadata("pyspark").get_all("Classifier", [])
+    except PackageNotFoundError:  # A distribution of Spark has PySpark without metadata.
+        return None
+    minors = re.findall(r"Python :: 3\.(\d+)", "\n".join(classifiers))
+    return max(map(int, minors), default=None)
 
 
 def check_workers() -> str:

@@ -62,3 +62,15 @@ def test_a_store_that_overwrites_takes_no_channels(pbio, tmp_path, monkeypatch):
     ran = pbio("doctor", tmp_path)
     assert (states(ran)["store"], "PBIO_CANNOT_CREATE" in ran.out) == ("FAILED", True)
     assert list(tmp_path.glob(".*")) == []
+
+
+@pytest.mark.usefixtures("broken")
+@pytest.mark.parametrize(("behind", "is_told"), [(1, True), (0, False)])
+def test_a_python_that_pyspark_does_not_support_is_named(pbio, tmp_path, monkeypatch, behind, is_told):
+    newest = sys.version_info.minor - behind
+    classifiers = "".join(f"Classifier: Programming Language :: Python :: 3.{minor}\n" for minor in (9, newest))
+    (tmp_path / "pyspark-9.dist-info").mkdir()
+    (tmp_path / "pyspark-9.dist-info" / "METADATA").write_text(f"Name: pyspark\nVersion: 9\n{classifiers}")
+    monkeypatch.syspath_prepend(tmp_path)
+    [line] = [line for line in pbio("doctor").out.splitlines() if line.startswith("ok      Spark")]
+    assert line.endswith(f"so run Spark's jobs on Python 3.{newest}") == is_told

@@ -5,6 +5,7 @@ from __future__ import annotations
 import tomllib
 
 import pytest
+from packaging.requirements import Requirement
 
 from pbio_spark.base.extras import EXTRAS
 from tests.conftest import ROOT
@@ -34,4 +35,13 @@ def test_the_wheel_and_spark_are_enough(installed: Environment) -> None:
 
 def test_hints_install_what_the_extras_do() -> None:
     extras = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
-    assert {name: tuple(libraries) for name, libraries in extras.items() if name != "test"} == EXTRAS
+    for_this_python = {
+        name: tuple(library.partition(";")[0] for library in libraries if applies(Requirement(library)))
+        for name, libraries in extras.items()
+        if name != "test"
+    }
+    assert for_this_python == EXTRAS
+
+
+def applies(requirement: Requirement) -> bool:
+    return requirement.marker is None or requirement.marker.evaluate()

@@ -19,6 +19,7 @@ LAST_RELEASE = "3f2ea078"
 
 PYTHON = sys.executable
 OLDEST = ROOT / "build" / "oldest"
+NEWEST = ROOT / "build" / "newest"
 PYTEST = ["-m", "pytest"]
 PARALLEL_PYTEST = [*PYTEST, "-n", os.environ.get("JOBS", "2"), "--dist", "loadgroup"]
 
@@ -80,6 +81,7 @@ def setting(name, default):
 
 
 CI_TOOLS = ["make", "tools"]
+INSTALL_NEWEST = "python3.15 -m venv build/newest && build/newest/bin/python -m pip install --upgrade -e '.[test]'"
 
 SUITES = {
     # The long forms count this tier as `more`, which would leave it empty.
@@ -94,6 +96,12 @@ SUITES = {
             "PYSPARK_PYTHON": f"{OLDEST}/bin/python",
         },
         set_up=[*CI_TOOLS, "PYTHON=python3.11", "VENV=build/oldest", "LOCK=conf/requirements-oldest.txt"],
+    ),
+    # PySpark does not support this Python yet.
+    "newest": Suite(
+        [f"{NEWEST}/bin/python", *PARALLEL_PYTEST, "--tier", "test", "--tier", "more", "-m", "not spark"],
+        environment={"PATH": f"{NEWEST}/bin{os.pathsep}{os.environ['PATH']}"},
+        set_up=["sh", "-c", f"make tools && {INSTALL_NEWEST}"],
     ),
     "against": Suite(
         [PYTHON, "-m", "tests.releases.compare", setting("RELEASE", LAST_RELEASE), setting("SEEDS", "100")]

@@ -15,6 +15,7 @@ from typing import Any
 
 from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
+from mkdocs.structure.pages import Page
 
 PAGES = {
     "README.md": "index.md",
@@ -30,6 +31,8 @@ FRAMES = """<style>
 .dataframe tr { border-bottom: 1px solid var(--md-typeset-table-color); }
 </style>"""
 """The style of the tables of pandas, which otherwise a notebook supplies."""
+RARELY_SOUGHT = ("internals/", "faults.md", "changelog.md", "conformance.md")
+"""The beginnings of the paths of these pages in the site."""
 PROSE = 70
 """The characters from which a cell of a table needs a wide column."""
 
@@ -59,6 +62,13 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
         if file := files.get_file_from_path(place):
             files.remove(file)
         files.append(File.generated(config, place, content=text))
+
+
+def on_page_markdown(markdown: str, page: Page, **_: Any) -> str:
+    """Let the search rank the pages that few users need below the others."""
+    if page.file.src_uri.startswith(RARELY_SOUGHT):
+        page.meta["search"] = {"boost": 0.25}
+    return markdown
 
 
 def on_page_content(content: str, **_: Any) -> str:

@@ -57,6 +57,16 @@ def test_from_disk_a_notebook_has_its_report_and_the_search_finds(site: Path) ->
     assert [url for url in requested if not url.startswith("file:")] == []
 
 
+@pytest.mark.parametrize("words", ["struct", "big endian"])
+def test_the_search_finds_the_guide_to_c_logs_first(site: Path, words: str) -> None:
+    with open_browser() as browser:
+        page = browser.new_page()
+        page.set_default_timeout(0)  # no limit
+        page.goto(f"{(site / 'index.html').as_uri()}?q={words}")
+        first = page.wait_for_selector(".md-search-result__link").evaluate("link => link.href")
+    assert first.startswith((site / "c-logs.html").as_uri())
+
+
 def test_broken_links_fail_the_build(tmp_path: Path) -> None:
     for name in ("docs/site", "tests/golden"):
         (tmp_path / name).mkdir(parents=True)

@@ -29,7 +29,7 @@ All of it uses `semantics` (what C does), `outcome` (what a call leaves), `limit
 utilities that `morph` and `pbio_spark` use too.
 
 Record types (`types`) and kernels (`native`) live here although they are not E-code: `morph` and `pbio_spark` use both,
-and this package is the one below them (DESIGN section 3).
+and this package is the one below them (design.md section 3).
 """
 
 from typing import TYPE_CHECKING

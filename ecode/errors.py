@@ -35,7 +35,7 @@ _WORD = re.compile(r"[A-Za-z_0-9]+|\S")
 
 
 class Category(StrEnum):
-    """The kinds of mistakes in programs (ecode-language 14), in order of precedence."""
+    """The kinds of mistakes in programs (spec/e-code.md 14), in order of precedence."""
 
     PARSE = "parse"
     NAME = "name"
@@ -43,7 +43,7 @@ class Category(StrEnum):
 
 
 class TrapKind(StrEnum):
-    """Why an event ends early (ecode-language 15)."""
+    """Why an event ends early (spec/e-code.md 15)."""
 
     DIVISION_BY_ZERO = "division_by_zero"
     INDEX_OUT_OF_RANGE = "index_out_of_range"
@@ -203,7 +203,7 @@ class CompileError(EcodeError):
         return type(self), (self.diagnostics,)
 
 
-class Trap(EcodeError):  # noqa: N818  (the word of ecode-language 15)
+class Trap(EcodeError):  # noqa: N818  (the word of spec/e-code.md 15)
     """The program ended an event early: its outputs are discarded, and the statics are as before the event.
 
     `program` is the number of the program, if several run in a row. `reason` says more about a record whose bytes are

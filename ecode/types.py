@@ -20,7 +20,7 @@ The size of a basic type is the width of its *values* (an `int32` wraps at 32 bi
 order and the width of a pointer belong to a layout (`pbio_spark.formats`), never to a record type.
 
 This module is not about E-code. It lives in `ecode` because every package uses record types and `ecode` is the lowest
-(DESIGN section 3).
+(design.md section 3).
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from ecode.support.caching import cached_property
 
 
 class Kind(StrEnum):
-    """The classes of basic fields (ffs-wire-format 6.1)."""
+    """The classes of basic fields (spec/ffs.md 6.1)."""
 
     INTEGER = "integer"
     UNSIGNED = "unsigned"
@@ -73,7 +73,7 @@ class Array:
     """An array, outermost dimension first.
 
     A number is a static extent; a name is the integer field *of the same structure* that holds the extent. One name
-    makes the whole array dynamic (ffs-wire-format 6.2), and only a dynamic array can be absent.
+    makes the whole array dynamic (spec/ffs.md 6.2), and only a dynamic array can be absent.
     """
 
     element: Type
@@ -123,7 +123,7 @@ Default: TypeAlias = bool | int | float | str | None
 
 @dataclass(frozen=True, slots=True)
 class Notes:
-    """What a sender declares about a field beyond its type (DESIGN decision 9).
+    """What a sender declares about a field beyond its type (design.md decision 9).
 
     Attributes:
         logical: what the bytes mean, e.g. `timestamp`, `date`, `decimal(10,2)`, `binary`, `map`; None: just the type.

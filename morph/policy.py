@@ -13,7 +13,7 @@ from morph.errors import MorphError
 Conversions: TypeAlias = frozenset[tuple[Kind, Kind]]
 
 SAME_KIND: Conversions = frozenset((kind, kind) for kind in Kind)
-"""Values keep their kind: FFS's rule (ffs-wire-format 8.1)."""
+"""Values keep their kind: FFS's rule (spec/ffs.md 8.1)."""
 
 CONVERTIBLE: Conversions = SAME_KIND | {
     (source, wanted)
@@ -106,4 +106,4 @@ PAPER = Policy()
 """Algorithms 1 and 2 of *Morphable Messaging* with the project's thresholds."""
 
 FFS = Policy(convertible=SAME_KIND, rule=Rule.FFS)
-"""What the FFS library does (ffs-wire-format 8.2)."""
+"""What the FFS library does (spec/ffs.md 8.2)."""

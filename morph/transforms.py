@@ -1,8 +1,8 @@
 """Transforms between record types: E-code that fills a record of one type from a record of another, as a graph.
 
 A format is a record type and a layout. An opaque string, the key, names a format; whether keys are format IDs does not
-matter here. A transform names two formats and serves all formats of their record types (DESIGN decision 32), whatever
-machines they are laid out for. It also serves their twins (`morph.twins`).
+matter here. A transform names two formats and serves all formats of their record types (design.md decision 32),
+whatever machines they are laid out for. It also serves their twins (`morph.twins`).
 
     >>> from ecode.types import INT32, Field, record
     >>> graph = TransformGraph()
@@ -170,7 +170,7 @@ def record_to_version(record: Record) -> Record:
 def compile_transform(text: str, new: Record, old: Record, *, is_own: bool = False) -> ecode.Program:
     """The checked program of a transform from `new` to `old`.
 
-    A transform returns nothing; a `return expression;`, which FFS requires, is accepted and ignored (ecode-language
+    A transform returns nothing; a `return expression;`, which FFS requires, is accepted and ignored (spec/e-code.md
     1.2).
 
     Args:

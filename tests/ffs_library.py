@@ -6,8 +6,8 @@
     read_file     an FFS file -> its items, in a process of its own
 
 Nothing is checked that the library does not check itself, and it checks little: bytes that it did not write may
-end the process (ffs-wire-format 11), which is why files are read in another one. Its generated conversion
-code has defects (ffs-wire-format 12, items 5 and 6) and is off unless asked for.
+end the process (spec/ffs.md 11), which is why files are read in another one. Its generated conversion
+code has defects (spec/ffs.md 12, items 5 and 6) and is off unless asked for.
 """
 
 from __future__ import annotations

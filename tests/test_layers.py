@@ -97,7 +97,7 @@ def test_a_misspelled_name_of_the_module_is_suggested(name: str, meant: str) -> 
 
 @pytest.mark.parametrize("room", ["ecode.types", "ecode.native"])
 def test_record_types_and_kernels_know_nothing_of_the_language(room: str) -> None:
-    """They live in `ecode` and could live elsewhere (DESIGN section 3)."""
+    """They live in `ecode` and could live elsewhere (design.md section 3)."""
     modules = [module for module in SOURCES if is_in(module, room)]
     wrong = {(module, name) for module in modules for name in imports(module) if is_in(name, "ecode")}
     for helper in ("ecode.support.caching", "ecode.support.signals"):  # They stand for functools and signal.

@@ -7,7 +7,7 @@
 
 The loops around its calls are in C (`ffs_loops.c`), so a C compiler is needed. Conversions are interpreted unless
 `code_generation` asks for generated machine code, which is right for this record and wrong for others
-(ffs-wire-format 12, items 5 and 6).
+(spec/ffs.md 12, items 5 and 6).
 
     python -m benchmarks.records.ffs_rates      prints a table of all of it
 """

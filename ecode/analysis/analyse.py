@@ -1,4 +1,4 @@
-"""Before a program runs: whether it ends, what it costs, what it touches (ecode-language 15)."""
+"""Before a program runs: whether it ends, what it costs, what it touches (spec/e-code.md 15)."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ holds everything else it needs, addresses and parameters alike. It touches memor
 C library and `runtime`, and a process that did not compile it loads it in milliseconds without numba.
 
 This package knows nothing about E-code: the decoders, encoders and index walkers of `pbio_spark` are kernels too
-(DESIGN section 3).
+(design.md section 3).
 
     text.py      a small writer of indented text, which tracebacks can show
     memory.py    what a kernel may call: loads, stores, copies and searches on raw addresses (imports numba)

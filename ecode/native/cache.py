@@ -2,7 +2,7 @@
 
 `$ECODE_CACHE_DIR`, else `$XDG_CACHE_HOME/ecode`, else `~/.cache/ecode`; an empty `ECODE_CACHE_DIR` switches it off.
 Machine code is read only from there, and only while the folder belongs to this user and nobody else may write to it
-(DESIGN decision 15). A folder that cannot be used is not an error: each process compiles the kernels again,
+(design.md decision 15). A folder that cannot be used is not an error: each process compiles the kernels again,
 and warns once.
 """
 

@@ -1,4 +1,4 @@
-"""Finds the loops whose number of rounds is known before they begin (ecode-language 15.3)."""
+"""Finds the loops whose number of rounds is known before they begin (spec/e-code.md 15.3)."""
 
 from __future__ import annotations
 

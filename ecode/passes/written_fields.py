@@ -1,4 +1,4 @@
-"""Which fields of an output a program ever writes; the others are null in every row (DESIGN decision 8)."""
+"""Which fields of an output a program ever writes; the others are null in every row (design.md decision 8)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What C's operators do to numbers (ecode-language 5 and 6), applied to Python numbers. No other module repeats these
+"""What C's operators do to numbers (spec/e-code.md 5 and 6), applied to Python numbers. No other module repeats these
 rules.
 
 Integers are Python integers inside the range of their type; a `float32` is the double of its value.

@@ -1,4 +1,4 @@
-"""The implicit conversions (ecode-language 5)."""
+"""The implicit conversions (spec/e-code.md 5)."""
 
 from __future__ import annotations
 

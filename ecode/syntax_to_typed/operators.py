@@ -1,4 +1,4 @@
-"""Operators on typed operands (ecode-language 6.3)."""
+"""Operators on typed operands (spec/e-code.md 6.3)."""
 
 from __future__ import annotations
 

@@ -41,7 +41,7 @@ class If(Typed):
 
 @dataclass(frozen=True, slots=True)
 class Counted:
-    """A loop whose number of rounds is known before it begins (ecode-language 15.3).
+    """A loop whose number of rounds is known before it begins (spec/e-code.md 15.3).
 
     `variable` moves from its value at entry by `step` while `variable op bound` holds. With `may_leave`, a round can
     end the loop early: the number of rounds is then an upper bound, and they are charged one by one. `start` is the

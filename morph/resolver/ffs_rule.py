@@ -1,4 +1,4 @@
-"""`ffs_match`: the choice of the FFS library (ffs-wire-format 8.2), for comparison with the paper's algorithm.
+"""`ffs_match`: the choice of the FFS library (spec/ffs.md 8.2), for comparison with the paper's algorithm.
 
     >>> from ecode.types import INT32, Field, record
     >>> old = record("reading", [Field("id", INT32)])

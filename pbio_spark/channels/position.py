@@ -1,4 +1,4 @@
-"""The position of an event in a space (DESIGN decision 23): a channel's events are read in this order."""
+"""The position of an event in a space (design.md decision 23): a channel's events are read in this order."""
 
 from __future__ import annotations
 

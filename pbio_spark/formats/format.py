@@ -59,7 +59,7 @@ class Format:
         structs: the structures, the top one first.
         byte_order: of the record's numbers and of the body.
         pointer_size: in bytes, 4 or 8.
-        float_format: 0 unknown (take the byte order), 1 big-endian, 2 little-endian, 3 mixed (ffs-wire-format 5.6).
+        float_format: 0 unknown (take the byte order), 1 big-endian, 2 little-endian, 3 mixed (spec/ffs.md 5.6).
         column_major: the first index of an array runs fastest.
         body_version: 0, 1 or 2; decides the record header.
         body: the bytes as they arrived; this package may write an equal format with other bytes.
@@ -277,7 +277,7 @@ class Format:
 
     @property
     def header_size(self) -> int:
-        """Bytes before the base record: ID, for variant formats the record length, padding (ffs-wire-format 7.1)."""
+        """Bytes before the base record: ID, for variant formats the record length, padding (spec/ffs.md 7.1)."""
         size = len(self.id)
         if self.is_variant:
             size = size + 8 if self.body_version == 2 else -(-size // 4) * 4 + 4

@@ -102,7 +102,7 @@ def record_to_format(
 def _stored_names(struct: Struct) -> dict[str, str]:
     """The names in the body of those fields whose own names the FFS library cannot read; a note keeps their own.
 
-    The library takes what follows a parenthesis in a name for the field's default (ffs-wire-format 5.5), and corrupts
+    The library takes what follows a parenthesis in a name for the field's default (spec/ffs.md 5.5), and corrupts
     its memory where names in a file still have one. It reads all other names.
     """
     taken, stored = {field.name for field in struct.fields}, {}

@@ -31,7 +31,7 @@ class Machine:
 
     @property
     def float_format(self) -> int:
-        """The code of the machine's IEEE floats in a body (ffs-wire-format 5.6)."""
+        """The code of the machine's IEEE floats in a body (spec/ffs.md 5.6)."""
         return 1 if self.byte_order == "big" else 2
 
 

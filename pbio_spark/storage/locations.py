@@ -1,6 +1,6 @@
 """Paths as users give them: from a path to its file system.
 
-A path is plain, or a URL with `://` (DESIGN decision 36): fsspec's `::` is two colons, `%20` three characters.
+A path is plain, or a URL with `://` (design.md decision 36): fsspec's `::` is two colons, `%20` three characters.
 Only `file:/data` and `hdfs:/data` may have one slash, as in Hadoop.
 A `Location` is a path that carries the arguments of its file system, such as credentials, to wherever it is opened.
 """

@@ -1,4 +1,4 @@
-"""Attribute lists (ffs-wire-format 3.3): named values that indexed files attach to records."""
+"""Attribute lists (spec/ffs.md 3.3): named values that indexed files attach to records."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The items of a file (ffs-wire-format 2): comments, formats, records and index blocks, one after the other.
+"""The items of a file (spec/ffs.md 2): comments, formats, records and index blocks, one after the other.
 
 This table has all rules of the walk; the compiled walk of big files follows the same four lines.
 
@@ -39,7 +39,7 @@ MAGIC = b"\x43\x56\xff\xa9"
 ITEM_HEAD = 8
 """The bytes before a record in a file; also counted for values, which have none."""
 DATA_ITEM = 3 << 56
-"""The kind of a data item, before the six bytes of its length (ffs-wire-format 2.2)."""
+"""The kind of a data item, before the six bytes of its length (spec/ffs.md 2.2)."""
 INDEX_BLOCK = 256
 LARGEST_ITEM = 2**31 - 1
 """A larger record does not fit into columns."""

@@ -1,4 +1,4 @@
-"""Record bytes -> values (ffs-wire-format 7), in plain Python: the oracle that compiled decoders must agree with.
+"""Record bytes -> values (spec/ffs.md 7), in plain Python: the oracle that compiled decoders must agree with.
 
 It trusts nothing in a record before it checks it. If one rule refuses a record, the whole record is refused, and the
 error names the field, the place and the reason; compiled decoders call `decode` for the text of their errors.

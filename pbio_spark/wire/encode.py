@@ -1,4 +1,4 @@
-"""Values -> record bytes (ffs-wire-format 7), in plain Python: the inverse of `decode`, byte for byte as FFS writes."""
+"""Values -> record bytes (spec/ffs.md 7), in plain Python: the inverse of `decode`, byte for byte as FFS writes."""
 
 from __future__ import annotations
 

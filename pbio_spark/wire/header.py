@@ -1,4 +1,4 @@
-"""The header of a record (ffs-wire-format 7.1): the format's ID, and the record's length if the format is variant."""
+"""The header of a record (spec/ffs.md 7.1): the format's ID, and the record's length if the format is variant."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The values of a format in memory: the sizes of types, the bytes of numbers, the extents of arrays.
 
-Decoding and encoding both use `Images` of a format; ffs-wire-format 5.6, 5.7 and 6.
+Decoding and encoding both use `Images` of a format; spec/ffs.md 5.6, 5.7 and 6.
 """
 
 from __future__ import annotations

@@ -468,7 +468,7 @@ class ItemWriter:
 
 
 def format_to_item(format: Format) -> bytes:  # noqa: A002
-    """The item that describes a format (ffs-wire-format 2.2)."""
+    """The item that describes a format (spec/ffs.md 2.2)."""
     return (ItemKind.FORMAT << 24 | len(format.id)).to_bytes(4) + len(format.body).to_bytes(4) + format.id + format.body
 
 
@@ -478,5 +478,5 @@ def format_to_items(form: Format) -> bytes:
 
 
 def record_to_item(record: bytes) -> bytes:
-    """The item of an encoded record (ffs-wire-format 2.2)."""
+    """The item of an encoded record (spec/ffs.md 2.2)."""
     return (ItemKind.DATA << 24 | len(record) >> 32).to_bytes(4) + (len(record) & 0xFFFFFFFF).to_bytes(4) + record

@@ -63,7 +63,7 @@ def struct(name: str, *fields: tuple[str, str, int]) -> NativeStruct:
 
 
 def parse_type(text: str, size: int) -> Type:
-    """The type that a type string names (ffs-wire-format 6.2), `size` being that of its element."""
+    """The type that a type string names (spec/ffs.md 6.2), `size` being that of its element."""
     text = text.lstrip()
     if text.startswith("*"):
         return Pointer(parse_type(text[1:], size))
@@ -137,7 +137,7 @@ def _innermost(type_: Type) -> Basic | Ref:
 
 
 def _recursive(structs: dict[str, NativeStruct]) -> set[str]:
-    """The structures that refer to themselves or to one that does (ffs-wire-format 7.5)."""
+    """The structures that refer to themselves or to one that does (spec/ffs.md 7.5)."""
     refers = {
         s.name: {t.name for f in s.fields if isinstance(t := _innermost(parse_type(f.type, f.size)), Ref)}
         for s in structs.values()

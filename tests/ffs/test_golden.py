@@ -14,7 +14,7 @@ from tests.wire.test_golden import FOLDER
 
 # The library has no long doubles, and shows null bits as one more field (tests/ffs/test_written_files.py).
 READ = sorted(set(LAYOUTS) - {"long_doubles", "null_bits"})
-# It misreads structures with pointers from 32-bit senders (ffs-wire-format 12, item 7). Of `nested` it reads what this
+# It misreads structures with pointers from 32-bit senders (spec/ffs.md 12, item 7). Of `nested` it reads what this
 # machine would write today and crashes on the rest.
 WIDE = [i for i, (machine, _) in enumerate(VARIANTS) if machine.endswith("64")]
 KNOWN = {"nested": [VARIANTS.index(("le64", 2))], "pointers": WIDE, "recursive": WIDE}

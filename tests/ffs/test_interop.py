@@ -105,7 +105,7 @@ def test_files_are_the_librarys_own(drawn: list[Drawn], indexed: bool) -> None:
 
 # The library misreads records of 32-bit senders where a structure in the record is larger here than it was there: what
 # follows in it is read from elsewhere. So these senders' structures hold no pointers, and those of le32, which aligns
-# 8-byte numbers to 4, are left out. It is the reason for defect 7 too (ffs-wire-format 12).
+# 8-byte numbers to 4, are left out. It is the reason for defect 7 too (spec/ffs.md 12).
 READABLE: dict[str, tuple[bool, Nested]] = {
     "le64": (True, "any"),
     "be64": (True, "any"),

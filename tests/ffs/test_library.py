@@ -41,7 +41,7 @@ def test_reads_every_stream_of_the_corpus(path: Path, tmp_path: Path) -> None:
 
 
 def stream_to_file(stream: bytes) -> bytes:
-    """The same items in an FFS file: with the magic and with two-word heads of data items (ffs-wire-format 2.3)."""
+    """The same items in an FFS file: with the magic and with two-word heads of data items (spec/ffs.md 2.3)."""
     file, at = [bytes.fromhex("4356ffa9")], 0
     while at < len(stream):
         kind, length = stream[at], int.from_bytes(stream[at + 1 : at + 4])

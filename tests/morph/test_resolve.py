@@ -164,7 +164,7 @@ def test_of_two_ways_to_a_format_the_first_keys_count() -> None:
 
 
 def test_what_is_preferred_can_be_said() -> None:
-    """DESIGN decision 4: a projection takes the least Mr, then the fewest transforms."""
+    """design.md decision 4: a projection takes the least Mr, then the fewest transforms."""
     graph = TransformGraph({"v1": flat("r", "a"), "v2": flat("r", "ab")}, [Transform("v2", "v1", "{ old.a = new.b; }")])
     policy = Policy(prefer=(Criterion.MISMATCH_RATIO, Criterion.HOPS))
     assert way(resolved("v2", {"w": flat("r", "a")}, graph, policy)) == []

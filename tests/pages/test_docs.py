@@ -17,13 +17,13 @@ from tests.pages.manual import DOCS, PROSE
 from tests.test_layers import ROOT, SOURCES
 
 CITED = {
-    "DESIGN": DOCS / "internals" / "design.md",
-    "ffs-wire-format": DOCS / "internals" / "spec" / "ffs.md",
-    "ecode-language": DOCS / "internals" / "spec" / "e-code.md",
+    "design.md": DOCS / "internals" / "design.md",
+    "spec/ffs.md": DOCS / "internals" / "spec" / "ffs.md",
+    "spec/e-code.md": DOCS / "internals" / "spec" / "e-code.md",
 }
 """The word under which code and pages cite a page."""
 CITATION = re.compile(
-    r"\b(DESIGN|ffs-wire-format|ecode-language)\s+(section |decision )?(\d+(?:\.\d+)?)"
+    r"\b(design\.md|spec/ffs\.md|spec/e-code\.md)\s+(section |decision )?(\d+(?:\.\d+)?)"
     r"((?:(?:,\s*|,?\s+(?:and|to)\s+)\d+(?:\.\d+)?)*)"
 )
 
@@ -78,6 +78,13 @@ def test_paths_that_are_named_are_there() -> None:
     assert [(where, path) for where, path in found if not [*ROOT.glob(f"{path}*")]] == []
 
 
+def test_pages_that_the_source_names_are_there() -> None:
+    pages = [f"/{page.relative_to(ROOT)}" for page in (*PROSE, ROOT / "CHANGELOG.md")]
+    named = {name for path in SOURCES.values() for name in re.findall(r"[\w/-]+\.md\b", path.read_text("utf-8"))}
+    assert named >= set(CITED)
+    assert [name for name in named if not any(page.endswith(f"/{name}") for page in pages)] == []
+
+
 def numbers(page: Path) -> tuple[set[str], set[str]]:
     """What a page numbers: its sections, headings and the items of their lists (`15.3`), and its decisions."""
     sections, items, section = set(), set(), ""
@@ -107,7 +114,7 @@ def test_what_is_cited_is_there() -> None:
     def is_there(where: str, number: str) -> bool:
         word, _, kind = where.partition(" ")
         sections, items = numbered[word]
-        return number in (items if word == "DESIGN" and kind != "section" else sections)
+        return number in (items if word == "design.md" and kind != "section" else sections)
 
     found = citations()
     assert [citation for citation in found if not is_there(citation[1], citation[2])] == []
@@ -115,10 +122,10 @@ def test_what_is_cited_is_there() -> None:
 
 
 def test_decisions_are_numbered_without_gaps() -> None:
-    _, items = numbers(CITED["DESIGN"])
+    _, items = numbers(CITED["design.md"])
     assert items == {str(number) for number in range(1, len(items) + 1)}
 
 
 def test_the_design_leads_to_every_longer_argument() -> None:
-    linked = set(re.findall(r"\]\(decisions/([^)#]*)", CITED["DESIGN"].read_text(encoding="utf-8")))
+    linked = set(re.findall(r"\]\(decisions/([^)#]*)", CITED["design.md"].read_text(encoding="utf-8")))
     assert linked == {page.name for page in (DOCS / "internals" / "decisions").iterdir()}

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from pbio_spark.base.errors import PbioError
 from pbio_spark.wire import Attribute, attribute, attributes_from_bytes, attributes_to_bytes
 
-# ffs-wire-format 13.3
+# spec/ffs.md 13.3
 LISTED = bytes.fromhex("00010100 601d1840ffffffff 0036fd06 03000000 03006d6500000000")
 
 

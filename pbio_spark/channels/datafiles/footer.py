@@ -1,6 +1,6 @@
 """`Footer`: the least and the greatest values of number fields in each block of a data file, at the file's end.
 
-It is a comment (ffs-wire-format 2), which every reader of FFS files skips. Its text is
+It is a comment (spec/ffs.md 2), which every reader of FFS files skips. Its text is
 
     pbio values <JSON, compressed, base64> <digest> <length of the item, 8 hexadecimal digits>
 

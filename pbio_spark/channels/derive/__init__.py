@@ -1,4 +1,4 @@
-"""Derived channels: their events are made where the parent's are published, in the same commits (DESIGN 26).
+"""Derived channels: their events are made in the commits that publish the parent's (design.md decision 26).
 
     source      what a source grants and allows: services and limits
     modulator   `Modulator`, the part of a subscriber's handler that runs at the sources

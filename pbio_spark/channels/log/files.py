@@ -1,4 +1,4 @@
-"""Files that appear once and whole: a log on a file system consists of these (DESIGN decision 21).
+"""Files that appear once and whole: a log on a file system consists of these (design.md decision 21).
 
 A file system that cannot create a file only if it is new is refused, because two writers could both believe that they
 were first.

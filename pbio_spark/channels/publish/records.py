@@ -35,7 +35,7 @@ Int32s: TypeAlias = "npt.NDArray[np.int32]"
 
 @dataclass(frozen=True, slots=True)
 class Records:
-    """Records for a channel, as consecutive data items of a file (ffs-wire-format 2.2).
+    """Records for a channel, as consecutive data items of a file (spec/ffs.md 2.2).
 
     Attributes:
         channel: its name, or the channel itself.

@@ -256,7 +256,7 @@ def pack(pieces: Sequence[EventRange], most: int, cost: int) -> list[list[EventR
 def _share(pieces: Sequence[EventRange], most: int) -> list[list[EventRange]]:
     """Pieces by producer, grouped into partitions of about `most` bytes, in order within each.
 
-    All events of a producer are in one partition (DESIGN decision 19). Producers that appear together stay together,
+    All events of a producer are in one partition (design.md decision 19). Producers that appear together stay together,
     since their events are adjacent. Events without a producer have no order to keep.
     """
     sizes = Counter[tuple[object, ...]]()

@@ -1,4 +1,4 @@
-"""Lossless conversion of numbers: the one rule by which values become columns (DESIGN decision 35).
+"""Lossless conversion of numbers: the one rule by which values become columns (design.md decision 35).
 
 A number survives if the other type has exactly that number: 2^53 + 1 is not a double, 0.1 as a double is not a float,
 1.50 is not an integer but 2.00 is. NaN, the infinities and -0.0 are values of every floating type. Numbers that do not

@@ -1,4 +1,4 @@
-"""From an Arrow schema to the record type that stores its columns (DESIGN section 5 and decision 10).
+"""From an Arrow schema to the record type that stores its columns (design.md section 5 and decision 10).
 
     >>> schema = pa.schema([pa.field("t", pa.timestamp("us", "UTC")), pa.field("v", pa.list_(pa.float64()))])
     >>> print(arrow_to_record(schema, "reading"))

@@ -1,4 +1,4 @@
-"""Names -> fields: the one lookup of everything that reads records (DESIGN decision 12).
+"""Names -> fields: the one lookup of everything that reads records (design.md decision 12).
 
 the field of a column   `Names.find`: by exactly the name, else without regard to case if that is unique
 the length of an array  `Names.counted`: where the record type counts the array by another field, or not at all
@@ -22,7 +22,7 @@ Path: TypeAlias = tuple[str, ...]
 
 @dataclass(frozen=True, slots=True)
 class Names:
-    """How names find fields (DESIGN decision 12): for columns, for the programs of readers, and for their outputs.
+    """How names find fields (design.md decision 12): for columns, for the programs of readers, and for their outputs.
 
     Attributes:
         aliases: path -> another name, used where the own name finds no field or several.

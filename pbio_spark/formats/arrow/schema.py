@@ -1,4 +1,4 @@
-"""Record types as columns: the table of DESIGN section 5, and the rules around it.
+"""Record types as columns: the table of design.md section 5, and the rules around it.
 
 Here a record type makes its own schema; `mapping` says which of its fields fill the columns of any schema. The other
 direction, Arrow to record types, is `arrow_to_record`; both read `TABLE`.
@@ -89,7 +89,7 @@ class How(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Presentation:
-    """The choices of the user; the names are those of the options in snake case (DESIGN decision 13).
+    """The choices of the user; the names are those of the options in snake case (design.md decision 13).
 
     `recursive_depth` is Spark Avro's `recursiveFieldMaxDepth`: below 1 a recursive structure is an error, 1 drops
     the fields that recur, 2 lets them recur once, up to 15.
@@ -119,7 +119,7 @@ class SchemaColumn:
         type: of the field or of the part, with its pointers; the column is null if one of them is. The part of an
             array of strings, `char[3][n]`, is `char[n]`, which is in place although n is a name.
         arrow: the Arrow type.
-        nullable: whether the Arrow field says so (DESIGN decision 11).
+        nullable: whether the Arrow field says so (design.md decision 11).
         how: how the bytes become values.
         children: of a list its element, of a map key and value, of an item or a structure its visible fields.
     """
@@ -317,7 +317,7 @@ class _Presenter:
         item = self._column("element", field, element, path + "[]", nesting + len(dims))
         if item is None:
             return None
-        # Null only where the bytes can say so (DESIGN decision 11).
+        # Null only where the bytes can say so (design.md decision 11).
         item = replace(item, nullable=field.notes.null_items is not None or _has_null(item))
         arrow = pa.list_(item.to_arrow().remove_metadata())
         for _ in dims[1:]:

@@ -1,4 +1,4 @@
-"""Format bodies: the bytes that describe a top-level structure and all it uses (ffs-wire-format 5.1 to 5.4).
+"""Format bodies: the bytes that describe a top-level structure and all it uses (spec/ffs.md 5.1 to 5.4).
 
 `body_to_layouts` follows the offsets of a body, and trusts none; `layouts_to_body` writes the canonical arrangement,
 from which format IDs are computed. `layouts_to_record` checks whether the structures make sense.

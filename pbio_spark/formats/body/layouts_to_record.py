@@ -1,6 +1,6 @@
 """From the structures of a body to the record type that they describe; refuses every contradiction.
 
-Source: ffs-wire-format 5.7, 6 and the checks of 11 (Body).
+Source: spec/ffs.md 5.7, 6 and the checks of 11 (Body).
 """
 
 from __future__ import annotations
@@ -116,7 +116,7 @@ def _is_variant(type_: Type, variant: set[str]) -> bool:
 
 
 def recursive_structs(record: Record) -> frozenset[str]:
-    """The recursive structures, and those that refer to one of them (ffs-wire-format 7.5).
+    """The recursive structures, and those that refer to one of them (spec/ffs.md 7.5).
 
     FFS does not notice that two structures refer to each other (12.2) and then cannot read its own record; here they
     count as recursive, so a cycle through them ends.

@@ -1,6 +1,6 @@
 """Bob Jenkins' lookup3 hash, and the two names made from it: format IDs and attribute atoms.
 
-Source: ffs-wire-format 3.3, 4 (the hash is public domain).
+Source: spec/ffs.md 3.3, 4 (the hash is public domain).
 """
 
 from __future__ import annotations
@@ -53,13 +53,13 @@ def hashlittle2(data: bytes) -> tuple[int, int]:
 
 
 def format_id(body: bytes) -> bytes:
-    """The 12-byte (version 2) ID of a format body (ffs-wire-format 4.2, 4.3)."""
+    """The 12-byte (version 2) ID of a format body (spec/ffs.md 4.2, 4.3)."""
     words = len(body) // 4
     return struct.pack(">BBHII", 2, words >> 16 & 0xFF, words & 0xFFFF, *hashlittle2(body))
 
 
 def id_length(prefix: bytes) -> int:
-    """The length of the format ID that starts with these (at least 8) bytes: 8, 10 or 12 (ffs-wire-format 4.1).
+    """The length of the format ID that starts with these (at least 8) bytes: 8, 10 or 12 (spec/ffs.md 4.1).
 
     Raises PBIO_BAD_ID if they are not the start of an ID of a known version.
     """
@@ -74,7 +74,7 @@ def id_length(prefix: bytes) -> int:
 
 
 def atom(name: str) -> int:
-    """The number that represents an attribute's name (ffs-wire-format 3.3).
+    """The number that represents an attribute's name (spec/ffs.md 3.3).
 
     >>> atom("iteration"), atom("who")
     (1075322208, 117257728)

@@ -1,4 +1,4 @@
-"""Opt-info blocks: notes on fields, and FFS's transforms (ffs-wire-format 9).
+"""Opt-info blocks: notes on fields, and FFS's transforms (spec/ffs.md 9).
 
 The block of notes is one JSON object per structure, which FFS's own tools keep and ignore. It says what type strings
 cannot:

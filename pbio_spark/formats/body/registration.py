@@ -1,4 +1,4 @@
-"""From structures as a program declares them to the order and sizes that a body must have (ffs-wire-format 5.5).
+"""From structures as a program declares them to the order and sizes that a body must have (spec/ffs.md 5.5).
 
 Format IDs are hashes of bodies, so two writers agree on an ID only if both follow these rules exactly.
 """

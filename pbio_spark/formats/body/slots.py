@@ -1,4 +1,4 @@
-"""The space of a field in its structure: the size and alignment of its slot (ffs-wire-format 5.5, 5.7)."""
+"""The space of a field in its structure: the size and alignment of its slot (spec/ffs.md 5.5, 5.7)."""
 
 from __future__ import annotations
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class FieldLayout:
-    """A field entry of a body (ffs-wire-format 5.7).
+    """A field entry of a body (spec/ffs.md 5.7).
 
     Attributes:
         name: bytes on the wire; bytes that are not UTF-8 are escaped with `surrogateescape`.

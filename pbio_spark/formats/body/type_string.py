@@ -1,4 +1,4 @@
-"""Type strings: the text that says what a field is, `(*point)[n]` (ffs-wire-format 6).
+"""Type strings: the text that says what a field is, `(*point)[n]` (spec/ffs.md 6).
 
 A type string holds no size; the size of its innermost element comes from the field's entry in the body.
 """

@@ -1,4 +1,4 @@
-"""Index blocks (ffs-wire-format 3): the places of the format and data items after a block, up to the next block."""
+"""Index blocks (spec/ffs.md 3): the places of the format and data items after a block, up to the next block."""
 
 from __future__ import annotations
 

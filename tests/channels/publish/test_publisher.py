@@ -252,7 +252,7 @@ def test_a_value_that_is_lacking_in_a_structure_is_told_by_its_path(space: Chann
 
 
 def test_what_subscribers_could_not_be_given_is_refused(space: ChannelSpace) -> None:
-    """A wider number is decided value by value (DESIGN decision 35); a type that never fits is refused as a whole."""
+    """A wider number is decided value by value (design.md decision 35); a type that never fits is refused whole."""
     channel = space.create_channel("counts", COUNT)
     wide = record_to_format(record("count", [Field("n", INT64)]))
     assert code_of(channel, {"n": 2**31}, format=wide) == "PBIO_VALUE_BEYOND_TYPE"

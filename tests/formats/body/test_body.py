@@ -305,7 +305,7 @@ def test_recursion_is_seen_through_other_structures() -> None:
     made = Format.from_structs(
         [
             one(("x", "*a", 16, 0), ("y", "*b", 16, 8), name="top"),
-            one(("b", "*b", 16, 0), name="a", length=16),  # a and b: mutual (ffs-wire-format 12.2)
+            one(("b", "*b", 16, 0), name="a", length=16),  # a and b: mutual (spec/ffs.md 12.2)
             one(("a", "(*a)[n]", 16, 8), N, name="b", length=16),
             one(N, name="leaf", length=4),
         ]

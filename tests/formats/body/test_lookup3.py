@@ -17,7 +17,7 @@ def rot(x: int, k: int) -> int:
 
 
 def by_the_book(data: bytes) -> tuple[int, int]:
-    """The pseudocode of ffs-wire-format 4.3, line by line."""
+    """The pseudocode of spec/ffs.md 4.3, line by line."""
     a = b = c = (0xDEADBEEF + len(data)) & MASK
     if not data:
         return c, b

@@ -1,4 +1,4 @@
-"""The grammar of type strings, both ways (ffs-wire-format 6)."""
+"""The grammar of type strings, both ways (spec/ffs.md 6)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every Spark type of DESIGN section 5 is written and read back equal, on every kind of machine."""
+"""Every Spark type of design.md section 5 is written and read back equal, on every kind of machine."""
 
 from __future__ import annotations
 

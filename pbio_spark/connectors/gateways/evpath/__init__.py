@@ -1,4 +1,4 @@
-"""EVPath thin streams: programs that open a TCP connection and write an FFS file into it (evpath-thin).
+"""EVPath thin streams: programs that open a TCP connection and write an FFS file into it.
 
 settings    the settings of a gateway for them
 stream      bytes -> stone, formats, records

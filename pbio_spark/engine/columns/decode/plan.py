@@ -203,7 +203,7 @@ def slot_at(format_: Format, offset: int) -> Load:
 
 
 def number_at(format_: Format, basic: Basic, offset: int) -> Load:
-    """Describe the number at an offset (ffs-wire-format 5.6)."""
+    """Describe the number at an offset (spec/ffs.md 5.6)."""
     order = order_of(format_) if basic.size > 1 else ""
     if basic.kind is not Kind.FLOAT:
         return Load(offset, f"{'' if basic.kind is Kind.INTEGER else 'u'}int{8 * basic.size}", order)

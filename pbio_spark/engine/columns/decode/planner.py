@@ -252,7 +252,7 @@ class _Planner:
     def _count_field(self, name: str, location: _Location) -> Load:
         count_field = next(f for f in location.struct.fields if f.name == name)
         assert isinstance(count_field.type, Basic)
-        # Counts are unsigned whatever their type (ffs-wire-format 7.4).
+        # Counts are unsigned whatever their type (spec/ffs.md 7.4).
         order = self.order if count_field.type.size > 1 else ""
         return Load(location.home + self.offsets[location.struct.name][name], f"uint{8 * count_field.type.size}", order)
 

@@ -258,7 +258,7 @@ def format_to_encoder(
         null_value: the replacement of nulls that the format cannot represent. By default such nulls are refused.
         is_complete: whether every field without a default needs a column.
         is_lazy: whether compiling waits until the encoder is pickled, or has had many values.
-        wrap: whether each record becomes a data item of a file, with the item's head (ffs-wire-format 2.2).
+        wrap: whether each record becomes a data item of a file, with the item's head (spec/ffs.md 2.2).
 
     Raises:
         PbioError: as `format_to_encode_plan` does.

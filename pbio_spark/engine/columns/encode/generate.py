@@ -54,7 +54,7 @@ class EncodeText:
 
 
 def encode_plan_to_text(plan: EncodePlan, *, wrap: bool) -> EncodeText:
-    """The kernel of a plan; with `wrap`, each record is a data item of a file (ffs-wire-format 2.2)."""
+    """The kernel of a plan; with `wrap`, each record is a data item of a file (spec/ffs.md 2.2)."""
     return _Generator(plan, wrap).generate()
 
 

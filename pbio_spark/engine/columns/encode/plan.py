@@ -1,7 +1,7 @@
 """The plan for turning rows of one Arrow schema into records of one format, independent of code.
 
 A plan is a tree of **nodes**, one for each field that a column fills, in the order in which bytes are written
-(ffs-wire-format 7.4): first everything in the structure itself, then the targets of its slots, depth first. A node
+(spec/ffs.md 7.4): first everything in the structure itself, then the targets of its slots, depth first. A node
 writes at an offset of the **image** of its structure, or of the element or target that it belongs to, and reads the
 value at an index of its **column**.
 

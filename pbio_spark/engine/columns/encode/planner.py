@@ -373,7 +373,7 @@ class _Planner:
         return dim if isinstance(dim, int) else self._control(dim, place.struct)
 
     def _control(self, name: str, struct: Struct) -> Load:
-        # Counts are unsigned whatever their type (ffs-wire-format 7.4).
+        # Counts are unsigned whatever their type (spec/ffs.md 7.4).
         unsigned = Basic(Kind.UNSIGNED, self._integer(struct, name).size)
         return number_at(self.format, unsigned, self.offsets[struct.name][name])
 

@@ -1,4 +1,4 @@
-"""What programs of readers see: the record type whose values are those of the table (DESIGN decision 33).
+"""What programs of readers see: the record type whose values are those of the table (design.md decision 33).
 
 Characters and enumerations are the numbers that their columns show, without a sign; a field that a record lacks has the
 default that fills its column, and no other; an alias is one more name of its field.

@@ -140,6 +140,13 @@ else:
     sys.meta_path.insert(0, MovedModules())
     __all__, _exported, __dir__ = lazy_exports(__name__)
     _SPARK = ("spark_session", "register", "from_pbio", "to_pbio", "schema_of_pbio", "format_id_of")
+    _CALLS_FOR_HABITS = {
+        "read_pandas": "pbio.scan(path).to_pandas()",
+        "read_polars": "pbio.scan(path).to_polars().collect()",
+        "read_table": "pbio.read_arrow(path)",
+        "read_pbio": "pbio.scan(path).to_pandas()",
+        "scan_pbio": "pbio.scan(path).to_polars()",
+    }
 
     # `from pbio_spark import *` exports what is installed.
     for _library, _names in (("pyspark", _SPARK), ("hypothesis", ("testing",))):
@@ -150,6 +157,8 @@ else:
     def __getattr__(name):
         if name in MOVED:
             return import_module(f"{__name__}.{name}")
+        if name in _CALLS_FOR_HABITS:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}; use {_CALLS_FOR_HABITS[name]}")
         if name in _SPARK:
             from pbio_spark.base.extras import require
 

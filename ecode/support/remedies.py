@@ -22,6 +22,8 @@ from collections.abc import Callable, Sequence
 from string import Formatter
 from typing import Any, NamedTuple, Protocol, Self, TypeAlias, TypeVar, cast
 
+from ecode.support.literals import respell_value
+
 PackedHint: TypeAlias = str | tuple[Any, ...]
 """Plain text, or the kind of a hint followed by the arguments that make it."""
 
@@ -36,11 +38,14 @@ class EntryOptions(NamedTuple):
     Attributes:
         spell_option: gives the entry's words for an option, or None if it lacks the option.
         elsewhere: words that say where the lacking options exist.
+        is_shell: whether it is a command.
+        is_python: whether it is a call in Python. A command that makes such a call still spells values for its shell.
     """
 
     spell_option: Callable[[str], str | None]
     elsewhere: str = ""
     is_shell: bool = False
+    is_python: bool = False
 
 
 class Remedy(str):
@@ -48,7 +53,7 @@ class Remedy(str):
 
     Args:
         template: a literal, in which `{name}` is an option, and `{}` is the next value. For a shell, the value in
-            `{name}={}` is quoted.
+            `{name}={}` is quoted. For Python, that value and the one in `{name}=word` become literals.
         values: other remedies, or anything that is shown as it is, such as the user's own names.
         shell: what a command says instead, unless the template names options and the command has them all.
     """
@@ -158,7 +163,10 @@ def _fill(template: str, values: Sequence[str], entries: Sequence[EntryOptions])
     waiting = list(values)
     is_shell = any(entry.is_shell for entry in entries)
     follows_option = False
+    arguments: list[tuple[int, int]] = []  # where each value of an option starts, and where its known part ends
     for literal, option, _, _ in Formatter().parse(template):
+        if follows_option and literal.startswith("="):
+            arguments.append((len(text) + 1, len(text) + 1))
         text += literal
         if option is None:
             continue
@@ -166,10 +174,20 @@ def _fill(template: str, values: Sequence[str], entries: Sequence[EntryOptions])
         words = _spell_option(part, entries) if option else spell(part, entries)
         if part and not words:
             return ""
-        is_argument = is_shell and follows_option and literal == "=" and not option
-        text += shlex.quote(words) if is_argument else words
+        is_argument = follows_option and literal == "=" and not option
+        if is_argument or (arguments and arguments[-1][1] == len(text) and not option):
+            arguments[-1] = (arguments[-1][0], len(text) + len(words))
+        text += shlex.quote(words) if is_shell and is_argument else words
         follows_option = bool(option)
+    if speaks_python(entries):
+        for start, end in reversed(arguments):
+            text = respell_value(text, start, end)
     return text
+
+
+def speaks_python(entries: Sequence[EntryOptions]) -> bool:
+    """Return True if the user called a Python function, and not a command that calls one."""
+    return any(entry.is_python for entry in entries) and not any(entry.is_shell for entry in entries)
 
 
 def _spell_option(option: str, entries: Sequence[EntryOptions]) -> str:

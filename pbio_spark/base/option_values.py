@@ -24,6 +24,7 @@ from ecode.support.remedies import recall_hint
 from ecode.support.suggest import did_you_mean
 from ecode.support.text import TextError
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import PYTHON, hints_for, spell_values
 
 T = TypeVar("T")
 
@@ -57,14 +58,20 @@ def parse_option(name: str, value: object, parse: Callable[[str], T]) -> T:
         raise _bad_value(name, text, parse.__doc__, error) from None
 
 
+def parse_keyword(name: str, value: object, parse: Callable[[str], T]) -> T:
+    """Parse the keyword of a Python call, whose hint spells values as Python does. Raises PBIO_BAD_OPTION."""
+    with hints_for(PYTHON):
+        return parse_option(name, value, parse)
+
+
 def parse_strict(value: object) -> bool | Literal["all"] | None:
     """The keyword `strict` of a call; None if it is not given. Raises PBIO_BAD_OPTION."""
-    return None if value is None else parse_option("strict", value, strictness)
+    return None if value is None else parse_keyword("strict", value, strictness)
 
 
 def parse_flag(name: str, value: object) -> bool:
     """A flag of a call. Text is parsed, since Python would take "false" as true. Raises PBIO_BAD_OPTION."""
-    return parse_option(name, respell_flag(value), boolean) if isinstance(value, str) else bool(value)
+    return parse_keyword(name, respell_flag(value), boolean) if isinstance(value, str) else bool(value)
 
 
 def respell_flag(value: object) -> object:
@@ -114,6 +121,7 @@ def repr_to_json(text: str) -> str:
 
 def _bad_value(name: str, value: str, what: str | None, error: Exception) -> PbioError:
     """The error for an invalid value: with the reason if known, and with the valid values."""
+    what = spell_values(what or "")
     reason, hint = f"option {name!r} cannot be {value[:200]!r}", f"give {what}"
     if isinstance(error, PbioError):
         reason, hint = f"{reason}: {error.reason}", recall_hint(error) or hint

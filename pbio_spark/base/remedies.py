@@ -11,18 +11,27 @@ work.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+import re
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TypeVar
 
-from ecode.support.remedies import EntryOptions, recall_hint, spell
+from ecode.support.literals import to_python_literal
+from ecode.support.remedies import EntryOptions, recall_hint, speaks_python, spell
 from ecode.support.tracebacks import CodedError
 
 R = TypeVar("R")
 
-PYTHON = EntryOptions(lambda option: "schema=..." if option == "schema" else option)
-"""The functions that read without Spark. They take its options under the same names."""
+_IN_PYTHON: dict[str, str | None] = {
+    "schema": "schema=...",
+    "mode=DROPMALFORMED": 'mode="DROPMALFORMED"',
+    "pbio.schemaLocation": None,
+    "fail_on_loss": None,
+}
+
+PYTHON = EntryOptions(lambda option: _IN_PYTHON.get(option, option), "in Spark", is_python=True)
+"""The functions that read and write tables without Spark. They take its options under the same names."""
 
 _entries: ContextVar[tuple[EntryOptions, ...]] = ContextVar("entries", default=())
 
@@ -30,6 +39,28 @@ _entries: ContextVar[tuple[EntryOptions, ...]] = ContextVar("entries", default=(
 def without_options(*lacking: str, elsewhere: str) -> EntryOptions:
     """An entry that lacks some options, and leaves the spelling of the others alone."""
     return EntryOptions(lambda option: None if option in lacking else option, elsewhere)
+
+
+def only_options(accepted: Collection[str], *, elsewhere: str) -> EntryOptions:
+    """Return an entry that lacks all but some options, and leaves their spelling alone."""
+    return EntryOptions(lambda option: option if option in accepted else None, elsewhere)
+
+
+def is_accepted(option: str) -> bool:
+    """Return True if the present entries have an option."""
+    return all(entry.spell_option(option) for entry in _entries.get())
+
+
+def spell_values(description: str) -> str:
+    """Spell the values in backticks for the present entries.
+
+    >>> with hints_for(PYTHON):
+    ...     spell_values("`all`, `true` or `false`")
+    '"all", True or False'
+    """
+    if not speaks_python(_entries.get()):
+        return description
+    return re.sub("`(.*?)`", lambda value: to_python_literal(value[1]), description)
 
 
 @contextmanager

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
 from ecode.support.remedies import Remedy
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.remedies import PYTHON, hints_for, only_options
 from pbio_spark.explore.own_steps import add_own_steps
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import oldest_first, with_history
@@ -139,6 +140,7 @@ class Inventory:
         return list(dict.fromkeys(origin.name for origin in self.origins.get(format_id, ())))
 
 
+@hints_for(PYTHON)
 def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | None = None) -> Inventory:
     """What a place holds. Without `advance`, records are not counted, which spares reading files with a sidecar index.
 
@@ -187,9 +189,10 @@ def _parse(options: Mapping[str, Any], paths: Sequence[str]) -> Options:
     from pbio_spark.tables.options.header_entries import OF_HEADERS
     from pbio_spark.tables.options.options import Scope
 
-    parsed = options_of({**_of_topic(paths), **options}, Scope.READ, (), paths[0] if paths else "")
-    given = options_to_strings(options)
     allowed = (*CHOICES, *OF_PATHS, *OF_HEADERS) if paths else CHOICES
+    with hints_for(only_options(allowed, elsewhere="in pbio.scan")):
+        parsed = options_of({**_of_topic(paths), **options}, Scope.READ, (), paths[0] if paths else "")
+    given = options_to_strings(options)
     for name in given:
         if name.lower().partition(".")[0] not in map(str.lower, allowed):
             hint = f"options that apply: {', '.join(allowed)}"

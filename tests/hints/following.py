@@ -1,5 +1,6 @@
 """A row of the tables of hints, and the calls that several tables share."""
 
+import ast
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -53,8 +54,17 @@ class Hint:
 
 
 def to_options(text):
-    """The options in a text such as `resync=true and mode=PERMISSIVE`."""
-    return dict(option.split("=", 1) for option in re.split(r" (?:and|with) (?=\w+=)", text) if option)
+    """The options in a text such as `resync=True and mode="PERMISSIVE"`, or `resync=true and mode=PERMISSIVE`."""
+    pairs = (option.split("=", 1) for option in re.split(r" (?:and|with) (?=\w+=)", text) if option)
+    return {name: to_value(value) for name, value in pairs}
+
+
+def to_value(text):
+    """The value of a literal of Python. Any other text is a value as Spark takes it."""
+    try:
+        return ast.literal_eval(text) if text.startswith(('"', "[", "{", "True", "False")) else text
+    except (ValueError, SyntaxError):
+        return text
 
 
 def find_first_remedy(error):

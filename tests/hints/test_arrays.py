@@ -36,7 +36,7 @@ HINTS = {
     "an entry cuts": Hint(reading(SHORT), ENTRY, CUT, f"transforms={RENAME}", given=put_both),
     "a list marks the rest": Hint(
         reading(LONG),
-        r'(transforms=.*?)null(\}\}\]).* write (".*?")',
+        r'(transforms=.*?)None(\}\}\]).* write (".*?")',
         PADDED | {"cells": [[1, 2, -1], [3, 4, 5]]},
         f"transforms={RENAME}",
         r"\1\3\2",

@@ -119,7 +119,7 @@ HINTS = [
     Hint(receive, r"\{ return .*; \}", 500, "filter='x > 1'", r"filter='\g<0>'", fill_space),
     Hint(receive, "FAILFAST", 1, "mode='failfst'", r"mode='\g<0>'", fill_space),
     Hint(read, r"option (channel)\b", {"x": [1, 500]}, remedy=r"\1=c", given=fill_space),
-    Hint(read, r"readerFormat=r@1", {"x": [1, 500]}, "channel=c", r"channel=c and \g<0>", evolve_space),
+    Hint(read, r'readerFormat="r@1"', {"x": [1, 500]}, "channel=c", r"channel=c and \g<0>", evolve_space),
     of_code(
         f"{EVOLVE}; ChannelSpace.open(path).channel('c').submit(table(dict(x=[1.0])), %s)",
         "",
@@ -139,7 +139,7 @@ HINTS = [
     of_code("space.create_parameters('p', {'n': 0}, lazy=1, %s); channel.submit(events)", "", r"writable=\w+"),
     of_code("space.publish([Submission(events=events, %s)])", "channel=None", r"give (\w+=)", remedy=r"\1'c'"),
     *(Hint(store_price, r"\{.*\}", {"price": [1.5]}, wrong) for wrong in (5, "price double")),
-    of_code("ChannelSpace.open(path, strict=%s).channel('c').submit(events)", "'very'", "give `(.*?)`", remedy=r"'\1'"),
+    of_code("ChannelSpace.open(path, strict=%s).channel('c').submit(events)", "'very'", 'give (".*?")'),
     of_code(
         "space.derive_channel('d', %s, filter='{ return input.x > 1; }'); channel.submit(events)",
         "'cc'",

@@ -175,3 +175,16 @@ def test_the_hinted_command_replaces_a_wrong_sidecar_index(pbio, tmp_path):
     pbio(*re.search(QUOTED, pbio("verify", path).err)[1].split(), path)
     assert pbio("verify", path).code == 0
     assert read(predicate="x > 1") == {"x": [5]}
+
+
+def test_the_warning_of_a_null_in_all_tables_says_how_to_get_the_value(pbio, caplog):
+    narrow = {"r": {"n": "int32"}}
+    put(narrow, {"n": 1})
+    put(evolve(narrow, {"r": {"n": "int64"}}, changes={"n": "n * 2"}), {"n": 2**40}, path="in/2.ffs")
+    pbio("convert", "in", "-o", "out", "--all")
+    assert pq.read_table("out/r")["n"].to_pylist() == [1, None]
+    [warning] = [text for text in caplog.messages if "is null" in text]
+    assert "schema" not in warning
+    flag = re.search(r"for one table without --all, name the record's own version with (\S+)", warning)[1]
+    pbio("convert", "in/2.ffs", "-o", "out.parquet", flag, "r@2")
+    assert pq.read_table("out.parquet")["n"].to_pylist() == [2**40]

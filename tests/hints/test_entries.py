@@ -38,7 +38,8 @@ def list_choices(call, code):
     with pytest.raises(pbio.PbioError) as caught:
         call()
     assert caught.value.code == code
-    return re.findall(r"transforms=(\[.*?\}\])", str(caught.value))
+    # The hints of streams have JSON, and those of Python calls have literals.
+    return re.findall(r"transforms=(\[.*?\}\])", str(caught.value).replace(": None", ": null"))
 
 
 @pytest.mark.more

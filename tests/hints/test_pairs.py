@@ -1,5 +1,6 @@
 """A hint pairs no fields against their names or units, names its guesses, and sends the user to `describe`."""
 
+import ast
 import json
 import re
 import shlex
@@ -20,7 +21,7 @@ def find_hint(call):
 
 
 def list_choices(hint):
-    return [json.JSONDecoder().raw_decode(text)[0] for text in hint.split("transforms=")[1:]]
+    return [ast.literal_eval(text) for text in re.findall(r"transforms=(\[.*?\}\])", hint)]
 
 
 def find_pairs(hint, words):

@@ -187,9 +187,8 @@ FILES = [
     ),
     Hint(
         read,
-        r"option (\w+) to (\w+)",
+        r"partitionTypeInference=\w+",
         BOTH | {"zip": ["02134"] * 2},
-        remedy=r"\1=\2",
         given=partial(plain, "in/zip=02134/1.ffs"),
     ),
     OfPlain(lambda text: read(text).keys(), r"another name with (\w+)", {"x", "m"}, "metadataColumn=x", r"\1=m"),
@@ -207,12 +206,12 @@ FILES = [
         r"\1 \2",
         given=lambda: put({"r": {"n": "int64"}}, {"n": 1}, {"n": 2**40}),
     ),
-    Hint(read, r"truncatedTail=\w+", {"x": [1.0]}, given=edited(lambda data: data[:-3])),
+    Hint(read, r'truncatedTail="\w+"', {"x": [1.0]}, given=edited(lambda data: data[:-3])),
     *(
         Hint(read, pattern, BOTH, given=edited(lambda data: data + bytes(64)))
-        for pattern in (r"truncatedTail=\w+", r"resync=\w+ with mode=\w+")
+        for pattern in (r'truncatedTail="\w+"', r'resync=\w+ with mode="\w+"')
     ),
-    Hint(read, r"resync=\w+ and mode=\w+", BOTH, given=edited(lambda data: data + b"\x7f" * 40)),
+    Hint(read, r'resync=\w+ and mode="\w+"', BOTH, given=edited(lambda data: data + b"\x7f" * 40)),
     Hint(read, r"option (\w+)", {"s": ["wörd"]}, remedy=r"\1=ISO-8859-1", given=latin),
     Hint(read, r"recursiveFileLookup=\w+", BOTH, given=partial(plain, "in/deep/1.ffs")),
     Hint(
@@ -255,7 +254,7 @@ VERSIONS = [
     ),
     OfPlain(
         partial(read, schema=pa.schema({"x": pa.float64()})),
-        r"onUnfilled=\w+",
+        r'onUnfilled="\w+"',
         BOTH,
         'defaults={"xx": 1}',
         r'defaults={"xx": 1} and \g<0>',
@@ -266,18 +265,18 @@ VERSIONS = [
     ),
     Hint(read, r"to r@1, give (transforms=\[.*\])", BOTH, given=unlinked),
     OfPlain(read, r"a version, (\w+) or", BOTH, "readerFormat=zzz", r"readerFormat=\1"),
-    Hint(read, r"earlier meaning, give ([\w=@]+)", BOTH, given=linked),
-    Hint(read, r"later one, give ([\w=@]+)", {"x": [1000.0, 5000.0]}, given=linked),
+    Hint(read, r'earlier meaning, give ([\w=@"]+)', BOTH, given=linked),
+    Hint(read, r'later one, give ([\w=@"]+)', {"x": [1000.0, 5000.0]}, given=linked),
     Hint(read_with_metadata, r"put (\{.*?\})", BOTH, "{}", given=linked),
     Hint(read, SUGGESTED, BOTH, "readerFormat=oldst", r"readerFormat=\1", linked),
     Hint(partial(read, readerFormat="r@1"), r"for r@1, give (.*\])", {"x": [1.0, 5.0, 7.0]}, given=with_plain_copy),
     Hint(read, r"one version with (\w+)", {"x": [1.0]}, remedy=rf"\1={pbio.Format.of(KM).id.hex()}", given=unlinked),
     Hint(partial(read, readerFormat=KM), r'"changes": \{.*?\}', LARGE, remedy=r"transforms=[{\g<0>}]", given=renamed),
     OfPlain(partial(read, readerFormat=WIDER), r"mismatchThreshold=[\d.]+", BOTH | {"a": [None] * 2, "b": [None] * 2}),
-    OfPlain(partial(read, schema=pa.schema({"xx": pa.float64()})), r"onUnfilled=\w+", {"xx": [None] * 2}),
+    OfPlain(partial(read, schema=pa.schema({"xx": pa.float64()})), r'onUnfilled="\w+"', {"xx": [None] * 2}),
     Hint(
         partial(read, channels="a,b", filter="{ return input.x < 3; }"),
-        r"readerFormat=[\w@]+",
+        r'readerFormat="[\w@]+"',
         {"x": [1]},
         given=two_channels,
     ),

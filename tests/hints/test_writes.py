@@ -82,8 +82,7 @@ def write_null(text):
 
 
 def continue_file(text):
-    options = {name: value == "True" for name, value in to_options(text).items()}
-    with pbio.open_writer("in/1.ffs", PLAIN, append=True, **options) as writer:
+    with pbio.open_writer("in/1.ffs", PLAIN, append=True, **to_options(text)) as writer:
         writer.write({"x": 5})
     return read()["x"]
 
@@ -230,15 +229,15 @@ OPTIONS = [
         remedy=r"\1=\2",
         given=partial(put, PLAIN, {"x": 1}, path="in/k=1/1.ffs"),
     ),
-    Hint(append_to_one_of_two, r"formatName=\w+", [1, 5], given=two_names),
-    Hint(write_indexed, r"compression=\w+", [1]),
+    Hint(append_to_one_of_two, r'formatName="\w+"', [1, 5], given=two_names),
+    Hint(write_indexed, r'compression="\w+"', [1]),
     Hint(lambda text: sorted(write(text)["x"]), 'add rows with (mode)="(.*?)"', [1, 5], remedy=r"\1=\2", given=plain),
     Hint(write, 'replace them with (mode)="(.*?)"', {"x": [5]}, remedy=r"\1=\2", given=plain),
     Hint(write, r"JSON list, (.*)", {"x": [5]}, "formatName=a,b", r"formatName=\1"),
     Hint(write_null, "(nulls)='(.*)'", [None, 1], remedy=r"\1=\2"),
     *(
         Hint(partial(write, columns=WITH_NULL), pattern, WITH_NULL, "nulls=refuse")
-        for pattern in ("nulls=mask", "nulls=pointer")
+        for pattern in ('nulls="mask"', 'nulls="pointer"')
     ),
     Hint(write_null, r"keep nulls with (\S+)", [None, 1], "nulls=value"),
     Hint(write_null, r"(\w+) alone", [7, 1], "nulls=mask and nullValue=7", r"\1=7"),
@@ -250,7 +249,7 @@ OPTIONS = [
         r"\1 7}",
     ),
     Hint(continue_file, r"indexed=\w+", [1, 5], "indexed=True", given=plain),
-    Hint(append_metres, r"writeFormat=r@2", [1, 2, 5], given=linked),
+    Hint(append_metres, r'writeFormat="r@2"', [1, 2, 5], given=linked),
     *(
         Hint(partial(append_metres, y=[1]), r'transforms=\[\{"to": "r@2".*?\]', [1, 2, 5], wrong, given=linked)
         for wrong in ("", "writeFormat=r@2")
@@ -258,17 +257,17 @@ OPTIONS = [
     Hint(
         partial(write, mode="append"), r"NAME@N, (\w+)", {"x": [1, 5]}, "writeFormat=none.ffs", r"writeFormat=\1", plain
     ),
-    Hint(partial(write, mode="overwrite", strict=True), r"give (writeFormat=[\w@]+)", {"x": [5]}, given=linked),
+    Hint(partial(write, mode="overwrite", strict=True), r'give (writeFormat="[\w@]+")', {"x": [5]}, given=linked),
     Hint(
         partial(write, columns={"x": [None, "ab"]}, mode="overwrite", writeFormat="r@1"),
-        r"use (nulls=\w+)",
+        r'use (nulls="\w+")',
         {"x": [None, "ab"]},
         "nulls=pointer",
         given=partial(put, {"r": {"x": "char[4]"}}, {"x": "a"}),
     ),
     Hint(append_other_name, r"new name with (\S+)", [5], given=plain),
     Hint(
-        add_column, r"(formatName=\w+ and transforms=.*)FORMAT(.*\]), where", [5], "writeFormat=FORMAT", r"\1FORMAT\2"
+        add_column, r'(formatName="\w+" and transforms=.*)FORMAT(.*\]), where', [5], "writeFormat=FORMAT", r"\1FORMAT\2"
     ),
     Hint(
         rewrite,
@@ -277,7 +276,7 @@ OPTIONS = [
         remedy=r"\1 and \2",
         given=linked_with_new_field,
     ),
-    Hint(rewrite, r"such as with (readerFormat=\w+)", [1, 1, 2, 2], given=linked_by_scale),
+    Hint(rewrite, r'such as with (readerFormat="\w+")', [1, 1, 2, 2], given=linked_by_scale),
     Hint(
         append_renamed,
         r"(transforms=.*\{)\.\.\.(.*\])",

@@ -19,7 +19,7 @@ from typing import Literal
 import numpy as np
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.option_values import one_of, parse_option
+from pbio_spark.base.option_values import one_of, parse_keyword
 from pbio_spark.base.quantities import Duration, to_seconds
 from pbio_spark.channels.commits.commit import Data
 from pbio_spark.channels.commits.groups import Int64s
@@ -46,7 +46,7 @@ _TRIES = 5
 
 def parse_use(value: object) -> Use:
     """The keyword `concentrator` of a space. Raises PBIO_BAD_OPTION."""
-    use: Use = parse_option("concentrator", value, one_of("auto", "off", "required"))
+    use: Use = parse_keyword("concentrator", value, one_of("auto", "off", "required"))
     return use
 
 

@@ -10,7 +10,7 @@ from ecode.limits import SOURCE_WORK
 from ecode.support.suggest import did_you_mean
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_init_keywords
-from pbio_spark.base.option_values import one_of, parse_option
+from pbio_spark.base.option_values import one_of, parse_keyword
 from pbio_spark.base.quantities import Duration, span_to_microseconds
 from pbio_spark.channels.commits.checked import is_text
 from pbio_spark.channels.commits.derivation import MOST_TRAPS, NO_BLOCK, Derivation, ParameterBlock, When
@@ -107,7 +107,7 @@ class Modulator:
         """
         from pbio_spark.engine.reading.planning.reader_programs import reject_empty_filter  # which needs the compiler
 
-        when = known if self.when is None else parse_option("when", self.when, one_of("always", "subscribed"))
+        when = known if self.when is None else parse_keyword("when", self.when, one_of("always", "subscribed"))
         for what in ("filter", "transform", "dequeue", "period"):
             text = getattr(self, what)
             if text is not None and not (isinstance(text, str) and is_text(text)):

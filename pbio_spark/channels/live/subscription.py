@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.option_values import one_of, parse_option
+from pbio_spark.base.option_values import one_of, parse_keyword
 from pbio_spark.base.quantities import Duration, Size, to_bytes, to_seconds
 from pbio_spark.channels.live.feed import SocketFeed, no_past_to_error
 from pbio_spark.channels.live.gaps import Gap
@@ -130,7 +130,7 @@ def live_options(
     if name is not None or start != "latest":
         raise no_past_to_error(info, "start=" if name is None else "name=")
     choices = one_of("drop_newest", "drop_oldest")
-    drops_oldest = on_full is not None and parse_option("on_full", on_full, choices) == "drop_oldest"
+    drops_oldest = on_full is not None and parse_keyword("on_full", on_full, choices) == "drop_oldest"
     seconds = (0.0 if drops_oldest else 5.0) if max_wait is None else to_seconds(max_wait, "max_wait")
     if seconds > LONGEST_WAIT:
         reason = f"max_wait cannot be more than {LONGEST_WAIT:g} s"

@@ -5,11 +5,14 @@ from __future__ import annotations
 import logging
 from dataclasses import dataclass
 
-from ecode.support.remedies import Remedy
+from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, Strict, report_doubt
 
-LOSS_HINT = Remedy("fail_on_loss=False, in Spark {failOnDataLoss}=false, continues without the unread events")
+LOSS_HINT = Remedy(
+    "to continue without the unread events, give {}",
+    Remedies(Remedy("a subscriber {fail_on_loss}=False"), Remedy("a read {failOnDataLoss}=false"), by=", or "),
+)
 
 log = logging.getLogger("pbio_spark.channels")
 

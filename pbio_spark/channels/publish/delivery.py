@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterable, Mapping
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.option_values import one_of, parse_option
+from pbio_spark.base.option_values import one_of, parse_keyword
 from pbio_spark.base.quantities import Duration, to_seconds
 from pbio_spark.channels.commits.checked import bad
 from pbio_spark.channels.commits.commit import Data
@@ -48,7 +48,7 @@ def seconds_to_wait(delivery: str, timeout: Duration) -> float | None:
     60.0
     """
     if delivery not in ("async", "sync"):  # each event may come here, so the usual spellings are not parsed
-        delivery = parse_option("delivery", delivery, one_of("async", "sync"))
+        delivery = parse_keyword("delivery", delivery, one_of("async", "sync"))
     seconds = to_seconds(timeout, "sync_timeout")
     return seconds if delivery == "sync" else None
 

@@ -15,7 +15,6 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from ecode.support.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import PUT_BACK
 from pbio_spark.channels.commits.commit import Data
@@ -24,13 +23,12 @@ from pbio_spark.channels.log.history import CommitHistory
 from pbio_spark.channels.log.log import FolderLog
 from pbio_spark.channels.log.root import no_space_to_error, read_id
 from pbio_spark.channels.log.state import ChannelInfo, dropped_to_error
+from pbio_spark.channels.presence.missed import LOSS_HINT
 from pbio_spark.channels.subscribe.reading import FileRange, read_stretch
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.storage.errors import translated
 
 log = logging.getLogger("pbio_spark.channels")
-
-_CONTINUE = Remedy("fail_on_loss=False, in Spark {failOnDataLoss}=false, continues after them")
 
 
 class DataFiles:
@@ -134,7 +132,7 @@ def loss_to_error(
         return gone_to_error(info)
     if is_given_up:
         reason = f"the events of {info.name!r} in commit {version} are no longer kept"
-        return PbioError("PBIO_EVENTS_GONE", reason, file=path, hint=_CONTINUE)
+        return PbioError("PBIO_EVENTS_GONE", reason, file=path, hint=LOSS_HINT)
     return PbioError("PBIO_BAD_LOG", "a data file that the log names is missing", file=path, hint=PUT_BACK)
 
 
@@ -143,5 +141,5 @@ def gone_to_error(info: ChannelInfo) -> PbioError:
     return PbioError(
         "PBIO_EVENTS_GONE",
         f"the events of {info.name!r} before {info.gone} are no longer kept",
-        hint=_CONTINUE,
+        hint=LOSS_HINT,
     )

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypedDict
 from ecode.support.remedies import Remedy
 from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.option_values import boolean, one_of, parse_option
+from pbio_spark.base.option_values import boolean, one_of, parse_keyword
 from pbio_spark.base.quantities import Duration, Size, parse_duration
 from pbio_spark.channels.position import Position
 from pbio_spark.channels.presence.missed import LossPolicy
@@ -85,7 +85,7 @@ class SubscriptionOptions:
         for name, parse in _PARSERS.items():
             value = getattr(self, name)
             if value is not None or name != "on_unfilled":
-                object.__setattr__(self, name, parse_option(name, value, parse))
+                object.__setattr__(self, name, parse_keyword(name, value, parse))
         if self.on_error is not None and not callable(self.on_error):
             hint = "give a function of an event and an exception"
             raise PbioError("PBIO_BAD_OPTION", f"on_error cannot be {self.on_error!r:.80}", hint=hint)

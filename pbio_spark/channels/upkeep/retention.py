@@ -19,7 +19,7 @@ from dataclasses import dataclass
 
 from ecode.support.remedies import recall_hint
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.option_values import boolean, parse_option
+from pbio_spark.base.option_values import boolean, parse_keyword
 from pbio_spark.base.quantities import Duration, span_to_microseconds
 from pbio_spark.channels import times
 from pbio_spark.channels.commits.commit import Trim, Trims
@@ -84,7 +84,7 @@ class Removed:
 def vacuum(history: CommitHistory, folder: Folder, grace: Duration, linger: Duration, *, cut: bool = False) -> Removed:
     """See `ChannelSpace.vacuum`."""
     for_writers, for_readers = span_to_microseconds(grace, "grace"), span_to_microseconds(linger, "linger")
-    cut = parse_option("cut", cut, boolean)
+    cut = parse_keyword("cut", cut, boolean)
     run = _Vacuum(history, folder, for_readers, cut)
     try:
         return run.finish(for_writers)

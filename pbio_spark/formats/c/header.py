@@ -12,7 +12,7 @@ from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.encodings import UTF_8
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.base.keywords import respell_keywords
-from pbio_spark.base.option_values import one_of, parse_option
+from pbio_spark.base.option_values import one_of, parse_keyword
 from pbio_spark.formats.c.unpacking import FlexibleArray, ShortRecords, Unpacking
 from pbio_spark.formats.format import Format
 from pbio_spark.formats.machine import MACHINES, Machine, machine_named
@@ -104,7 +104,7 @@ def make_header(
     """
     if not isinstance(struct, str | None):
         raise PbioError("PBIO_BAD_OPTION", f"struct cannot be {struct!r:.80}", hint="give the name of a struct")
-    enums_as = parse_option("enums_as", enums_as, one_of("name", "number"))
+    enums_as = parse_keyword("enums_as", enums_as, one_of("name", "number"))
     chosen: dict[str, Any] = {"struct": struct, "machine": machine_named(machine), "enums_as": enums_as}
     for name, given in respell_keywords(lists, CLists.__annotations__).items():
         if name not in CLists.__annotations__:

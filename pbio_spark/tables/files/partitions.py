@@ -37,7 +37,7 @@ _TIME_UNIT = re.compile("year|month|week|day|hour|minute|second", re.IGNORECASE)
 
 _IN_GIVEN_SCHEMA = "give a schema in which the column is a string"
 _IN_QUERY = Remedies(
-    Remedy("set the option {partitionTypeInference} to false"),
+    Remedy("give {partitionTypeInference}=false"),
     Remedy("make the column a string in {schema}"),
     by=", or ",
 )

@@ -11,6 +11,7 @@ import pyarrow as pa
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import StrictValue, one_of, parse_option
+from pbio_spark.base.remedies import PYTHON, hints_for, without_options
 from pbio_spark.engine.values.frames import as_batches, count_bytes, find_gaps
 from pbio_spark.engine.values.rows import rows_to_batch
 from pbio_spark.formats import Format
@@ -27,8 +28,8 @@ from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.frames.lazy import LazyTable
 from pbio_spark.tables.frames.target_types import TargetTypes
 from pbio_spark.tables.options.from_python import collect_options, options_of, options_to_strings
-from pbio_spark.tables.options.options import Options, Scope
-from pbio_spark.tables.options.parse import locations_of
+from pbio_spark.tables.options.options import Options, Scope, option_name
+from pbio_spark.tables.options.parse import OF_CHANNELS, locations_of
 from pbio_spark.tables.write.job import RowOrigin, TaskOutput, WriteJob
 from pbio_spark.tables.write.overwrite import SUFFIXES
 from pbio_spark.tables.write.record_writer import write_file
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
 MODES = ("errorifexists", "error", "append", "overwrite", "ignore")
 _BATCH = 4 << 20
 """The bytes of columns that are encoded at once."""
+_WITHOUT_CHANNELS = without_options("channel", "channelColumn", *map(option_name, OF_CHANNELS), elsewhere="in Spark")
 
 
 def write(
@@ -84,13 +86,15 @@ def write(
     write_frame(frame, path, mode, collect_options(locals(), "frame", "path", "mode"))
 
 
+@hints_for(PYTHON)
 def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int:
     """`write`. Returns the number of rows."""
     if not isinstance(path, str | os.PathLike):
         hint = "the frame comes first, and then the path"
         raise PbioError("PBIO_BAD_PATH", f"a path cannot be of type {type(path).__name__}", hint=hint)
     mode = parse_option("mode", mode, one_of(*MODES))
-    options = options_of(given, Scope.WRITE, ("mode",), os.fsdecode(path))
+    with hints_for(_WITHOUT_CHANNELS):
+        options = options_of(given, Scope.WRITE, ("mode",), os.fsdecode(path))
     if options.writes_channels:
         raise PbioError("PBIO_BAD_OPTION", "pbio.write writes files", hint="publish a frame with channel.submit(frame)")
     (path,) = locations_of([os.fsdecode(path)], options_to_strings(given))

@@ -9,6 +9,7 @@ header_entries  the text of `cHeader` -> its headers, patterns and lists
 raw_files    `cHeader` and its options -> which files hold which struct
 raw_layouts  the options of one version -> its structs, file header and frames
 unit_changes the members whose comments give another unit in a later header
+habits       keywords of pandas and Polars -> errors that name the call to use
 keywords     the table as types for editors; generated
 from_python  options as Python values -> options as Spark passes them
 """

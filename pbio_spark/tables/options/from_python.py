@@ -13,6 +13,7 @@ from typing import Any
 from ecode.types import Record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import respell_keywords
+from pbio_spark.base.remedies import PYTHON, hints_for
 from pbio_spark.formats import Format
 from pbio_spark.formats.json_scalars import to_json_scalar
 from pbio_spark.formats.merge import marks_to_pointers
@@ -21,6 +22,7 @@ from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.spellings import RecordType, is_spelling, type_to_format, type_to_reader_type, with_schema_nulls
 from pbio_spark.formats.store import FolderStore
 from pbio_spark.storage.settings import STORAGE, STORAGE_OPTIONS, is_storage, merge_storage_options
+from pbio_spark.tables.options.habits import refuse_habits
 from pbio_spark.tables.options.options import Options, Scope, option_name
 from pbio_spark.tables.options.parse import STEPS_HINT, check_known, parse_options
 
@@ -41,8 +43,10 @@ def collect_options(arguments: Mapping[str, Any], *own: str) -> dict[str, Any]:
 def options_of(options: Mapping[str, Any], scope: Scope, own: Iterable[str], path: str = "") -> Options:
     """The options of a call for a path. The call also has its own arguments, which may be misspelled."""
     names = [name for name in respell_keywords(options, _list_names(Options)) if name != STORAGE_OPTIONS]
-    check_known(names, scope, arguments=(*own, STORAGE_OPTIONS))
-    return parse_options({**options_to_strings(options), "path": path}, scope)
+    with hints_for(PYTHON):
+        refuse_habits(options, scope)
+        check_known(names, scope, arguments=(*own, STORAGE_OPTIONS))
+        return parse_options({**options_to_strings(options), "path": path}, scope)
 
 
 def options_to_strings(options: Mapping[str, Any], table: type = Options) -> dict[str, Any]:

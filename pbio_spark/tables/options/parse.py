@@ -26,6 +26,7 @@ from ecode.support.suggest import suggest_names
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import WRONG, parse_option
 from pbio_spark.base.plugins import load_plugin
+from pbio_spark.base.remedies import is_accepted
 from pbio_spark.formats.open_store import is_kafka
 from pbio_spark.storage.locations import resolve_one_slash
 from pbio_spark.storage.settings import STORAGE, StorageSettings, is_storage
@@ -371,7 +372,7 @@ def _unknown(table_of: type[Any], key: str, scopes: tuple[Scope, ...], arguments
     if name in table:
         reason, hint = f"option {name!r} does not apply to {place}", f"it is an option of {places[name]}"
         return PbioError("PBIO_UNKNOWN_OPTION", reason, hint=hint)
-    known = [name for name, its in table.items() if set(scopes) & set(its)]
+    known = [name for name, its in table.items() if set(scopes) & set(its) and is_accepted(name)]
     hint = suggest_names(key, dict.fromkeys((*known, *arguments)), "docs/reference/options.md")
     if name in elsewhere:
         own = elsewhere[name]

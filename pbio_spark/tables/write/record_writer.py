@@ -19,6 +19,7 @@ from morph import units
 from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import parse_flag
+from pbio_spark.base.remedies import PYTHON, hints_for, only_options
 from pbio_spark.base.row_errors import at_row
 from pbio_spark.engine.columns import Encoded, RowWriter, check_rows, with_row
 from pbio_spark.engine.values.frames import as_batches
@@ -67,8 +68,10 @@ OF_ONE_FILE = (
     *_DECIDED_BY_A_FORMAT,
     *("null_value", "compression", "format_store", "format_bodies", "strict", "kafka", "storage"),
 )
+_ALLOWED = tuple(map(option_name, OF_ONE_FILE))
 
 
+@hints_for(PYTHON)
 def open_writer(
     path: Path,
     type: RecordType,  # noqa: A002
@@ -111,7 +114,8 @@ def open_writer(
     append = parse_flag("append", append)
     indexed = parse_flag("indexed", indexed)
     given = options_to_strings(options)
-    parsed = options_of(options, Scope.WRITE, ("type", "append", "indexed", "beside"), os.fsdecode(path))
+    with hints_for(only_options(_ALLOWED, elsewhere="in pbio.write")):
+        parsed = options_of(options, Scope.WRITE, ("type", "append", "indexed", "beside"), os.fsdecode(path))
     (path,) = locations_of([os.fsdecode(path)], given)
     _check_options(given, path)
     is_columns = isinstance(type, pa.Schema)
@@ -169,11 +173,10 @@ def write_file(
 
 
 def _check_options(given: Iterable[str], path: str) -> None:
-    allowed = [option_name(name) for name in OF_ONE_FILE]
     for name in given:
-        if name.lower().partition(".")[0] not in (one.lower() for one in allowed):
+        if name.lower().partition(".")[0] not in (one.lower() for one in _ALLOWED):
             reason = f"option {name!r} does not apply to a single file"
-            raise PbioError("PBIO_BAD_OPTION", reason, file=path, hint=f"options that apply: {', '.join(allowed)}")
+            raise PbioError("PBIO_BAD_OPTION", reason, file=path, hint=f"options that apply: {', '.join(_ALLOWED)}")
 
 
 class RecordWriter:
@@ -222,7 +225,8 @@ class RecordWriter:
             warn_of_zones(rows.schema, self._path)
             self._encode_pending()
             try:
-                self._add(self._writer.items(rows))
+                with hints_for(PYTHON):
+                    self._add(self._writer.items(rows))
             except PbioError as error:
                 raise with_row(error, rows) from None
             self._before += rows.num_rows
@@ -308,6 +312,7 @@ class RecordWriter:
             if self._pending:
                 self._add_pending_rows()
 
+    @hints_for(PYTHON)
     def _add_pending_rows(self) -> None:
         rows, self._pending = self._pending, []
         before = self._before

@@ -44,11 +44,11 @@ class OptionalDecoder:
             self._has_warned = True
             reason = next((error.reason for error in decoded.errors.values()), "the value does not fit the column")
             hint = Remedies(
-                Remedy("Name a version with {readerFormat} to make that an error"),
-                "in a stored schema, a later column has the value",
+                Remedy("name the record's own version with {readerFormat} to get its value"),
+                Remedy("a stream with {pbio.schemaLocation} has the value in a later column"),
             )
             log.warning(
-                "%s is null where it cannot be computed: %s. %s",
+                "%s is null where it cannot be computed: %s; %s",
                 ", ".join(repr(".".join(path)) for path in leaves(decoded.batch.schema)),
                 reason.partition("\n")[0],
                 spell_hint(hint),

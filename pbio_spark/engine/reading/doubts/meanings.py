@@ -181,10 +181,11 @@ def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path], earlier: 
     if more:
         names = ", ".join(repr(".".join(path)) for path in more[:SHOWN])
         reason += f" (also changed: {names}{' and more' * (len(more) > SHOWN)})"
-    give = Remedy("give {readerFormat}=") if query.plan.wording.has_options else "give as the type "
-    hint: str = Remedy(
-        "to keep the earlier meaning, {}{}; for the later one, {}{}", give, earlier, give, query.spell(change.after.key)
+    keep_earlier, take_later = (
+        Remedy("give {readerFormat}={}", version) if query.plan.wording.has_options else f"give as the type {version}"
+        for version in (earlier, query.spell(change.after.key))
     )
+    hint: str = Remedy("to keep the earlier meaning, {}; for the later one, {}", keep_earlier, take_later)
     if units_differ(unit, later_unit) and query.plan.wording.is_projection and not query.request.reader.types:
         hint = Remedies(hint, f"put {json.dumps({'units': unit})} in the column's metadata", by="; or ")
     outcome = f"It is read as {query.label(change.bound.key)}"

@@ -255,7 +255,7 @@ class Unfilled:
 
     def _fail(self, reason: str, path: str, hint: str, *, is_mistake: bool = True, is_in_map: bool = False) -> None:
         action = self.request.on_unfilled
-        remedies = Remedies(hint, Remedy("{onUnfilled}=warn or ignore accepts it"))
+        remedies = Remedies(hint, Remedy("{onUnfilled}=warn or {onUnfilled}=ignore accepts it"))
         if action != "fail" and (action is not None or not is_mistake or self.is_open):
             self._warn(reason, f"{reason}{f': {hint}' if hint else ''}")
         elif not is_in_map:

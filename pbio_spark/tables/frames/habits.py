@@ -1,0 +1,42 @@
+"""Errors for what users of pandas, Polars and Spark try first on a scan. Each names the call that does the job."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+_CALLS = {
+    "columns": "scan.schema.names",
+    "dtypes": "scan.schema.types",
+    "shape": "(scan.count(), len(scan.schema))",
+    "collect": "scan.to_polars().collect()",
+    "show": "print(scan.head().to_pandas())",
+    "select": 'pbio.scan(path, columns=["x"])',
+    "filter": 'pbio.scan(path, predicate="x > 3")',
+    "limit": "scan.head(n)",
+    "toPandas": "scan.to_pandas()",
+    "to_parquet": "pyarrow.parquet.write_table(scan.to_arrow(), file)",
+}
+_OTHERWISE = "for the methods of a data frame, use scan.to_pandas() or scan.to_polars()"
+
+
+class NoLengthError(TypeError, AttributeError):
+    """A scan has no length. `len` raises a TypeError for that, and `hasattr` expects an AttributeError."""
+
+
+class HabitHints:
+    """Gives a scan these errors, but no attribute that `hasattr` or a type checker would find."""
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name):
+            reason = f"{type(self).__name__!r} object has no attribute {name!r}"
+            hint = f"use {_CALLS[name]}" if name in _CALLS else _OTHERWISE
+            # Libraries ask for private names to see whether they are there.
+            raise AttributeError(reason if name.startswith("_") else f"{reason}; {hint}")
+
+        @property
+        def __len__(self):
+            raise NoLengthError(f"object of type {type(self).__name__!r} has no len(); use scan.count()")
+
+        def __bool__(self):
+            return True  # Python would otherwise ask for the length.

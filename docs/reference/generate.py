@@ -340,8 +340,8 @@ metadata of a field has `units`, `accuracy` and `comment` as text, and `pbio.def
 There, symbols are the values of a
 string column. DDL has no notes.
 
-A column has [one unit](versions.md#columns-of-all-versions). Records in another unit pass through a transform
-that converts them, or the read fails. A column is not written to a field of another unit.
+A column has [one unit](../internals/versions.md#columns-of-all-versions). Records in another unit pass through a
+transform that converts them, or the read fails. A column is not written to a field of another unit.
 
 A field without a unit fits any, so state units in the types of channels and of lasting jobs. Otherwise each run takes
 the first unit that it meets, and so does each task if planning sees none. Only a stream of files stores its choice.

@@ -66,7 +66,7 @@ INTERNAL = {
 
 COMMON = [name for calls in EXAMPLES.values() for name in calls]
 
-_CITATION = re.compile(r" \((?:ffs-wire-format |DESIGN )?(?:decision )?\d+(?:\.\d+)?\)")
+_CITATION = re.compile(r" \((?:spec/ffs\.md |design\.md )?(?:decision )?\d+(?:\.\d+)?\)")
 
 
 def api() -> str:

@@ -51,7 +51,8 @@ A column that the query does not select raises no doubt, where the source can se
 `transforms` that no selected column takes. The hint of each doubt spells out its remedy for the case at hand."""
 
 INTRODUCTIONS = {
-    DoubtSubject.READING: "See [when a field keeps its meaning](versions.md#when-a-field-keeps-its-meaning), "
+    DoubtSubject.READING: "See [when a field keeps its meaning]"
+    "(../internals/versions.md#when-a-field-keeps-its-meaning), "
     "[stored schemas](streams.md#stored-schemas) and [unfilled columns](versions.md#unfilled-columns).",
     DoubtSubject.NUMBERS: "See [naming a version](../versions.md#naming-a-version) and "
     "[adding a column](../python.md#adding-a-column).",
@@ -60,7 +61,7 @@ INTRODUCTIONS = {
     DoubtSubject.STEPS: "An *entry* is [one step in the option `transforms`](versions.md#entries-of-transforms). See "
     "also [expressions](versions.md#expressions) and [warnings about code](../code.md#warnings-about-code).",
     DoubtSubject.VALUES: "A doubt about a single value arises when a job reaches that value, so in Spark its warning "
-    "is in an executor's log. See [what is checked](versions.md#values-that-change-without-an-order).",
+    "is in an executor's log. See [what is checked](../internals/versions.md#checks-of-values).",
     DoubtSubject.STREAMS: "See [batches and restarts](streams.md#batches-and-restarts).",
     DoubtSubject.ARRIVALS: "See [the rules of completeness](completeness.md), and those of "
     "[C logs in a stream](c-logs.md#in-a-stream).",

@@ -7,7 +7,7 @@ Both also draw the histories of `tests.evolution.hard_steps`. These must get the
 that the release gives under `strict=true`, and that the oracle accepts, must stay.
 
 Both run the changes of `tests.evolution.laws` on all types, in all places. These must get the same IDs, and each
-value that the release also gives at the top of a record must stay, unless the changelog calls it wrong.
+value that the release also gives at the top of a record must stay, unless docs/faults.md calls it wrong.
 
 Last, both run the reads of `tests.releases.risky_jobs` under `strict=all`. One that the release refused or doubted, and
 that now passes in silence, must give the value of that module's model. Each such job is listed, even if it is right.
@@ -139,7 +139,7 @@ def is_undecided(history):
 def list_lost_decimals(jobs, values, reader):
     """List the records that a release up to 1.7.0 gives as null, if a step to the `reader` only adds decimals.
 
-    The oracle lets those nulls pass, but the changelog calls them wrong. This code may give a value that the oracle
+    The oracle lets those nulls pass, but docs/faults.md calls them wrong. This code may give a value that the oracle
     accepts.
     """
     import pbio_spark

@@ -1,1 +1,1 @@
-"""The laws of `docs/reference/versions.md`. Each test compares two runs of the product."""
+"""The laws of `docs/internals/versions.md`. Each test compares two runs of the product."""

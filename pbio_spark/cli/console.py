@@ -6,14 +6,14 @@ import inspect
 import math
 import sys
 import tempfile
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import fields
 from functools import cache, wraps
 from pathlib import PurePath
 from shutil import copyfileobj
 from tempfile import TemporaryFile
-from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, TypeAlias, cast, get_type_hints
+from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, TypeAlias, TypeVar, cast, get_type_hints
 
 import typer
 
@@ -34,7 +34,7 @@ from pbio_spark.wire import MAGIC, Item, ItemKind, Scanner, refuse_bp_folder
 
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
-    from rich.progress import Progress
+    from rich.progress import Progress, TaskID
 
     from ecode.types import Record
 
@@ -317,6 +317,22 @@ def progress_bar() -> Progress:
 
     is_off = not sys.stderr.isatty()  # older versions of rich end even a disabled bar with a new line
     return Progress(console=Console(stderr=True, quiet=is_off), transient=True, disable=is_off)
+
+
+T = TypeVar("T")
+
+
+def track(bar: Progress, items: Sequence[T], description: str = "", task: TaskID | None = None) -> Iterator[T]:
+    """Pass items on, and count them in a task of a bar; by default in a new one.
+
+    `Progress.track` starts a thread. If an error leaves its loop, that thread is joined only when the process exits,
+    which Python refuses from 3.14 on.
+    """
+    task = bar.add_task(description) if task is None else task
+    bar.update(task, total=len(items))
+    for item in items:
+        yield item
+        bar.advance(task)
 
 
 def name_record(scanner: Scanner, item: Item, error: PbioError, *, is_counted: bool = True) -> PbioError:

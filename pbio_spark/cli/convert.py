@@ -13,7 +13,7 @@ import typer
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import hints_for, without_options
-from pbio_spark.cli.console import Files, TypeText, expand, printable, progress_bar, said_type
+from pbio_spark.cli.console import Files, TypeText, expand, printable, progress_bar, said_type, track
 from pbio_spark.cli.formats import Depth, Name
 from pbio_spark.cli.matching import formats_beside, one_format
 from pbio_spark.cli.outputs import local_output
@@ -54,7 +54,9 @@ _POINTERS = (
     "a type has nulls if it is a pointer, such as '*date', '*double' or '*(string[])' in --type; --null-value says "
     "what nulls become instead"
 )
-_OF_ALL = without_options("formatName", "columns", "predicate", "readerFormat", elsewhere="for one table without --all")
+_OF_ALL = without_options(
+    "formatName", "columns", "predicate", "readerFormat", elsewhere="with --name in place of --all"
+)
 
 NullsOption = Annotated[
     NullsWay | None,
@@ -273,7 +275,7 @@ def _write(table: TableQuery, partial: str, kind: FileKind, guards: bool) -> int
     rows = 0
     with progress_bar() as bar, table_writer(partial, kind, scan.schema, guards=guards, types=types) as writer:
         task = bar.add_task("", total=len(scan.tasks))
-        for batch in scan.to_reader(lambda tasks: bar.track(tasks, task_id=task)):
+        for batch in scan.to_reader(lambda tasks: track(bar, tasks, task=task)):
             writer.write_batch(batch)
             rows += batch.num_rows
             bar.update(task, description=f"{rows:,} rows")

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from morph.units import units_differ
 from pbio_spark.base.errors import PbioError, path_to_text
-from pbio_spark.cli.console import progress_bar
+from pbio_spark.cli.console import progress_bar, track
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.globs import is_glob
 from pbio_spark.storage.listing import find_entry
@@ -62,7 +62,7 @@ def parquet_to_records(paths: Sequence[str], output: str, name: str | None) -> i
         check_folders(by_path, schema)
         partitioning = [name for name in schema.names if not any(name in own.names for own in stored)]
         with progress_bar() as bar:
-            batches = (batch for file in bar.track(files) for batch in file.read(schema))
+            batches = (batch for file in track(bar, files) for batch in file.read(schema))
             return _write(pa.RecordBatchReader.from_batches(schema, batches), output, partitioning, formatName=name)
     except pa.ArrowException as error:
         hint = "name sound Parquet files whose columns agree"

@@ -6,6 +6,7 @@ import os
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from hashlib import sha256
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -17,7 +18,7 @@ import pyarrow.parquet as pq
 from ecode.support.remedies import Remedies, recall_hint
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
-from pbio_spark.cli.console import progress_bar, report
+from pbio_spark.cli.console import progress_bar, report, track
 from pbio_spark.tables.files.by_name import read_by_name
 from pbio_spark.tables.options.from_python import options_of, options_to_strings
 from pbio_spark.tables.options.options import Scope
@@ -42,7 +43,7 @@ def write_tables(paths: Sequence[str], options: Mapping[str, Any], target: Path,
         (root := Path(staging, "tables")).mkdir()
         task = bar.add_task("writing", total=None)
         on_refusal = _report_table if skip_bad else _stop_at_table
-        batches = read_by_name(located, parsed, lambda work, what: bar.track(work, description=what), on_refusal)
+        batches = read_by_name(located, parsed, partial(track, bar), on_refusal)
         for name, table in _gather(batches):
             (folder := root / _name_folder(name)).mkdir(exist_ok=name in parts)
             repeated = [field.name for field in table.schema if not pa.types.is_floating(field.type)]

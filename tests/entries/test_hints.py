@@ -18,7 +18,9 @@ from tests.conftest import ROOT
 SCOPES = {option_name(field.name): set(field.metadata["scopes"]) for field in fields(Options)}
 OF_BP5 = {option_name(field.name) for field in fields(Bp5Options)}
 EXCLUDED_BY_STORED_SCHEMAS = {"readerFormat", "transform", "fieldAliases"}
-OF_OTHER_CALLS = re.compile(r"(in Python or Spark|in Spark|without pbio.schemaLocation|without --all)\b.*|`pbio [^`]*`")
+OF_OTHER_CALLS = re.compile(
+    r"(in Python or Spark|in Spark|without pbio.schemaLocation|with --name in place of --all)\b.*|`pbio [^`]*`"
+)
 """The words with which a hint says that it speaks of another call."""
 
 

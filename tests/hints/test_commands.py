@@ -3,6 +3,8 @@
 import json
 import re
 import shlex
+import subprocess
+import sys
 from dataclasses import replace
 from decimal import Decimal
 from pathlib import Path
@@ -180,11 +182,21 @@ def test_the_hinted_command_replaces_a_wrong_sidecar_index(pbio, tmp_path):
 def test_the_warning_of_a_null_in_all_tables_says_how_to_get_the_value(pbio, caplog):
     narrow = {"r": {"n": "int32"}}
     put(narrow, {"n": 1})
-    put(evolve(narrow, {"r": {"n": "int64"}}, changes={"n": "n * 2"}), {"n": 2**40}, path="in/2.ffs")
+    put(evolve(narrow, {"r": {"count": "int64"}}, changes={"n": "count"}), {"count": 2**40}, path="in/2.ffs")
+    put({"other": {"n": "int32"}}, {"n": 7}, path="in/3.ffs")
     pbio("convert", "in", "-o", "out", "--all")
     assert pq.read_table("out/r")["n"].to_pylist() == [1, None]
     [warning] = [text for text in caplog.messages if "is null" in text]
     assert "schema" not in warning
-    flag = re.search(r"for one table without --all, name the record's own version with (\S+)", warning)[1]
-    pbio("convert", "in/2.ffs", "-o", "out.parquet", flag, "r@2")
-    assert pq.read_table("out.parquet")["n"].to_pylist() == [2**40]
+    flag = re.search(r"with --name in place of --all, name the record's own version with (\S+)", warning)[1]
+    pbio("convert", "in", "-o", "out.parquet", "--name", "r", flag, "r@2")
+    assert pq.read_table("out.parquet")["count"].to_pylist() == [1, 2**40]
+
+
+@pytest.mark.more
+def test_a_conversion_that_fails_among_its_rows_ends_with_its_hint():
+    put({"r": {"s": "string"}}, {"s": "café"}, path="latin.ffs")
+    Path("latin.ffs").write_bytes(Path("latin.ffs").read_bytes().replace("é".encode(), b"\xe9e"))
+    command = [sys.executable, "-c", "from pbio_spark.cli import main; main()", "convert", "latin.ffs", "-o", "out.csv"]
+    ran = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert ran.stderr.splitlines()[-1].startswith("  hint: ")

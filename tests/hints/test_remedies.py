@@ -167,7 +167,7 @@ def test_the_warnings_of_other_threads_name_flags_too(pbio, caplog):
 @pytest.mark.usefixtures("files")
 def test_convert_all_says_how_to_get_the_other_meaning(pbio, caplog):
     pbio("convert", "in", "--all", "-o", "out")
-    flag = re.search(r"without --all, .* later one, give (\S+)", caplog.text)[1]
+    flag = re.search(r"in place of --all, .* later one, give (\S+)", caplog.text)[1]
     pbio("convert", "in", "-o", "later.parquet", flag)
     assert pq.read_table("later.parquet")["x"].to_pylist() == [7000, 5000]
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 import typer
 
 from ecode.support.remedies import recall_hint
-from pbio_spark.cli.console import assignments, printable, progress_bar, report, table
+from pbio_spark.cli.console import assignments, printable, progress_bar, report, table, track
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -50,7 +50,7 @@ def _batches(folders: list[str], options: Bp5Options) -> Iterator[pa.RecordBatch
 
     scan = query_table(Bp5Table(folders, options, folds_case=False)).scan()
     with progress_bar() as bar:
-        yield from scan.to_reader(lambda tasks: bar.track(tasks, description="reading"))
+        yield from scan.to_reader(lambda tasks: track(bar, tasks, "reading"))
 
 
 @app.command()
@@ -147,7 +147,7 @@ def verify(folders: Folders) -> None:
     with progress_bar() as bar:
         for one in scan.datasets:
             wrong = 0
-            for problem in problems(one, lambda steps: bar.track(steps, description="checking")):
+            for problem in problems(one, lambda steps: track(bar, steps, "checking")):
                 problem.hint = None if problem.hint == VERIFY else recall_hint(problem)
                 report(problem)
                 wrong += 1

@@ -27,11 +27,13 @@ _IN_PYTHON: dict[str, str | None] = {
     "schema": "schema=...",
     "mode=DROPMALFORMED": 'mode="DROPMALFORMED"',
     "pbio.schemaLocation": None,
-    "fail_on_loss": None,
 }
 
 PYTHON = EntryOptions(lambda option: _IN_PYTHON.get(option, option), "in Spark", is_python=True)
 """The functions that read and write tables without Spark. They take its options under the same names."""
+
+PYTHON_READS = PYTHON._replace(spell_option=lambda name: None if name == "fail_on_loss" else PYTHON.spell_option(name))
+"""Those of them that read. They lack the keyword of subscribers, which the input of a write may still need."""
 
 _entries: ContextVar[tuple[EntryOptions, ...]] = ContextVar("entries", default=())
 
@@ -60,7 +62,9 @@ def spell_values(description: str) -> str:
     """
     if not speaks_python(_entries.get()):
         return description
-    return re.sub("`(.*?)`", lambda value: to_python_literal(value[1]), description)
+    # After these prepositions comes the name of an option or a function, as in "with `cFileHeader`".
+    quoted = re.compile(r"(\b(?:in|with|from) )?`(.*?)`")
+    return quoted.sub(lambda found: found[0] if found[1] else to_python_literal(found[2]), description)
 
 
 @contextmanager

@@ -140,13 +140,19 @@ class Inventory:
         return list(dict.fromkeys(origin.name for origin in self.origins.get(format_id, ())))
 
 
-@hints_for(PYTHON)
 def take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | None = None) -> Inventory:
     """What a place holds. Without `advance`, records are not counted, which spares reading files with a sidecar index.
 
     Raises PBIO_NO_SCHEMA without a format, PBIO_BAD_OPTION, PBIO_BAD_PATH, and what listing, opening and
     binding `transforms` raise.
     """
+    from pbio_spark.tables.options.header_entries import OF_HEADERS
+
+    with hints_for(PYTHON), hints_for(only_options((*CHOICES, *OF_PATHS, *OF_HEADERS), elsewhere="in a read")):
+        return _take_inventory(place, options, advance)
+
+
+def _take_inventory(place: Place, options: Mapping[str, Any], advance: Advance | None) -> Inventory:
     from pbio_spark.channels import ChannelSpace
     from pbio_spark.formats.open_store import is_kafka, open_store
     from pbio_spark.tables.api import listed_paths
@@ -190,8 +196,7 @@ def _parse(options: Mapping[str, Any], paths: Sequence[str]) -> Options:
     from pbio_spark.tables.options.options import Scope
 
     allowed = (*CHOICES, *OF_PATHS, *OF_HEADERS) if paths else CHOICES
-    with hints_for(only_options(allowed, elsewhere="in pbio.scan")):
-        parsed = options_of({**_of_topic(paths), **options}, Scope.READ, (), paths[0] if paths else "")
+    parsed = options_of({**_of_topic(paths), **options}, Scope.READ, (), paths[0] if paths else "")
     given = options_to_strings(options)
     for name in given:
         if name.lower().partition(".")[0] not in map(str.lower, allowed):

@@ -38,7 +38,7 @@ def check_spark() -> str:
     found = f"{version}, {LACKING}" if LACKING else version
     newest = _find_newest_python()
     if newest is not None and sys.version_info[:2] > (3, newest):
-        found += f"; it does not support Python 3.{sys.version_info[1]}, so run Spark's jobs on Python 3.{newest}"
+        found += f"; PySpark does not support Python 3.{sys.version_info[1]} yet, so prefer 3.{newest} for Spark's jobs"
     return found
 
 

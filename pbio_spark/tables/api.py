@@ -23,7 +23,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_keywords, check_storage_options
 from pbio_spark.base.option_values import StrictValue
 from pbio_spark.base.plugins import load_plugin
-from pbio_spark.base.remedies import PYTHON, hints_for
+from pbio_spark.base.remedies import PYTHON_READS, hints_for
 from pbio_spark.engine.pushdown.pruning import Pushdown, chosen
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import with_histories
@@ -215,7 +215,7 @@ class TableQuery:
     def scan(self, pushdown: Pushdown | None = None, parallelism: int = IN_THREADS) -> Scan:
         """Plan a read in this process. `parallelism` is one of `IN_PROCESS`."""
         wanted = pushdown or Pushdown(self.columns)
-        with hints_for(PYTHON):
+        with hints_for(PYTHON_READS):
             scan = self.table.scan(self.schema, wanted, is_projection=self.is_projection, parallelism=parallelism)
         return replace(scan, is_limited=parallelism == FIRST_ROWS)
 
@@ -234,7 +234,7 @@ def query_table(table: Table, schema: pa.Schema | None = None, columns: Iterable
         reason = f"schema is a {type(schema).__name__}, not a pyarrow.Schema"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="name the columns alone with columns=[...]")
     table.chosen_columns = names or ()
-    with hints_for(PYTHON):
+    with hints_for(PYTHON_READS):
         whole = table.schema() if schema is None else schema
     return TableQuery(table, whole, whole if names is None else chosen(whole, names), schema is not None)
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, TypeAlias
 
-from pbio_spark.base.remedies import PYTHON, hints_for
+from pbio_spark.base.remedies import PYTHON_READS, hints_for
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -124,7 +124,7 @@ class Scan:
 
 def _with_python_hints(batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
     while True:
-        with hints_for(PYTHON):  # The block must end before the caller's code runs.
+        with hints_for(PYTHON_READS):  # The block must end before the caller's code runs.
             batch = next(batches, None)
         if batch is None:
             return

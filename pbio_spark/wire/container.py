@@ -49,7 +49,7 @@ MOST_SEARCHED = 1 << 24
 GO_ON = Remedies(
     "everything before this offset is valid",
     Remedies(
-        Remedy("to continue after the corruption, set {resync}=true and {mode}=DROPMALFORMED or PERMISSIVE in a batch"),
+        Remedy("to continue after the corruption, set {resync}=true and {mode}=DROPMALFORMED in a batch"),
         "use `pbio cat --skip-bad`; or have the file sent again",
         by=", or ",
     ),

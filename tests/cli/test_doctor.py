@@ -73,4 +73,4 @@ def test_a_python_that_pyspark_does_not_support_is_named(pbio, tmp_path, monkeyp
     (tmp_path / "pyspark-9.dist-info" / "METADATA").write_text(f"Name: pyspark\nVersion: 9\n{classifiers}")
     monkeypatch.syspath_prepend(tmp_path)
     [line] = [line for line in pbio("doctor").out.splitlines() if line.startswith("ok      Spark")]
-    assert line.endswith(f"so run Spark's jobs on Python 3.{newest}") == is_told
+    assert line.endswith(f"so prefer 3.{newest} for Spark's jobs") == is_told

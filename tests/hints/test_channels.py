@@ -114,7 +114,7 @@ HINTS = [
     Hint(evolve_to_net_prices, r"(upgrade)=.*, or (None) for null", [None], remedy=r"\1={'x': \2}"),
     Hint(receive, r"fail_on_loss=\w+", 7, "start='0.0.0'", r"start='0.0.0', \g<0>", lose_events),
     Hint(partial(read, channel="c", startingOffsets="0.0.0"), r"failOnDataLoss=\w+", {"x": [7]}, given=lose_events),
-    Hint(receive, r"use (\w+),", 1, "start='first'", r"start='\1'", fill_space),
+    Hint(receive, r'use "(\w+)",', 1, "start='first'", r"start='\1'", fill_space),
     Hint(receive, "such as ('.*')", 1, "name='n', expire_after='soon'", r"name='n', expire_after=\1", fill_space),
     Hint(receive, r"\{ return .*; \}", 500, "filter='x > 1'", r"filter='\g<0>'", fill_space),
     Hint(receive, "FAILFAST", 1, "mode='failfst'", r"mode='\g<0>'", fill_space),

@@ -3,6 +3,7 @@
 import copy
 import re
 from collections.abc import Sized
+from pathlib import Path
 
 import pandas as pd
 import pyarrow as pa
@@ -26,7 +27,7 @@ def follow(call, kind, **names):
     with pytest.raises(kind) as caught:
         call()
     code = re.search("use (.*)", str(caught.value))[1]
-    return eval(code, {"pbio": pbio, "pyarrow": pyarrow, "path": "in", "n": 1} | names)
+    return eval(code, {"pbio": pbio, "path": "in", "n": 1} | names)
 
 
 def to_columns(result):
@@ -126,6 +127,25 @@ def test_the_index_of_a_write_is_kept_or_dropped_by_the_hint(index, expected):
     hint = find_hint(pbio.write, frame, "out", index=index)
     pbio.write(eval(hint.partition("write ")[2]), "out")
     assert pbio.read_arrow("out").to_pydict() == expected
+
+
+@pytest.mark.usefixtures("scan")
+def test_the_keywords_that_append_are_those_of_each_call():
+    keyword = find_hint(pbio.write, pa.table(ROWS), "in", append=True).removeprefix("give ")
+    eval(f'pbio.write(pa.table(ROWS), "in", {keyword})')
+    assert pbio.scan("in").count() == 4
+    put(measured("m"), {"x": 1}, path="one.ffs")
+    keyword = find_hint(pbio.open_writer, "one.ffs", measured("m"), mode="a").partition("give ")[2]
+    with eval(f'pbio.open_writer("one.ffs", measured("m"), {keyword})') as writer:
+        writer.write({"x": 2})
+    assert pbio.read_arrow("one.ffs")["x"].to_pylist() == [1, 2]
+
+
+def test_a_description_offers_no_option_of_reads_as_its_own():
+    put(measured("m"), {"x": 1})
+    Path("in/1.ffs").write_bytes(b"no records" * 9)
+    assert "ignoreCorruptFiles" in find_hint(pbio.scan, "in")
+    assert "ignoreCorruptFiles" not in find_hint(pbio.describe, "in")
 
 
 @pytest.mark.parametrize("label", [2, "v2", "r@7"])

@@ -169,7 +169,7 @@ FILES = [
         Hint(
             partial(read, resync=True), pattern, BOTH, given=edited(lambda data: data[:-32] + b"\x7f" * 40 + data[-32:])
         )
-        for pattern in (r"or with (\S+), it does",)
+        for pattern in (r"or (\S+), it does",)
     ),
     OfPlain(lambda path: read(path=path), SUGGESTED, BOTH, "in/1.fs", r"in/\1"),
     Hint(

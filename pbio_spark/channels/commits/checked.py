@@ -124,7 +124,7 @@ def keep_to_value(keep: Duration) -> Keep:
     try:
         return span_to_microseconds(keep, "keep")
     except PbioError as error:
-        error.hint = "give always, subscribed, or a duration: seconds, a timedelta, or text such as '7d'"
+        error.hint = "give 'always', 'subscribed', or a duration: seconds, a timedelta, or text such as '7d'"
         raise
 
 

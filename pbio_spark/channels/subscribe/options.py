@@ -106,7 +106,7 @@ def checked_start(start: Start) -> Literal["earliest", "latest"] | Position | in
         "PBIO_BAD_OPTION",
         f"cannot start from {repr(start)[:80]}",
         hint=Remedy(
-            "use earliest, latest, a position such as 12.0.7, or {}",
+            'use "earliest", "latest", a position such as "12.0.7", or {}',
             Remedy("a datetime", shell="a time such as 2026-01-31T12:00:00Z"),
         ),
     )

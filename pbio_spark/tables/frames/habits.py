@@ -14,7 +14,9 @@ _CALLS = {
     "filter": 'pbio.scan(path, predicate="x > 3")',
     "limit": "scan.head(n)",
     "toPandas": "scan.to_pandas()",
-    "to_parquet": "pyarrow.parquet.write_table(scan.to_arrow(), file)",
+    "to_parquet": "scan.to_pandas().to_parquet(file)",
+    "printSchema": "scan.schema",
+    "collect_schema": "scan.schema",
 }
 _OTHERWISE = "for the methods of a data frame, use scan.to_pandas() or scan.to_polars()"
 

@@ -20,16 +20,24 @@ _OF_READS = {
     "filters": Remedy("give the condition as SQL, such as {predicate}={}", "x > 3"),
     "index": _SET_INDEX,
     "indexcol": _SET_INDEX,
+    "version": Remedy("name a version with {readerFormat}, such as {readerFormat}=latest"),
 }
 """The hint for each keyword, by its folded name."""
+_OF_WRITES = {
+    "append": 'give mode="append"',
+    "overwrite": 'give mode="overwrite"',
+    "mode": "open_writer replaces a file, unless you give append=True",
+}
+"""`write` has the argument `mode`, and `open_writer` has `append`, so each comes here only from the other call."""
 
 
 def refuse_habits(options: Mapping[str, Any], scope: Scope) -> None:
     """Raise PBIO_UNKNOWN_OPTION or PBIO_BAD_OPTION for such a keyword of a Python call."""
+    hints = _OF_READS if scope is Scope.READ else _OF_WRITES
     for name, value in options.items():
         folded = fold_name(name)
-        if scope is Scope.READ and folded in _OF_READS:
-            raise PbioError("PBIO_UNKNOWN_OPTION", f"unknown option {name!r} for read", hint=_OF_READS[folded])
+        if folded in hints:
+            raise PbioError("PBIO_UNKNOWN_OPTION", f"unknown option {name!r} for {scope}", hint=hints[folded])
         if folded == "index" and isinstance(value, bool):
             reason = f"option 'index' cannot be {value}: it is about the indexes of files, not the index of a frame"
             frame = "frame.reset_index()" if value else "frame.reset_index(drop=True)"

@@ -141,7 +141,7 @@ def _to_doubt(query: ReadQuery, column: str, resize: _Resize) -> Doubt:
         remedy = f"let its sender give pbio.evolve {_to_argument(resize)}={ {target: None}!r}"
     hint = Remedy("to leave the array null in these records, {}", remedy)
     if elements := _spell_elements(query, resize):
-        hint = Remedy('{}; or, to keep its elements and mark the others, write "{}" as its upgrade', hint, elements)
+        hint = Remedy('{}; or, to keep its elements and mark the others, write "{}" as its value there', hint, elements)
     nullable = "give the longer array nullable elements, as in '(*int16)[3]'"
     hint = Remedies(with_other_entries(query, hint), nullable, by="; or ")
     return Doubt(DoubtKind.ARRAY_PADDED, reason, hint, column, labels)

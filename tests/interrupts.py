@@ -53,9 +53,11 @@ class Interrupter:
         assert not is_swallowed or self._module == "typing", self._module  # a library in C drops its exceptions
         return True
 
-    def _count(self, frame, event, _):
+    def _count(self, frame, event, function):
         if self.has_sent or event not in ("call", "c_return") or frame.f_globals is globals():
             return
+        if event == "c_return" and function.__name__ == "__enter__":
+            return  # From 3.14 on, a profiler sees this return in a `with`. Only 3.14 runs handlers there, by a bug.
         self._left -= 1
         if self._left < 0 and not _is_in_finalizer(frame):
             self.has_sent = True

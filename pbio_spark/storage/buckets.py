@@ -6,7 +6,6 @@ does not say of which version it is. Paths are in the form of the file system; c
 
 from __future__ import annotations
 
-import os
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -37,6 +36,17 @@ _LARGEST_COPY, _MOST_DELETED = 5 * 10**9, 1000
 """What one request to S3 can copy, in bytes, and delete, in objects."""
 _PER_LISTING = 16
 """For so many objects a listing is worth more than a request for each."""
+
+
+def common_prefix(keys: Sequence[str]) -> str:
+    """Return the longest text with which all keys begin. Python 3.15 deprecates its own function for this.
+
+    >>> common_prefix(["day=10/a", "day=1", "day=12"]), common_prefix(["a", "b"])
+    ('day=1', '')
+    """
+    first, last = min(keys, default=""), max(keys, default="")
+    length = next((at for at, letter in enumerate(first) if letter != last[at]), len(first))
+    return first[:length]
 
 
 def bucket_of(fs: AbstractFileSystem) -> Bucket | None:
@@ -170,7 +180,7 @@ class _S3(Bucket):
         versions: dict[str, FileVersion] = {}
         bucket, _, first = min(paths).partition("/")
         last = max(paths).partition("/")[2]
-        prefix, after = os.path.commonprefix([first, last]), first[:-1]  # noqa: RUF071 - of keys
+        prefix, after = common_prefix([first, last]), first[:-1]
         for _ in range(len(paths) // _PER_LISTING):
             try:
                 reply = self._call("list_objects_v2", Bucket=bucket, Prefix=prefix, StartAfter=after)

@@ -17,7 +17,7 @@ from os.path import realpath
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from pbio_spark.base.errors import PbioError
-from pbio_spark.storage.buckets import Bucket, Info, bucket_of
+from pbio_spark.storage.buckets import Bucket, Info, bucket_of, common_prefix
 from pbio_spark.storage.errors import if_permitted, translated
 from pbio_spark.storage.locations import full_path, is_local, protocols
 from pbio_spark.storage.pool import at_once
@@ -173,7 +173,7 @@ class FolderTree:
         """List everything below some folders in a folder. In a bucket that takes a request for each 1,000 objects."""
         if self._bucket is None or not names or folder in self._whole:
             return
-        prefix = f"{names[0]}/" if len(names) == 1 else os.path.commonprefix(names)  # noqa: RUF071 - of keys
+        prefix = f"{names[0]}/" if len(names) == 1 else common_prefix(names)
         with translated(folder, self.fs), suppress(FileNotFoundError):
             below = _keys_to_folders(folder, self._bucket.keys(folder, flat=True, prefix=prefix))
             below.pop(folder, None)  # of which only a part was listed

@@ -14,6 +14,7 @@ SAMPLE = ("saveAsTable, overwrite by its first column", "CREATE OR REPLACE with 
 
 @pytest.mark.parametrize("deployment", ["hive", "extension", "connect"])
 @pytest.mark.more
+@pytest.mark.spark
 @pytest.mark.release_cases("hive", "extension")
 def test_a_sample_of_the_statements(deployment):
     tests = [f"tests/parity/test_operations.py::test_with_the_adapter[{name}]" for name in SAMPLE]

@@ -100,7 +100,7 @@ SUITES = {
     # PySpark does not support this Python yet.
     "newest": Suite(
         [f"{NEWEST}/bin/python", *PARALLEL_PYTEST, "--tier", "test", "--tier", "more", "-m", "not spark"],
-        environment={"PATH": f"{NEWEST}/bin{os.pathsep}{os.environ['PATH']}"},
+        environment={"PATH": f"{NEWEST}/bin{os.pathsep}{os.environ['PATH']}", "PYSPARK_PYTHON": f"{NEWEST}/bin/python"},
         set_up=["sh", "-c", f"make tools && {INSTALL_NEWEST}"],
     ),
     "against": Suite(

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from importlib.metadata import version
 from pathlib import Path
 from threading import Thread
 from typing import Any
@@ -14,6 +15,7 @@ from typing import Any
 import fsspec
 import fsspec.config
 import pytest
+from packaging.version import Version
 
 import pbio_spark as pbio
 from pbio_spark.base.errors import PbioError
@@ -189,4 +191,6 @@ def test_a_store_that_redirects_for_ever(store: Callable[..., None], to_itself: 
     sys.setrecursionlimit(500)  # the library redirects up to this limit, which other tests may have raised
     with refusing("PermanentRedirect", 301, region="", to_itself=to_itself) as url:
         store(url, **KEYS)
-        check({"PBIO_FILE_SYSTEM", "PBIO_OUTCOME_UNKNOWN"}, hint)
+        # From 3.11 on, aiobotocore ignores the reply's location, so both replies look alike.
+        follows_location = Version(version("aiobotocore")) < Version("3.11")
+        check({"PBIO_FILE_SYSTEM", "PBIO_OUTCOME_UNKNOWN"}, hint if follows_location else "AWS_DEFAULT_REGION")

@@ -77,7 +77,7 @@ def decoded(data, codec):
 
 
 @pytest.mark.more
-@pytest.mark.filterwarnings("ignore:invalid .*escape")
+@pytest.mark.filterwarnings("ignore:.*invalid .*escape")
 def test_each_codec_of_python_decodes_or_refuses_bytes_as_python_does(tmp_path):
     chance = random.Random(0)
     values = [bytes(chance.choices(range(1, 256), k=chance.randrange(4))) for _ in range(60)]
@@ -93,7 +93,7 @@ def test_each_codec_of_python_decodes_or_refuses_bytes_as_python_does(tmp_path):
             continue
         texts = [decoded(data, "utf-8" if name.startswith(("utf_16", "utf_32")) else name) for data in values]
         assert rows == [{"id": n, "s": text, "c": text} for n, text in enumerate(texts) if text is not None], name
-    others = {"aliases", "mbcs", "oem", "rot_13", "undefined"}
+    others = {"_win_cp_codecs", "aliases", "mbcs", "oem", "rot_13", "undefined"}
     assert refused - others == {f"{name}_codec" for name in ("base64", "bz2", "hex", "quopri", "uu", "zlib")}
 
 

@@ -115,10 +115,15 @@ def of_python(value: Any) -> Any:
     if isinstance(value, np.timedelta64):
         if np.datetime_data(value.dtype)[0] in "YM":  # which have no fixed length
             return value
-        whole = value.astype("m8[us]")
+        try:
+            whole = value.astype("m8[us]")
+        except OverflowError:  # numpy before 2.5 wraps the number instead
+            return value
         return whole.item() if np.isnat(value) or whole.astype(value.dtype) == value else value
     if isinstance(value, np.datetime64):
-        value = value.astype("M8[D]") if np.datetime_data(value.dtype)[0] in "YM" else value
+        if np.datetime_data(value.dtype)[0] in "YM":
+            with suppress(OverflowError):  # The text of such a year is refused.
+                value = value.astype("M8[D]")
         return None if np.isnat(value) else str(value)
     if isinstance(value, np.floating):
         return float(value)

@@ -37,7 +37,8 @@ def test_the_table_of_dtypes(tmp_path, has_gap):
     pbio.write(frame, tmp_path / "t")
     frame.to_parquet(tmp_path / "a.parquet")
     ours, theirs = pbio.scan(tmp_path / "t").to_pandas(), pd.read_parquet(tmp_path / "a.parquet")
-    assert list(map(str, ours.dtypes)) == wanted != []
+    as_in_pandas_2 = ["object" if dtype == "str" else str(dtype) for dtype in ours.dtypes]
+    assert as_in_pandas_2 == wanted != []
     for name in frame:
         assert ours[name].dropna().to_dict() == theirs[name].dropna().to_dict()
 

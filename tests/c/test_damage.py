@@ -117,7 +117,7 @@ def test_without_a_checksum_text_and_a_wrong_length_cost_no_other_record(read, c
     read(data, **FRAMED | {"cStruct": {"FIX": "tail"}})
     assert "offset 32 covers sound ones" in caplog.text
     strict = FRAMED | {"cStruct": {"FIX": "tail"}, "strict": "all"}
-    with pytest.raises(pb.PbioError, match=r"PBIO_BAD_ITEM(?s:.*)mode=DROPMALFORMED"):
+    with pytest.raises(pb.PbioError, match=r'PBIO_BAD_ITEM(?s:.*)mode="DROPMALFORMED"'):
         read(data, **strict)
     assert read(data, **strict, mode="DROPMALFORMED") == [0, 1, *range(18, 40)]
 

@@ -79,7 +79,7 @@ def test_a_length_that_does_not_fit_shows_both_and_what_would(tmp_path) -> None:
     error = refusal(save(tmp_path / "a", bytes(36)), cHeader=header, machine="x86-64")
     assert (error.code, error.offset) == ("PBIO_TRUNCATED", 32)
     assert "has 36 bytes, which is no multiple of the record's 16 bytes" in error.reason
-    assert "9 bytes (packed) or 12 bytes (machine=i386)" in error.hint
+    assert '9 bytes (packed) or 12 bytes (machine="i386")' in error.hint
     assert "fewer than the 64 of skipBytes" in refusal(tmp_path, cHeader=header, skipBytes=64).reason
 
 
@@ -100,7 +100,7 @@ def test_a_bad_record_is_named_with_its_place_and_bytes(tmp_path) -> None:
     bad = [row["_corrupt_record"] for row in pb.read(path, cHeader=header, mode="PERMISSIVE")]
     assert [one and one["bytes"] for one in bad] == [None, b"\2\xff\xff\0", b"\3ab\7"]
     assert "has no name" in bad[2]["reason"]
-    assert "cEnumsAs=number" in bad[2]["reason"]
+    assert 'cEnumsAs="number"' in bad[2]["reason"]
 
 
 def test_several_members_of_a_union_are_read_side_by_side(tmp_path) -> None:

@@ -33,7 +33,7 @@ def test_a_stale_count_is_a_doubt_that_either_remedy_settles(tmp_path, caplog, o
     assert caplog.text.count("PBIO_DOUBTFUL_LAYOUT") == 1
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_LAYOUT") as refusal:
         pbio.scan(tmp_path, **options).count()
-    confirmed = re.search("recordCount=(.*)", refusal.value.hint)[1]
+    confirmed = re.search('recordCount="(.*)"', refusal.value.hint)[1]
     assert len(pbio.read_arrow(tmp_path, **options | {"recordCount": confirmed})) == counted
     del options[re.search(r"leave out (\w+)", refusal.value.hint)[1]]
     assert pbio.read_arrow(tmp_path, **options)["n"].to_pylist() == [*range(100)]

@@ -83,7 +83,7 @@ def test_some_columns_of_a_later_version_are_refused_with_a_hint_that_works(spac
     space.evolve_channel("in", pbio.evolve(wider, wider, changes={"load": "load / 100.0"}))
     error = refusal(pbio.write, pbio.scan(space.root, channel="in", columns=["id", "load"]), folder, mode="append")
     assert (error.code, error.field) == ("PBIO_TAG_CONFLICT", "$.load")
-    version = re.search(r"readerFormat=(\w+@\d)", error.hint)[1]
+    version = re.search(r'readerFormat="(\w+@\d)"', error.hint)[1]
     pbio.write(pbio.scan(space.root, channel="in", columns=["id", "load"], readerFormat=version), folder, mode="append")
     assert loads(folder) == [0.5, 0.5]
 
@@ -95,7 +95,7 @@ def test_files_without_an_origin_draw_a_doubt_until_the_writer_confirms_their_me
     assert refusal(export, space, folder, 1, strict=True).code == "PBIO_AMBIGUOUS_VERSION"
     export(space, folder, 1)
     assert codes(caplog) == ["PBIO_AMBIGUOUS_VERSION"]
-    export(space, folder, 1, strict=True, writeFormat=re.search(r"writeFormat=(\S+)", caplog.text)[1])
+    export(space, folder, 1, strict=True, writeFormat=re.search(r'writeFormat="(\S+)"', caplog.text)[1])
     export(space, folder, 1, strict=True)
     assert loads(folder) == [50.0] * 4
 
@@ -173,7 +173,7 @@ def test_a_union_keeps_the_new_fields_of_a_channel_that_it_converts(space):
     assert loads(space.root, channels="b,a", schema=SCHEMA) == [0.5, 0.5, 0.25]
     assert loads(space.root, channels="b,a", predicate="load < 0.3") == [0.25]
     error = refusal(loads, space.root, channels="b,a", filter="{ return input.load < 0.3; }")
-    assert (error.code, "readerFormat=node@1" in error.hint) == ("PBIO_CANNOT_MERGE", True)
+    assert (error.code, 'readerFormat="node@1"' in error.hint) == ("PBIO_CANNOT_MERGE", True)
 
 
 def test_parquet_files_of_two_meanings_are_refused_with_a_hint_that_works(space, tmp_path):
@@ -193,7 +193,7 @@ def test_parquet_files_of_two_meanings_are_refused_with_a_hint_that_works(space,
 def test_a_given_format_takes_nulls_with_the_option_of_its_hint(tmp_path):
     rows = pa.table({"id": [1], "load": [50.0], "host": pa.array([None], pa.int32())})
     error = refusal(pbio.write, rows, tmp_path / "out", writeFormat=WITH_HOST)
-    assert (error.code, "nulls=mask" in error.hint) == ("PBIO_CANNOT_BE_NULL", True)
+    assert (error.code, 'nulls="mask"' in error.hint) == ("PBIO_CANNOT_BE_NULL", True)
     pbio.write(rows, tmp_path / "out", writeFormat=WITH_HOST, nulls="mask", strict=True)
     assert pbio.read_arrow(tmp_path / "out", readerFormat="node@3").to_pylist() == rows.to_pylist()
     assert loads(tmp_path / "out", readerFormat="node@1") == [0.5]
@@ -268,7 +268,7 @@ def test_appended_nulls_draw_no_notice_about_old_releases(tmp_path, caplog):
 def test_the_hint_for_a_column_beyond_a_given_format_works(tmp_path):
     rows = pa.table({"id": [1], "load": [50.0], "shop": [7]})
     error = refusal(pbio.write, rows, tmp_path / "out", writeFormat=PERCENT)
-    assert (error.code, "formatName=node" in error.hint) == ("PBIO_UNKNOWN_COLUMN", True)
+    assert (error.code, 'formatName="node_table"' in error.hint) == ("PBIO_UNKNOWN_COLUMN", True)
     pbio.write(rows, tmp_path / "out", formatName="node", transforms=[{"to": PERCENT, "changes": {}}], strict=True)
     assert loads(tmp_path / "out", readerFormat="node@1") == [0.5]
 
@@ -278,7 +278,7 @@ def test_a_number_that_a_step_between_schemas_moves_is_a_doubt(space):
     assert loads(space.root, channel="in", readerFormat="event@1", strict=True) == [0.5]
     space.evolve_channel("in", pbio.evolve(SCHEMA, SCHEMA, changes={"load": "load / 100.0"}))
     error = refusal(loads, space.root, channel="in", readerFormat="event@1", strict=True)
-    versions = re.findall(r"readerFormat=(\w+)", error.hint)
+    versions = re.findall(r'readerFormat="(\w+)"', error.hint)
     assert [loads(space.root, channel="in", readerFormat=key, strict=True) for key in versions] == [[0.5], [50.0]]
 
 

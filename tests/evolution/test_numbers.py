@@ -238,7 +238,7 @@ def test_a_write_of_one_file_takes_strict(folder):
 
 def list_options(hint):
     """The option for untouched rows, and that for converted ones."""
-    return [{name: value} for name, value in re.findall(r"(\w+Format)=([\w@]+)", hint)]
+    return [{name: value} for name, value in re.findall(r'(\w+Format)="?([\w@]+)', hint)]
 
 
 @pytest.mark.more

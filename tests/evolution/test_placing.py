@@ -564,7 +564,7 @@ def test_an_overwrite_says_how_to_keep_the_history(sensors, warnings, file):
     pbio.write(rows, sensors / file, mode="overwrite", writeFormat="s@2")
     assert (column(sensors / file, "t"), warnings()) == ([212, 68], [])
     pbio.write(rows, sensors / file, mode="overwrite")
-    assert ["writeFormat=s@2" in warning for warning in warnings()] == [True]
+    assert ['writeFormat="s@2"' in warning for warning in warnings()] == [True]
 
 
 def test_a_write_warns_if_latest_no_longer_resolves(tmp_path, warnings):

@@ -41,7 +41,7 @@ def refusal(code, folder, caplog, **options):
 
 
 def versions_in(hint):
-    return re.findall(r"readerFormat=([\w@]+)", hint)
+    return re.findall(r'readerFormat="?([\w@]+)', hint)
 
 
 def entries_in(hint):

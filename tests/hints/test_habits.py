@@ -148,7 +148,7 @@ def test_a_description_offers_no_option_of_reads_as_its_own():
     assert "ignoreCorruptFiles" not in find_hint(pbio.describe, "in")
 
 
-@pytest.mark.parametrize("label", [2, "v2", "r@7"])
+@pytest.mark.parametrize("label", [2, "v2"])
 def test_a_number_for_a_version_gets_the_known_versions(label):
     put(pbio.evolve(measured("km"), measured("m"), changes={}), {"x": 5000})
     labels = eval(find_hint(pbio.scan, "in", reader_format=label).partition("versions are ")[2])

@@ -80,7 +80,7 @@ def test_paths_that_are_named_are_there() -> None:
 
 def test_pages_that_the_source_names_are_there() -> None:
     pages = [f"/{page.relative_to(ROOT)}" for page in (*PROSE, ROOT / "CHANGELOG.md")]
-    named = {name for path in SOURCES.values() for name in re.findall(r"[\w/-]+\.md\b", path.read_text("utf-8"))}
+    named = {name for path in SOURCES.values() for name in re.findall(r"\w[\w/-]*\.md\b", path.read_text("utf-8"))}
     assert named >= set(CITED)
     assert [name for name in named if not any(page.endswith(f"/{name}") for page in pages)] == []
 

@@ -83,10 +83,10 @@ def write(
     >>> list(pbio.read(path))
     [{'load': 0.5, 'host': 'ada'}, {'load': 2.0, 'host': 'bob'}]
     """
-    write_frame(frame, path, mode, collect_options(locals(), "frame", "path", "mode"))
+    with hints_for(PYTHON):
+        write_frame(frame, path, mode, collect_options(locals(), "frame", "path", "mode"))
 
 
-@hints_for(PYTHON)
 def write_frame(frame: Any, path: Path, mode: str, given: dict[str, Any]) -> int:
     """`write`. Returns the number of rows."""
     if not isinstance(path, str | os.PathLike):

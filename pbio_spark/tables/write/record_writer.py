@@ -71,7 +71,6 @@ OF_ONE_FILE = (
 _ALLOWED = tuple(map(option_name, OF_ONE_FILE))
 
 
-@hints_for(PYTHON)
 def open_writer(
     path: Path,
     type: RecordType,  # noqa: A002
@@ -108,6 +107,13 @@ def open_writer(
     >>> list(pbio.read(path))
     [{'host': 'ada', 'load': 0.5}]
     """
+    with hints_for(PYTHON):
+        return _open_writer(path, type, append, indexed, beside, options)
+
+
+def _open_writer(
+    path: Path, type_: RecordType, append: bool, indexed: bool, beside: Iterable[Format], options: Mapping[str, Any]
+) -> RecordWriter:
     if not isinstance(path, str | os.PathLike):
         hint = "the path comes first, and then the type of the records"
         raise PbioError("PBIO_BAD_PATH", f"a path cannot be of type {path.__class__.__name__}", hint=hint)
@@ -118,8 +124,8 @@ def open_writer(
         parsed = options_of(options, Scope.WRITE, ("type", "append", "indexed", "beside"), os.fsdecode(path))
     (path,) = locations_of([os.fsdecode(path)], given)
     _check_options(given, path)
-    is_columns = isinstance(type, pa.Schema)
-    form = _columns_to_format(type, parsed, path, append=append) if is_columns else _format_of(type, parsed, given)
+    is_columns = isinstance(type_, pa.Schema)
+    form = _columns_to_format(type_, parsed, path, append=append) if is_columns else _format_of(type_, parsed, given)
     if (store := store_of(parsed)) is not None:
         if not is_columns and (doubt := doubt_new_format(form, store)):
             report_doubt(doubt, parsed.strict, place=path)
@@ -310,9 +316,9 @@ class RecordWriter:
             self._before += len(items)
             self._file.add_items(self.format, memoryview(b"".join(items)), [0, *accumulate(map(len, items))])
             if self._pending:
-                self._add_pending_rows()
+                with hints_for(PYTHON):
+                    self._add_pending_rows()
 
-    @hints_for(PYTHON)
     def _add_pending_rows(self) -> None:
         rows, self._pending = self._pending, []
         before = self._before

@@ -114,12 +114,13 @@ def _suggest_name(label: str, labelled: Mapping[str, Version]) -> str:
     names = [version.name for version in labelled.values()]
     name, _, number = label.rpartition("@")
     if name in names and number.isdigit():
-        later = Remedies(
+        return Remedies(
             "give that version as the result of evolve", Remedy("name a {formatStore} that has it"), by=", or "
         )
-        return Remedies(later, _list_labels([other for other in labelled if labelled[other].name == name]))
     if labelled and re.fullmatch(r"[v@]?\d{1,6}", label):
-        return Remedies("a version has a name and a number", _list_labels(list(labelled)))
+        shown = ", ".join(map(repr, list(labelled)[:MAX_SHOWN]))
+        more = f" and {len(labelled) - MAX_SHOWN} more" if len(labelled) > MAX_SHOWN else ""
+        return f"a version has a name and a number; the known versions are {shown}{more}"
     digits = re.search(r"\d+\s*$", label)
     same_number = [other for other in labelled if digits and other.endswith(f"@{digits[0].strip()}")]
     return did_you_mean(label, same_number if name else [*same_number, *names, LATEST, OLDEST]) or (
@@ -129,11 +130,6 @@ def _suggest_name(label: str, labelled: Mapping[str, Version]) -> str:
             by="; or ",
         )
     )
-
-
-def _list_labels(labels: Sequence[str]) -> str:
-    more = f" and {len(labels) - MAX_SHOWN} more" if len(labels) > MAX_SHOWN else ""
-    return f"the known versions are {', '.join(map(repr, labels[:MAX_SHOWN]))}{more}"
 
 
 def suggest_ids(key: Key, history: History) -> str:

@@ -62,7 +62,7 @@ def test_an_idle_channel_of_another_meaning_is_a_new_doubt_whose_hint_gives_each
     assert caplog.text.count("PBIO_TWO_MEANINGS") == 1
     with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS") as caught:
         read(space, strict="all")
-    named = re.findall(r"readerFormat=(\w+)", caught.value.hint)
+    named = re.findall(r'readerFormat="(\w+)"', caught.value.hint)
     assert [read(space, strict="all", readerFormat=key) for key in named] == [[0.5], [50.0]]
     assert len(pbio.read_arrow(space.root, columns=["host"], strict="all", **BOTH)) == 1
 

@@ -1,6 +1,7 @@
 """`pbio convert` of INT96 times, and reading what different releases made of Spark's times."""
 
 import ast
+import json
 import re
 import shlex
 from datetime import UTC, datetime, timedelta
@@ -88,7 +89,7 @@ def test_the_hint_reads_the_times_of_both_releases(pbio, tmp_path, caplog, days)
     table = pb.read_arrow(tmp_path, strict="all", **options)
     assert table.sort_by("day").to_pylist() == pa.concat_tables(expected, promote_options="default").to_pylist()
     assert all("'more' is null" in message for message in caplog.messages)
-    assert options["transforms"] in pbio("convert", tmp_path, "--all", "-o", tmp_path / "_out").err
+    assert json.dumps(options["transforms"]) in pbio("convert", tmp_path, "--all", "-o", tmp_path / "_out").err
     command = "convert", tmp_path, "-o", tmp_path / "_out.parquet"
     transforms, _, reader_format = shlex.split(pbio(*command).err.partition(" give ")[2])
     assert not pbio(*command, transforms, reader_format).code

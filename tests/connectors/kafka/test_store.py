@@ -285,7 +285,9 @@ def test_a_broker_that_is_not_there(topic: str) -> None:
 @pytest.mark.release
 def test_a_broker_that_goes_away_and_comes_back(broker: str, topic: str, tmp_path: Path) -> None:
     own = Broker(tmp_path)
-    store = KafkaStore(f"kafka://{own.address}/{topic}", {"default.api.timeout.ms": "1000"})
+    # A client may otherwise wait ten seconds between attempts to connect, which is longer than a call waits here.
+    settings = {"default.api.timeout.ms": "1000", "reconnect.backoff.max.ms": "100"}
+    store = KafkaStore(f"kafka://{own.address}/{topic}", settings)
     with pytest.raises(PbioError, match=r"\[PBIO_KAFKA\](.|\n)*the brokers cannot(.|\n)*at: kafka://127.0.0.1"):
         store.get(ONE.id)
     own.start()

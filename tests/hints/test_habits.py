@@ -71,17 +71,19 @@ def test_the_calls_for_show_and_to_parquet_print_and_write_the_rows(scan, capsys
 
 
 def test_a_scan_has_no_length_and_is_true(scan):
-    assert follow(lambda: len(scan), TypeError, scan=scan) == 2
+    assert follow(lambda: scan.len(), AttributeError, scan=scan) == 2
+    with pytest.raises(TypeError, match="has no len"):
+        len(scan)
     assert not hasattr(scan, "__len__")
+    assert not isinstance(scan, Sized)
     assert scan
     assert pbio.scan("in", predicate="x > 9")
 
 
-def test_those_who_ask_for_a_length_still_take_a_scan(scan):
+def test_those_who_probe_for_attributes_still_take_a_scan(scan):
     import duckdb
     import polars as pl
 
-    assert isinstance(scan, Sized)  # which looks only at the class
     assert pl.DataFrame(scan).to_dict(as_series=False) == ROWS
     assert duckdb.sql("SELECT sum(x) FROM scan").fetchall() == [(6,)]
     assert to_columns(copy.copy(scan)) == ROWS

@@ -8,6 +8,7 @@ _CALLS = {
     "columns": "scan.schema.names",
     "dtypes": "scan.schema.types",
     "shape": "(scan.count(), len(scan.schema))",
+    "len": "scan.count()",
     "collect": "scan.to_polars().collect()",
     "show": "print(scan.head().to_pandas())",
     "select": 'pbio.scan(path, columns=["x"])',
@@ -21,12 +22,11 @@ _CALLS = {
 _OTHERWISE = "for the methods of a data frame, use scan.to_pandas() or scan.to_polars()"
 
 
-class NoLengthError(TypeError, AttributeError):
-    """A scan has no length. `len` raises a TypeError for that, and `hasattr` expects an AttributeError."""
-
-
 class HabitHints:
-    """Gives a scan these errors, but no attribute that `hasattr` or a type checker would find."""
+    """Gives a scan these errors, but no attribute that `hasattr` or a type checker would find.
+
+    `len(scan)` keeps Python's own error. Any `__len__` would make a scan `Sized`, and programs would then ask for it.
+    """
 
     if not TYPE_CHECKING:
 
@@ -35,10 +35,3 @@ class HabitHints:
             hint = f"use {_CALLS[name]}" if name in _CALLS else _OTHERWISE
             # Libraries ask for private names to see whether they are there.
             raise AttributeError(reason if name.startswith("_") else f"{reason}; {hint}")
-
-        @property
-        def __len__(self):
-            raise NoLengthError(f"object of type {type(self).__name__!r} has no len(); use scan.count()")
-
-        def __bool__(self):
-            return True  # Python would otherwise ask for the length.

@@ -36,6 +36,8 @@ class Journal:
     port: int
     entries: list[Entry] = field(default_factory=list, repr=False)
     killed: float = math.inf
+    unseen_deaths: set[int] = field(default_factory=set, repr=False)
+    """The sources that were killed behind a partition which this process had not yet noticed."""
 
     def __str__(self) -> str:
         return f"{self.host.name}-{self.pid}"

@@ -80,10 +80,15 @@ def find_harm(
 
 
 def find_foreign_gaps(journals: list[Journal]) -> Iterator[str]:
-    """A source is no gap on a channel that it never publishes on."""
+    """A source is no gap on a channel that it never publishes on, unless the subscriber cannot read its entry.
+
+    Other peers remove the entry of a dead source, which may be before a subscriber that is cut off looks for it.
+    """
     hosts = {journal.pid: journal.host.name for journal in journals}
     for journal in journals:
         for gap in journal.entries:
+            if gap.source in journal.unseen_deaths:
+                continue
             if gap.kind == "gap" and gap.channel not in ("all", f"{hosts[gap.source]}-{journal.host.name}"):
                 outages = (warning for warning in journal.select("warning") if "out of reach" in warning.text)
                 if not any(0 <= gap.time - outage.time < OUTAGE_TIME for outage in outages):

@@ -88,6 +88,8 @@ def suffer(cluster: Cluster, fault: str, draw: random.Random) -> None:
             if seconds >= LONG and host in cluster.running:
                 breaches += rule.find_missing_warning(cluster.running[host], other.address, since)
         if fault == "newcomer in a partition":
+            if seconds < LONG:
+                cluster.running[victim].unseen_deaths.add(cluster.running[newcomer].pid)
             cluster.kill(newcomer)
             cluster.start(newcomer, port=port)
             cluster.tell("send")

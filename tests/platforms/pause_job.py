@@ -1,5 +1,6 @@
 """A job whose sessions of Connect share one pause on a standalone cluster. Each has workers of its own."""
 
+import faulthandler
 import os
 import time
 from contextlib import suppress
@@ -15,6 +16,7 @@ TABLE, SPACE = os.path.abspath("table"), os.path.abspath("space")
 
 
 def main():
+    faulthandler.dump_traceback_later(540, exit=True)  # The test's own timeout would not show where this job hangs.
     server = SparkSession.builder.remote("local-cluster[1,1,1024]").getOrCreate()
     try:
         kept = pause(f"sc://{server.client._builder.endpoint}")

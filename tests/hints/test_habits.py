@@ -27,7 +27,7 @@ def follow(call, kind, **names):
     with pytest.raises(kind) as caught:
         call()
     code = re.search("use (.*)", str(caught.value))[1]
-    return eval(code, {"pbio": pbio, "path": "in", "n": 1} | names)
+    return eval(code, {"pbio": pbio, "pyarrow": pyarrow, "path": "in", "n": 1} | names)
 
 
 def to_columns(result):
@@ -63,11 +63,18 @@ def test_a_method_of_frames_gets_the_call_for_its_rows(scan, name, expected):
     assert not hasattr(scan, name)
 
 
-def test_the_calls_for_show_and_to_parquet_print_and_write_the_rows(scan, capsys):
+def test_the_call_for_show_prints_the_rows(scan, capsys):
     follow(lambda: scan.show(), AttributeError, scan=scan)
     assert capsys.readouterr().out.split() == ["x", "y", "0", "1", "2", "1", "5", "6"]
+
+
+def test_the_call_for_to_parquet_keeps_types_and_nan():
+    pbio.write(pa.table({"i": [2**53 + 1, None], "f": [float("nan"), None]}), "in")
+    scan = pbio.scan("in")
     follow(lambda: scan.to_parquet("out.parquet"), AttributeError, scan=scan, file="out.parquet")
-    assert pyarrow.parquet.read_table("out.parquet").to_pydict() == ROWS
+    table = pyarrow.parquet.read_table("out.parquet")
+    assert table["i"].to_pylist() == [2**53 + 1, None]
+    assert table["f"].is_nan().to_pylist() == [True, None]
 
 
 def test_a_scan_has_no_length_and_is_true(scan):
@@ -132,12 +139,18 @@ def test_the_index_of_a_write_is_kept_or_dropped_by_the_hint(index, expected):
 
 
 @pytest.mark.usefixtures("scan")
-def test_the_keywords_that_append_are_those_of_each_call():
-    keyword = find_hint(pbio.write, pa.table(ROWS), "in", append=True).removeprefix("give ")
-    eval(f'pbio.write(pa.table(ROWS), "in", {keyword})')
-    assert pbio.scan("in").count() == 4
+@pytest.mark.parametrize("habit", [{"append": True}, {"append": False}, {"overwrite": False}, {"Mode": "append"}])
+def test_the_hint_of_a_write_says_which_mode_adds_and_which_replaces(habit):
+    hint = find_hint(pbio.write, pa.table(ROWS), "in", **habit)
+    for effect, count in ("adds rows", 4), ("replaces them", 2):
+        pbio.write(pa.table(ROWS), "in", mode=re.search(f'{effect} with mode="(.*?)"', hint)[1])
+        assert pbio.scan("in").count() == count
+
+
+@pytest.mark.parametrize("habit", [{"mode": "a"}, {"overwrite": False}, {"Append": True}])
+def test_the_hint_of_a_writer_says_how_to_append(habit):
     put(measured("m"), {"x": 1}, path="one.ffs")
-    keyword = find_hint(pbio.open_writer, "one.ffs", measured("m"), mode="a").partition("give ")[2]
+    keyword = find_hint(pbio.open_writer, "one.ffs", measured("m"), **habit).partition("give ")[2]
     with eval(f'pbio.open_writer("one.ffs", measured("m"), {keyword})') as writer:
         writer.write({"x": 2})
     assert pbio.read_arrow("one.ffs")["x"].to_pylist() == [1, 2]

@@ -15,7 +15,7 @@ _CALLS = {
     "filter": 'pbio.scan(path, predicate="x > 3")',
     "limit": "scan.head(n)",
     "toPandas": "scan.to_pandas()",
-    "to_parquet": "scan.to_pandas().to_parquet(file)",
+    "to_parquet": "pyarrow.parquet.write_table(scan.to_arrow(), file)",
     "printSchema": "scan.schema",
     "collect_schema": "scan.schema",
 }

@@ -23,12 +23,12 @@ _OF_READS = {
     "version": Remedy("name a version with {readerFormat}, such as {readerFormat}=latest"),
 }
 """The hint for each keyword, by its folded name."""
-_OF_WRITES = {
-    "append": 'give mode="append"',
-    "overwrite": 'give mode="overwrite"',
-    "mode": "open_writer replaces a file, unless you give append=True",
-}
-"""`write` has the argument `mode`, and `open_writer` has `append`, so each comes here only from the other call."""
+_MODES = (
+    'pbio.write adds rows with mode="append", and replaces them with mode="overwrite"; '
+    "pbio.open_writer replaces a file, unless you give append=True"
+)
+"""It fits both calls and each value of the keyword: `overwrite=False` must not be told to overwrite."""
+_OF_WRITES = dict.fromkeys(("append", "overwrite", "mode"), _MODES)
 
 
 def refuse_habits(options: Mapping[str, Any], scope: Scope) -> None:

@@ -355,7 +355,9 @@ def test_escapes_spell_latin_bytes_whatever_else_a_program_has(tmp_path):
 
 @pytest.mark.more
 @pytest.mark.machine_code
-def test_ctrl_c_inside_a_filter_ends_the_read_and_drops_no_row(tmp_path, monkeypatch):
+def test_ctrl_c_inside_a_filter_ends_the_read_and_drops_no_row(tmp_path, monkeypatch, request):
+    given = signal.signal(signal.SIGINT, signal.default_int_handler)  # a script's background job ignores it
+    request.addfinalizer(lambda: signal.signal(signal.SIGINT, given))
     write_items(tmp_path / "a.ffs", ["a", "b"], "gbk")
     recode = recoding.recode_text
 

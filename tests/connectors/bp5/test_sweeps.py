@@ -13,6 +13,7 @@ from typer.testing import CliRunner
 
 from pbio_spark import PbioError, read_bp5
 from pbio_spark.cli.bp5 import app
+from pbio_spark.formats.body.lookup3 import format_id
 from tests.connectors.bp5.made import Maker, make
 from tests.spark.bp5.test_stream import Stream
 
@@ -126,8 +127,18 @@ def test_what_an_operator_leaves_for_an_empty_block_is_not_read(tmp_path: Path) 
     assert read_bp5(run, rows="blocks")["value"].to_pylist() == [[1.0, 1.0], []]
 
 
+def make_chars(path: Path, values: list[int]) -> Path:
+    """Make a run with the `char` array x. The wheel writes only `int8`, so this changes the type's code."""
+    make(path, [{"xx": np.array(values, "i1")}])
+    described = (path / "mmd.0").read_bytes().replace(b"_1_1_xx", b"_1_15_x")
+    old_id, body = described[16:28], described[28 : 28 + int.from_bytes(described[28:30])]
+    (path / "mmd.0").write_bytes(described.replace(old_id, format_id(body)))
+    (path / "md.0").write_bytes((path / "md.0").read_bytes().replace(old_id, format_id(body)))
+    return path
+
+
 def test_statistics_of_char_are_not_believed(tmp_path: Path) -> None:
-    run = make(tmp_path / "run.bp", [{"x": np.array([1, 99], "i1")}])
+    run = make_chars(tmp_path / "run.bp", [1, 99])
     assert read_bp5(run, rows="variables")["type"].to_pylist() == ["char"]
     (run / "md.0").write_bytes((run / "md.0").read_bytes().replace(bytes([1, 99]), bytes([0, 0])))
     patch(run / "md.idx", 33, b"9")

@@ -7,8 +7,9 @@ Run `pbio doctor [PATH]` first: it finds most faults of an installation. For slo
 
 | symptom | remedy |
 | --- | --- |
-| `Java gateway process exited`, `JAVA_HOME is not set` | Install Java 17 or later. `scripts/find-java.sh` prints a \
+| `Java gateway process exited`, `JAVA_HOME is not set` | Install Java 25. `scripts/find-java.sh` prints a \
 `JAVA_HOME`, and installs Java if it may. |
+| `getSubject is not supported` | Spark 4.0 and 4.1 fail on Java 25. Set `JAVA_HOME` to Java 17 or 21. |
 | `ImportError` from `ecode` or `morph` | Another project has that name. Use a virtual environment without it. |
 | `ModuleNotFoundError` in a worker | Workers run another Python. Call `spark_session()`, set `PYSPARK_PYTHON` or \
 `spark.pyspark.python`, or [ship an environment](../operating.md#shipping-the-environment). |

@@ -13,7 +13,9 @@ from importlib.metadata import PackageNotFoundError, metadata
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.extras import require
 
-JAVA = 17
+_OLDEST_JAVA = 17
+_JAVA_WITHOUT_SUBJECTS = 24
+"""The first Java that lacks `Subject.getSubject` for good. The Hadoop in Spark before 4.2 calls it."""
 
 _IN_WORKER = """
 import sys
@@ -24,11 +26,23 @@ import numba, pandas, pyarrow, pbio_spark
 
 def check_java() -> str:
     java = os.path.join(home, "bin", "java") if (home := os.environ.get("JAVA_HOME")) else "java"
-    hint = f"install Java {JAVA} or later, and set JAVA_HOME to its folder"
+    is_old_spark = _has_spark_before_4_2()
+    hint = f"install Java {'17 or 21' if is_old_spark else '25'}, and set JAVA_HOME to its folder"
     match = re.search(r'version "((?:1\.)?(\d+)[^"]*)"', _run([java, "-version"], hint).stderr)
-    if match is None or int(match[2]) < JAVA:
+    if match is None or int(match[2]) < _OLDEST_JAVA:
         raise _lacks(f"{java} is Java {match[1]}" if match else f"{java} does not say its version", hint)
+    if is_old_spark and int(match[2]) >= _JAVA_WITHOUT_SUBJECTS:
+        raise _lacks(f"{java} is Java {match[1]}, on which Spark before 4.2 does not run", hint)
     return f"{match[1]}, {java}"
+
+
+def _has_spark_before_4_2() -> bool:
+    try:
+        require("pyspark", "spark")
+        from pbio_spark.spark.compat import VERSION
+    except PbioError:  # The check of Spark reports it.
+        return False
+    return VERSION < (4, 2)
 
 
 def check_spark() -> str:
@@ -38,7 +52,7 @@ def check_spark() -> str:
     found = f"{version}, {LACKING}" if LACKING else version
     newest = _find_newest_python()
     if newest is not None and sys.version_info[:2] > (3, newest):
-        found += f"; PySpark does not support Python 3.{sys.version_info[1]} yet, so prefer 3.{newest} for Spark's jobs"
+        found += f"; PySpark itself lists Python only up to 3.{newest}, but this package is tested with this one"
     return found
 
 

@@ -73,4 +73,16 @@ def test_a_python_that_pyspark_does_not_support_is_named(pbio, tmp_path, monkeyp
     (tmp_path / "pyspark-9.dist-info" / "METADATA").write_text(f"Name: pyspark\nVersion: 9\n{classifiers}")
     monkeypatch.syspath_prepend(tmp_path)
     [line] = [line for line in pbio("doctor").out.splitlines() if line.startswith("ok      Spark")]
-    assert line.endswith(f"so prefer 3.{newest} for Spark's jobs") == is_told
+    assert (f"lists Python only up to 3.{newest}" in line) == is_told
+
+
+@pytest.mark.usefixtures("broken")
+@pytest.mark.parametrize(
+    ("spark", "java", "state"), [((4, 1), 25, "FAILED"), ((4, 1), 21, "ok"), ((4, 2), 25, "ok"), ((4, 3), 17, "ok")]
+)
+def test_a_java_that_is_too_new_for_this_spark_fails(pbio, tmp_path, monkeypatch, spark, java, state):
+    script(tmp_path / "java" / "bin" / "java", f"""echo 'openjdk version "{java}.0.3"' >&2""")
+    monkeypatch.setattr("pbio_spark.spark.compat.VERSION", spark)
+    monkeypatch.setattr("pbio_spark.cli.doctor.check_adapter", lambda: "not started")
+    ran = pbio("doctor")
+    assert (states(ran)["Java"], "install Java 17 or 21" in ran.out) == (state, state == "FAILED")

@@ -1,6 +1,6 @@
-# `make demo` and `make test` need nothing but Python 3.11 to 3.14 and make; the rest they set up by themselves.
+# `make demo` and `make test` need nothing but Python 3.15 and make; the rest they set up by themselves.
 .DEFAULT_GOAL := help
-SHORT_FORMS := test-oldest test-against test-sparks test-lakehouse test-cluster test-hosts test-arm kills soak
+SHORT_FORMS := test-against test-sparks test-lakehouse test-cluster test-hosts test-arm kills soak
 .PHONY: help demo check test test-more test-release $(SHORT_FORMS) coverage tools lock fixtures lint bench profile docs notebooks clean
 MAKEFLAGS += --no-print-directory
 
@@ -64,7 +64,7 @@ coverage: tools  ## Run the tests of CI, and report their line and branch covera
 	@$(SPARK) $(PYTEST) --tier test --tier more --cov=ecode --cov=morph --cov=pbio_spark --cov-branch
 
 tools:
-	@scripts/install-for-tests.sh $(BIN)/python mvn npm go g++ clang zstd logrotate rsync curl chromium gcc-m32 || true
+	@scripts/install-for-tests.sh $(BIN)/python old-java mvn npm go g++ clang zstd logrotate rsync curl chromium gcc-m32 || true
 	@$(MAKE) --silent $(READY)
 
 lock:  ## Pin the versions in conf/ again after a change of pyproject.toml; UPGRADE=1 takes the newest
@@ -94,12 +94,16 @@ clean:  ## Remove the environment and everything that can be made again
 	rm -rf $(VENV) .mypy_cache .pytest_cache .ruff_cache .hypothesis .coverage build dist spark-warehouse metastore_db derby.log
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
+# venv would keep the interpreter of an environment that another version of Python has made.
+OF_OTHER_PYTHON = $(and $(wildcard $(VENV)/pyvenv.cfg),$(filter-out %/python3.15,$(wildcard $(VENV)/lib/python3.*)))
+
 # The tools that build this package and pyspark are pinned, too.
 INSTALL = $(BIN)/python -m pip install --disable-pip-version-check --constraint $(LOCK)
 $(READY_FOR_DEMO): EXTRAS := spark
 $(READY): EXTRAS := test
 $(READY) $(READY_FOR_DEMO): pyproject.toml $(LOCK)
-	@python="$$(scripts/find-python.sh)" && echo "Setting up $(VENV) with $$python ..." && "$$python" -m venv $(VENV)
+	@python="$$(scripts/find-python.sh)" && echo "Setting up $(VENV) with $$python ..." && \
+		"$$python" -m venv $(if $(OF_OTHER_PYTHON),--clear) $(VENV)
 	@$(INSTALL) pip setuptools hatchling editables
 	@$(INSTALL) --no-build-isolation --editable '.[$(EXTRAS)]'
 	@touch $(READY_FOR_DEMO) $@

@@ -4,16 +4,24 @@
 set -u
 here=$(dirname "$0")
 
+# The package with 32-bit libraries serves the system's gcc, which need not be the first on the PATH.
+links_32_bits() {
+    for compiler in gcc x86_64-linux-gnu-gcc; do
+        echo 'int main(){}' | "$compiler" -m32 -xc - -o /dev/null 2>/dev/null && return 0
+    done
+    return 1
+}
+
 list_needs() {
     [ -x "$1" ] || { "$here/find-python.sh" --list >/dev/null; } 2>&1
     { "$here/find-java.sh" --list >/dev/null; } 2>&1
     shift
     for tool; do
-        if [ "$tool" != gcc-m32 ]; then
-            command -v "$tool" >/dev/null || echo "$tool"
-        elif [ "$(uname -sm)" = "Linux x86_64" ]; then
-            echo 'int main(){}' | gcc -m32 -xc - -o /dev/null 2>/dev/null || echo "$tool"
-        fi
+        case $tool in
+        gcc-m32) [ "$(uname -sm)" != "Linux x86_64" ] || links_32_bits || echo "$tool" ;;
+        old-java) { "$here/find-java.sh" --for-old-spark --list >/dev/null; } 2>&1 ;;
+        *) command -v "$tool" >/dev/null || echo "$tool" ;;
+        esac
     done
 }
 

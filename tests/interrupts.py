@@ -33,14 +33,13 @@ class Interrupter:
         self._left = point
         self.has_sent = False
         self._module = ""
-        self._profile = self._count  # Python 3.11 may call a profile function that it has freed
 
     def run(self, call, *arguments):
         """Make a call, and return False if it was interrupted."""
         had_sent = self.has_sent
         gc.disable()  # Python drops an exception in the callbacks of a collection
         try:
-            sys.setprofile(None if had_sent else self._profile)
+            sys.setprofile(None if had_sent else self._count)
             try:
                 call(*arguments)
             finally:
@@ -57,7 +56,7 @@ class Interrupter:
         if self.has_sent or event not in ("call", "c_return") or frame.f_globals is globals():
             return
         if event == "c_return" and function.__name__ == "__enter__":
-            return  # From 3.14 on, a profiler sees this return in a `with`. Only 3.14 runs handlers there, by a bug.
+            return  # A profiler sees this return in a `with`, but Python runs no handlers there.
         self._left -= 1
         if self._left < 0 and not _is_in_finalizer(frame):
             self.has_sent = True

@@ -4,25 +4,24 @@ from __future__ import annotations
 
 import importlib
 import shlex
-import sys
 from types import ModuleType
 
 from pbio_spark.base.errors import PbioError
 
 EXTRAS = {
-    "spark": ("pyspark>=4.0.5", "pandas>=2.2,<3" if sys.version_info < (3, 15) else "pandas>=3"),
+    "spark": ("pyspark>=4.0.5", "pandas>=3.1"),
     "connect": ("pyspark[connect]>=4.0.5",),
-    "s3": ("s3fs>=2024.12",),
-    "azure": ("adlfs>=2026.2",),
-    "gcs": ("gcsfs>=2024.12",),
+    "s3": ("s3fs>=2026.9",),
+    "azure": ("adlfs>=2026.8",),
+    "gcs": ("gcsfs>=2026.12",),
     "hdfs": ("hdfs-native>=0.14.7",),
-    "viz": ("matplotlib>=3.9", "pandas>=2.2"),
-    "polars": ("polars>=1.32.3", "cloudpickle>=3.1.2"),
+    "viz": ("matplotlib>=3.11", "pandas>=3.1"),
+    "polars": ("polars>=2.2", "cloudpickle>=3.1.2"),
     "duckdb": ("duckdb>=2.0",),
-    "bp5": ("blosc2>=2.5", "zfpy>=1.0.1"),
+    "bp5": ("blosc2>=4.18", "zfpy>=1.0.1"),
     "c": ("libclang>=18.1.1",),
-    "kafka": ("confluent-kafka>=2.11",),
-    "testing": ("hypothesis>=6.140.2",),
+    "kafka": ("confluent-kafka>=2.16",),
+    "testing": ("hypothesis>=6.179",),
 }
 """The extras of pyproject.toml, to which a test holds this table. A zip for `--py-files` has no metadata to ask."""
 
@@ -42,7 +41,7 @@ def require(module: str, extra: str) -> ModuleType:
     >>> require("no_such_library", "viz")
     Traceback (most recent call last):
     pbio_spark.base.errors.PbioError: [PBIO_MISSING_EXTRA] no_such_library is not installed
-      hint: pip install 'matplotlib>=3.9' 'pandas>=2.2'
+      hint: pip install 'matplotlib>=3.11' 'pandas>=3.1'
     """
     try:
         return importlib.import_module(module)

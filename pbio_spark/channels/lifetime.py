@@ -130,10 +130,7 @@ def wait_for_future(future: Future[None]) -> None:
 
 
 def wait_for_thread(thread: threading.Thread, seconds: float | None = None) -> bool:
-    """Wait until a thread has ended, or for some seconds, and return True if it has. A signal may end the wait.
-
-    After a signal inside `Thread.join`, Python before 3.13 takes the thread for ended, and never waits for it again.
-    """
+    """Wait until a thread has ended, or for some seconds, and return True if it has. A signal may end the wait."""
     deadline = math.inf if seconds is None else time.monotonic() + seconds
     while True:
         with deferring_signals():

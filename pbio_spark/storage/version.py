@@ -115,7 +115,7 @@ def _modified(info: Mapping[str, Any]) -> float:
 
 @cache
 def _statx() -> Any:
-    """Linux's call, which Python lacks before 3.15; None elsewhere."""
+    """Linux's call; None elsewhere. `os.statx` is missing from a Python that was built for an old C library."""
     try:
         call = ctypes.CDLL(None).statx
     except (AttributeError, OSError):

@@ -20,9 +20,13 @@ def needed(program: str, *flags: str) -> list[str]:
         need(" ".join((program, *flags)))
     if shutil.which(program) is None:
         missing(f"they need {program}, which `make test-more` could not install")
-    if "-m32" in flags and not _runs_32_bits(program):
-        missing(f"they need `{program} -m32` (gcc-multilib), and an x86 that runs its programs")
-    return [program, *flags]
+    if "-m32" not in flags:
+        return [program, *flags]
+    # The package with 32-bit libraries serves the system's compiler, which need not be the first on the PATH.
+    for compiler in (program, f"x86_64-linux-gnu-{'gcc' if program == 'cc' else program}"):
+        if _runs_32_bits(compiler):
+            return [compiler, *flags]
+    return missing(f"they need `{program} -m32` (gcc-multilib), and an x86 that runs its programs")
 
 
 @cache

@@ -174,7 +174,7 @@ def test_without_matplotlib_the_error_says_what_to_install(monkeypatch: pytest.M
     monkeypatch.setitem(sys.modules, "matplotlib.pyplot", None)
     with pytest.raises(PbioError, match=r"^\[PBIO_MISSING_EXTRA\]") as caught:
         score_map(scores({"a": flat("r", "a")}))
-    assert caught.value.hint == "pip install 'matplotlib>=3.9' 'pandas>=2.2'"
+    assert caught.value.hint == "pip install 'matplotlib>=3.11' 'pandas>=3.1'"
 
 
 def test_the_flow_has_a_line_for_each_channel_and_a_dot_for_its_events_in_each_commit(tmp_path: Path) -> None:

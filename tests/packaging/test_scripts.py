@@ -60,23 +60,35 @@ def run(commands: Path, script: str, *arguments: str, **environment: str) -> Ran
 
 
 def test_java_home_wins(commands: Path, tmp_path: Path) -> None:
-    put(tmp_path / "home" / "bin", "java", java(tmp_path / "home", "21"))
-    put(commands, "java", java(tmp_path / "other", "17"))
+    put(tmp_path / "home" / "bin", "java", java(tmp_path / "home", "25"))
+    put(commands, "java", java(tmp_path / "other", "26"))
     ran = run(commands, "find-java.sh", JAVA_HOME=str(tmp_path / "home"))
     assert (ran.returncode, ran.stdout) == (0, f"{tmp_path / 'home'}\n")
 
 
 def test_a_java_that_is_too_old_is_passed_over(commands: Path, tmp_path: Path) -> None:
-    put(tmp_path / "old" / "bin", "java", java(tmp_path / "old", "1.8"))
-    put(commands, "java", java(tmp_path / "new", "17"))
+    put(tmp_path / "old" / "bin", "java", java(tmp_path / "old", "21"))
+    put(commands, "java", java(tmp_path / "new", "25"))
     ran = run(commands, "find-java.sh", JAVA_HOME=str(tmp_path / "old"))
     assert ran.stdout == f"{tmp_path / 'new'}\n"
 
 
+def test_an_old_spark_gets_an_old_java(commands: Path, tmp_path: Path) -> None:
+    put(tmp_path / "new" / "bin", "java", java(tmp_path / "new", "25"))
+    put(commands, "java", java(tmp_path / "old", "21"))
+    ran = run(commands, "find-java.sh", "--for-old-spark", JAVA_HOME=str(tmp_path / "new"))
+    assert ran.stdout == f"{tmp_path / 'old'}\n"
+
+
+def test_without_java_home_the_java_on_the_path_wins(commands: Path, tmp_path: Path) -> None:
+    put(commands, "java", java(tmp_path / "old", "21"))
+    assert run(commands, "find-java.sh", "--for-old-spark").stdout == f"{tmp_path / 'old'}\n"
+
+
 def test_python_of_any_name_is_found(commands: Path) -> None:
     put(commands, "python3", "exit 1")  # too old
-    put(commands, "python3.12", "exit 0")
-    assert run(commands, "find-python.sh").stdout == "python3.12\n"
+    put(commands, "python3.15", "exit 0")
+    assert run(commands, "find-python.sh").stdout == "python3.15\n"
 
 
 @pytest.fixture
@@ -90,7 +102,7 @@ def debian(commands: Path) -> Path:
 
 
 def test_root_installs_the_first_package_that_there_is(debian: Path) -> None:
-    ran = run(debian, "install.sh", "java")
+    ran = run(debian, "install.sh", "old-java")
     assert (ran.returncode, "apt-get install -y openjdk-17-jre-headless  # Java 17" in ran.stdout) == (0, True)
     assert ran.stderr.splitlines() == ["RAN update -qq", "RAN install -y openjdk-17-jre-headless"]
 
@@ -112,11 +124,11 @@ def test_a_failed_installation_is_reported(debian: Path) -> None:
 def test_where_no_manager_is_known_that_is_said(commands: Path) -> None:
     ran = run(commands, "install.sh", "java")
     assert ran.returncode == 1
-    assert ran.stdout.endswith("are missing. Install them, and run make again:\n\n    # Java 17 or later\n\n")
+    assert ran.stdout.endswith("are missing. Install them, and run make again:\n\n    # Java 25 or later\n\n")
 
 
 PACKAGES = (
-    *("python3.13-venv", "openjdk-17-jre-headless", "maven", "g++", "clang", "zstd", "logrotate"),
+    *("python3.15-venv", "openjdk-25-jre-headless", "openjdk-17-jre-headless", "maven", "g++", "clang", "zstd", "logrotate"),
     *("rsync", "curl", "chromium", "gcc-multilib"),
 )
 """What a machine with nothing but npm and Go lacks."""

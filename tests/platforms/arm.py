@@ -19,7 +19,8 @@ from tests.conftest import ROOT
 from tests.pages.manual import README, blocks, code
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "pbio-spark-tests" / "arm"
-PYTHON, GLIBC = "3.11", "2.28"
+PYTHON, GLIBC = "3.14", "2.28"
+"""No Python 3.15 for ARM could be had from conda-forge yet, so pip is told to ignore that the package requires it."""
 PLATFORMS = ("manylinux2014_aarch64", *(f"manylinux_2_{minor}_aarch64" for minor in range(17, 29)))
 SPARK_NAMES = {"spark", "stream", "sink"}
 """A statement of the README that uses one of these needs Spark."""
@@ -90,7 +91,7 @@ def install_wheel(site):
     run(*pip, "wheel", "--no-deps", "--no-build-isolation", "--wheel-dir", site.parent, ROOT)
     wheel = next(site.parent.glob("*.whl"))
     for_arm = ("--only-binary=:all:", "--python-version", PYTHON, *(f"--platform={name}" for name in PLATFORMS))
-    pinned = ("--constraint", ROOT / "conf" / "requirements.txt")
+    pinned = ("--ignore-requires-python", "--constraint", ROOT / "conf" / "requirements.txt")
     run(*pip, "install", "--no-compile", "--target", site, *for_arm, *pinned, f"{wheel}[viz,polars,c]", "duckdb")
 
 

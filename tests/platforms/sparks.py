@@ -9,13 +9,11 @@ from pathlib import Path
 import pyspark
 
 from tests.conftest import ROOT
-from tests.selection import need
+from tests.selection import missing, need
 
 OLDER = ("4.0.5", "4.1.4", "4.2.1")
 """One release of each minor version before the pinned one. In 4.2.0, an Arrow UDF can hang even on Parquet."""
-SUPPORTED = OLDER[1:] if sys.version_info >= (3, 14) else OLDER
-"""Those that support this Python."""
-VERSIONS = tuple(dict.fromkeys((*SUPPORTED, pyspark.__version__)))
+VERSIONS = tuple(dict.fromkeys((*OLDER, pyspark.__version__)))
 """Those, and the installed one."""
 
 SHORT = ("tests/platforms/test_every_spark.py", "tests/platforms/test_looks.py")
@@ -54,12 +52,23 @@ def installed(version):
     return folder
 
 
+def find_old_java():
+    """Return the home of a Java for Spark before 4.2, whose Hadoop fails on Java 25."""
+    command = [ROOT / "scripts" / "find-java.sh", "--for-old-spark", "--list"]
+    found = subprocess.run(command, capture_output=True, text=True, check=False)
+    if found.returncode:
+        missing("there is no Java 17 or 21, which Spark needs before 4.2")
+    return found.stdout.strip()
+
+
 def run_tests(version, *arguments, deployment="", **how):
     """Run pytest on the tests that need the JVM. The worker processes, too, import that version."""
     paths = [ROOT] if version == pyspark.__version__ else [installed(version), ROOT]
     known = {name: value for name, value in os.environ.items() if not name.startswith(("SPARK_HOME", "PYTEST_"))}
     environment = known | {"PYTHONPATH": os.pathsep.join(map(str, paths)), "PBIO_SPARK": version}
     environment["PBIO_DEPLOYMENT"] = deployment
+    if tuple(map(int, version.split(".")[:2])) < (4, 2):
+        environment["JAVA_HOME"] = find_old_java()
     # Older versions leave sockets open.
     command = [sys.executable, "-m", "pytest", "-q", "-m", "spark", "-W", "ignore::ResourceWarning", *arguments]
     return subprocess.run(command, env=environment, cwd=ROOT, check=False, **how)

@@ -27,7 +27,6 @@ def root(release, tmp_path):
         release(tmp_path)
     else:
         with tarfile.open(ARCHIVES[release]) as archive:
-            archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Debian 12 has Python 3.11.2, without it
             archive.extractall(tmp_path)
     for path in tmp_path.glob("*/*/offsets/[0-9]"):
         path.write_text(path.read_text().replace(ROOT, str(tmp_path)))

@@ -18,8 +18,6 @@ GOAL_MINUTES = 45
 LAST_RELEASE = "3f2ea078"
 
 PYTHON = sys.executable
-OLDEST = ROOT / "build" / "oldest"
-NEWEST = ROOT / "build" / "newest"
 PYTEST = ["-m", "pytest"]
 PARALLEL_PYTEST = [*PYTEST, "-n", os.environ.get("JOBS", "2"), "--dist", "loadgroup"]
 
@@ -45,13 +43,6 @@ SOAK_TESTS = {
     **divide("tests/connectors/gateways", others="evpath", grid=["grid"]),
     "spark": ["tests/spark/channels/test_kills.py"],
 }
-
-# Old libraries use what their own dependencies have deprecated since; Spark 4.0 and s3fs leave sockets open.
-OLD_WARNINGS = [
-    *("-W", "ignore::DeprecationWarning"),
-    *("-W", "ignore::ResourceWarning"),
-    *("-W", "ignore:coroutine 'ClientCreatorContext.__aexit__' was never awaited"),
-]
 
 
 @dataclass(frozen=True)
@@ -81,35 +72,19 @@ def setting(name, default):
 
 
 CI_TOOLS = ["make", "tools"]
-INSTALL_NEWEST = "python3.15 -m venv build/newest && build/newest/bin/python -m pip install --upgrade -e '.[test]'"
+WITH_OLD_SPARK = ["old-java", "mvn"]
 
 SUITES = {
     # The long forms count this tier as `more`, which would leave it empty.
     "rest": Suite([PYTHON, *PARALLEL_PYTEST, "--tier", "release"], environment={"PBIO_LONG": ""}, set_up=CI_TOOLS),
     "compiled": Suite([PYTHON, *PARALLEL_PYTEST], ALL_TESTS, {"PBIO_MACHINE_CODE": "1"}, set_up=CI_TOOLS),
-    "oldest": Suite(
-        [f"{OLDEST}/bin/python", *PARALLEL_PYTEST, *OLD_WARNINGS],
-        ALL_TESTS,
-        {
-            "PBIO_MACHINE_CODE": "1",
-            "PATH": f"{OLDEST}/bin{os.pathsep}{os.environ['PATH']}",
-            "PYSPARK_PYTHON": f"{OLDEST}/bin/python",
-        },
-        set_up=[*CI_TOOLS, "PYTHON=python3.11", "VENV=build/oldest", "LOCK=conf/requirements-oldest.txt"],
-    ),
-    # PySpark does not support this Python yet.
-    "newest": Suite(
-        [f"{NEWEST}/bin/python", *PARALLEL_PYTEST, "--tier", "test", "--tier", "more", "-m", "not spark"],
-        environment={"PATH": f"{NEWEST}/bin{os.pathsep}{os.environ['PATH']}", "PYSPARK_PYTHON": f"{NEWEST}/bin/python"},
-        set_up=["sh", "-c", f"make tools && {INSTALL_NEWEST}"],
-    ),
     "against": Suite(
         [PYTHON, "-m", "tests.releases.compare", setting("RELEASE", LAST_RELEASE), setting("SEEDS", "100")]
     ),
     "sparks": Suite(
-        [PYTHON, "-m", "tests.platforms.sparks"], {version: [version] for version in VERSIONS}, tools=["mvn"]
+        [PYTHON, "-m", "tests.platforms.sparks"], {version: [version] for version in VERSIONS}, tools=WITH_OLD_SPARK
     ),
-    "lakehouse": Suite([PYTHON, "-m", "tests.lakehouse.test_session"], tools=["mvn"], picks_by_name=True),
+    "lakehouse": Suite([PYTHON, "-m", "tests.lakehouse.test_session"], tools=WITH_OLD_SPARK, picks_by_name=True),
     "cluster": Suite([PYTHON, *PYTEST, "tests/hadoop/cluster.py"], tools=["mvn", "kinit"], picks_by_name=True),
     "hosts": Suite(
         ["scripts/isolated.sh", PYTHON, *PYTEST, "-sv", "--tb=short", "--no-showlocals", "tests/hosts/scenarios.py"],

@@ -71,7 +71,6 @@ def make(*arguments):
 @pytest.mark.parametrize(
     "target",
     [
-        "test-oldest",
         "test-against",
         "test-sparks",
         "test-lakehouse",

@@ -15,7 +15,7 @@ from pathlib import Path
 from tests.conftest import ROOT
 from tests.selection import missing, need
 
-VERSION = "3.35.0"
+VERSION = "3.38.0"
 ACCOUNTS = {name: base64.b64encode(f"the dummy key of {name}".encode()).decode() for name in ("ann", "bob")}
 
 _HOME = ROOT / "build" / f"azurite-{VERSION}"

@@ -185,8 +185,7 @@ except PbioError as error:
 @pytest.mark.more
 def test_everything_is_imported_from_what_is_installed() -> None:
     done = subprocess.run([sys.executable, "-c", WITHOUT], capture_output=True, text=True, check=False)
-    pandas = "pandas>=2.2,<3" if sys.version_info < (3, 15) else "pandas>=3"
-    assert done.stdout == f"PBIO_MISSING_EXTRA pip install 'pyspark>=4.0.5' '{pandas}'\n", done.stderr
+    assert done.stdout == "PBIO_MISSING_EXTRA pip install 'pyspark>=4.0.5' 'pandas>=3.1'\n", done.stderr
 
 
 @pytest.mark.more

@@ -9,21 +9,19 @@ import subprocess
 
 import pyspark
 
-from pbio_spark.spark.compat import VERSION
 from tests.conftest import ROOT
 from tests.selection import need
 
 CACHE = ROOT / "build" / "jars"
 
-_SPARK, _CLIENT = ("4.2.0", "4.1.1") if VERSION >= (4, 2) else (pyspark.__version__, "3.9.1")
-"""The version of Spark's own modules, which do not run on an earlier Spark, and that of a client that fits them."""
+_SPARK = pyspark.__version__
 
-BROKER = ("org.apache.kafka:kafka_2.13:4.1.1",)
+BROKER = ("org.apache.kafka:kafka_2.13:4.4.0",)
 CONNECTOR = (
     f"org.apache.spark:spark-sql-kafka-0-10_2.13:{_SPARK}",
     f"org.apache.spark:spark-token-provider-kafka-0-10_2.13:{_SPARK}",
-    f"org.apache.kafka:kafka-clients:{_CLIENT}",
-    "org.apache.commons:commons-pool2:2.12.1",
+    "org.apache.kafka:kafka-clients:3.9.2",  # as Spark's connector asks for
+    "org.apache.commons:commons-pool2:2.13.1",
 )
 AVRO = (f"org.apache.spark:spark-avro_2.13:{_SPARK}",)
 

@@ -23,7 +23,7 @@ TOKYO = DAYS.tz_localize("Asia/Tokyo")
 
 
 def make_series(dtype):
-    samples = {"string|object|category": ["a", "b"], "date|period": ["2024-01-01", "2024-01-02"]}
+    samples = {"str|object|category": ["a", "b"], "date|period": ["2024-01-01", "2024-01-02"]}
     samples |= {"timedelta": ["1s", "2s"], "interval": pd.interval_range(0, 2), "": [0, 1]}
     return pd.Series(next(values for pattern, values in samples.items() if re.match(pattern, dtype)), dtype=dtype)
 
@@ -37,8 +37,7 @@ def test_the_table_of_dtypes(tmp_path, has_gap):
     pbio.write(frame, tmp_path / "t")
     frame.to_parquet(tmp_path / "a.parquet")
     ours, theirs = pbio.scan(tmp_path / "t").to_pandas(), pd.read_parquet(tmp_path / "a.parquet")
-    as_in_pandas_2 = ["object" if dtype == "str" else str(dtype) for dtype in ours.dtypes]
-    assert as_in_pandas_2 == wanted != []
+    assert list(map(str, ours.dtypes)) == wanted != []
     for name in frame:
         assert ours[name].dropna().to_dict() == theirs[name].dropna().to_dict()
 

@@ -19,7 +19,7 @@ def text_to_time(text: str) -> datetime:
     >>> text_to_time("2000-11-09T21:51:45Z").isoformat(), text_to_time("2000-11-09T22:51:45.5+01:00").isoformat()
     ('2000-11-09T21:51:45+00:00', '2000-11-09T21:51:45.500000+00:00')
     """
-    if text[4::3] == "--T::Z" and "T24" not in text:  # which only Python 3.14 and later accept
+    if text[4::3] == "--T::Z" and "T24" not in text:  # which Python accepts, as midnight
         try:
             return datetime.fromisoformat(text)
         except ValueError:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from ecode import library
@@ -12,7 +13,6 @@ from ecode.interpreter import Interpreter
 from ecode.limits import Limits
 from ecode.outcome import Keep, Outcome, Statics, initial_statics
 from ecode.passes import CHECKS, lowered
-from ecode.support.caching import cached_property
 from ecode.syntax.text_to_syntax import text_to_syntax
 from ecode.syntax_to_typed import syntax_to_typed
 from ecode.syntax_to_typed.record_types import qualify_struct

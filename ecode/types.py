@@ -29,10 +29,9 @@ import math
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from functools import cached_property
 from operator import attrgetter
 from typing import TypeAlias
-
-from ecode.support.caching import cached_property
 
 
 class Kind(StrEnum):

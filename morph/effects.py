@@ -20,14 +20,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import lru_cache, reduce
+from functools import cached_property, lru_cache, reduce
 from typing import TYPE_CHECKING, TypeAlias, cast
 from weakref import WeakKeyDictionary
 
 import ecode
 from ecode.defaults import copied_default, shown_default
 from ecode.in_a_row import EACH
-from ecode.support.caching import cached_property
 from ecode.types import Default, Field, Record
 from morph import linear
 from morph.analysis.slots import list_declared_empty, list_fields, list_prefixes, slot_to_path

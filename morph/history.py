@@ -15,11 +15,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
+from functools import cached_property
 from graphlib import TopologicalSorter
 from heapq import heappop, heappush
 from itertools import permutations
 
-from ecode.support.caching import cached_property
 from ecode.types import Record
 from morph.errors import MorphError
 from morph.graphs import list_components

@@ -100,8 +100,7 @@ def test_record_types_and_kernels_know_nothing_of_the_language(room: str) -> Non
     """They live in `ecode` and could live elsewhere (design.md section 3)."""
     modules = [module for module in SOURCES if is_in(module, room)]
     wrong = {(module, name) for module in modules for name in imports(module) if is_in(name, "ecode")}
-    for helper in ("ecode.support.caching", "ecode.support.signals"):  # They stand for functools and signal.
-        wrong = {(module, name) for module, name in wrong if not is_in(name, helper)}
+    wrong = {(module, name) for module, name in wrong if not is_in(name, "ecode.support.signals")}  # as `signal` is
     assert {(module, name) for module, name in wrong if not is_in(name, room)} == set()
 
 

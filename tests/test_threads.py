@@ -1,7 +1,6 @@
 """Nothing is lost or hangs if threads outlive the main one, cannot start, or are left behind by a fork."""
 
 import asyncio
-import functools
 import importlib
 import pkgutil
 import subprocess
@@ -13,7 +12,6 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from ecode.support import caching
 from pbio_spark.base import forks
 from pbio_spark.storage.pool import Threads
 
@@ -153,5 +151,3 @@ def test_each_lock_of_a_module_or_a_class_is_free_after_a_fork():
     assert "pbio_spark.tables.frames.lazy._planning" in locks
     unsafe = [name for name, lock in locks.items() if lock not in forks._locks]
     assert [name for name in unsafe if not name.startswith(WITH_OWN_HOOKS)] == []
-    properties = [name for name, value in shared.items() if isinstance(value, functools.cached_property)]
-    assert [name for name in properties if not isinstance(shared[name], caching.cached_property)] == []

@@ -7,11 +7,9 @@ with, and `tests/ecode/native/test_internals.py` shows that each function does w
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import cache
+from functools import cache, cached_property
 from types import BuiltinFunctionType
 from typing import Any
-
-from ecode.support.caching import cached_property
 
 
 def symbol(compiled: Any) -> str:

@@ -6,14 +6,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import astuple
-from functools import cache, lru_cache
+from functools import cache, cached_property, lru_cache
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from ecode.native.compile import compile_kernel
 from ecode.native.kernel import EntryPoint, Kernel
 from ecode.native.plain import is_runnable, to_function
 from ecode.native.table import Table
-from ecode.support.caching import cached_property
 
 if TYPE_CHECKING:
     import ctypes

@@ -15,12 +15,11 @@ from collections import Counter
 from collections.abc import Collection
 from dataclasses import replace
 from enum import Enum, auto
-from functools import partial, reduce
+from functools import cached_property, partial, reduce
 from typing import NamedTuple
 
 from ecode.passes.written_fields import field_path
 from ecode.semantics.arithmetic import is_floating, limits
-from ecode.support.caching import cached_property
 from ecode.typed import (
     AddressOf,
     Arithmetic,

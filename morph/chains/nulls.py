@@ -16,13 +16,13 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 
 import ecode
 from ecode.in_a_row import EACH, InputField, Inputs
 from ecode.passes.guard_statements import guard_statements
 from ecode.passes.narrow_output import narrow_output
 from ecode.program import replace_tree
-from ecode.support.caching import cached_property
 from ecode.types import STRING, Record, Struct
 from morph.analysis.slots import Slot, list_fields, list_prefixes, locate_values, record_to_slots, slot_to_path
 from morph.chains.float_range import check_float_range

@@ -15,9 +15,9 @@ import math
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import NamedTuple
 
-from ecode.support.caching import cached_property
 from ecode.types import Record
 from morph.history import History
 from morph.planning.columns import field_to_kind, fold, record_to_folded

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import NamedTuple
 
-from ecode.support.caching import cached_property
 from ecode.types import STRING, Basic, Default, Record
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Effect, Effects, Linear, Unwritten, effect_at

@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cached_property
 from typing import NamedTuple
 
-from ecode.support.caching import cached_property
 from ecode.types import Record
 from morph.comparison.convertible import shape
 from morph.errors import MorphError

@@ -10,9 +10,9 @@ There are three kinds of reader. Only the second can reject a format.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import cached_property
 from typing import NamedTuple
 
-from ecode.support.caching import cached_property
 from ecode.types import Record
 from morph.errors import Problem
 from morph.field_map import fills_by_name

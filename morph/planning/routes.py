@@ -29,9 +29,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 
-from ecode.support.caching import cached_property
 from ecode.types import Record
 from morph.effects import Effects, compose_effects, effect_at, programs_to_effects
 from morph.errors import MorphError, Problem

@@ -24,13 +24,12 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from itertools import pairwise, takewhile
 
 from ecode import Mode, Program
 from ecode.analysis.slices import written_paths
 from ecode.passes.written_fields import field_path
-from ecode.support.caching import cached_property
 from ecode.syntax import tree as syntax
 from ecode.syntax.lexer import Lexeme, Lexer
 from ecode.syntax.text_to_syntax import text_to_syntax

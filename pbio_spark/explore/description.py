@@ -14,10 +14,10 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from copy import deepcopy
+from functools import cached_property
 from html import escape
 from typing import TYPE_CHECKING, Any, TypeAlias, Unpack
 
-from ecode.support.caching import cached_property
 from ecode.support.escaping import valid_text
 from morph.evolution.changes import FieldChange
 from pbio_spark.base.extras import require

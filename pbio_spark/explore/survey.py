@@ -6,10 +6,9 @@ import json
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cached_property, partial
 from itertools import accumulate
 
-from ecode.support.caching import cached_property
 from ecode.types import Basic, Kind, Ref
 from morph import Lineage, MorphError, Transform
 from morph.evolution.changes import OF_MEANING, field_changes

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import json
+from functools import cached_property
 
-from ecode.support.caching import cached_property
 from ecode.types import Field, Record
 from morph.evolution.changes import type_text
 from pbio_spark.formats.record_json import record_to_json

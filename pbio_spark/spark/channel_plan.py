@@ -9,12 +9,12 @@ from __future__ import annotations
 import logging
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, replace
+from functools import cached_property
 from itertools import product
 
 import pyarrow as pa
 from cachetools import LRUCache
 
-from ecode.support.caching import cached_property
 from morph import MorphError
 from pbio_spark.base.doubts import Doubt, HeldDoubt, hold_doubts, report_doubt
 from pbio_spark.base.errors import PbioError

@@ -6,9 +6,9 @@ Light to import, since Spark imports it in processes that may never use it; the 
 from __future__ import annotations
 
 import json
+from functools import cached_property
 from typing import TYPE_CHECKING
 
-from ecode.support.caching import cached_property
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.table import TableSource
 from pbio_spark.tables.options.options import Scope

@@ -28,9 +28,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from functools import cached_property
 from typing import TYPE_CHECKING
 
-from ecode.support.caching import cached_property
 from morph.history import History
 from morph.meanings.table import Certainty as Certainty  # for the callers of `list_redefined`
 from morph.meanings.table import Equivalence

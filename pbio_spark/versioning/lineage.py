@@ -28,9 +28,8 @@ A reader of that event needs the two versions, the implied step between them, an
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from functools import cache, lru_cache
+from functools import cache, cached_property, lru_cache
 
-from ecode.support.caching import cached_property
 from morph import Policy, Route
 from morph.matcher import Matcher
 from morph.meanings.table import Certainty

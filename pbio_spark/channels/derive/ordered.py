@@ -18,12 +18,12 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from copy import deepcopy
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import Any
 
 import numpy as np
 
 import ecode
-from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Change, Held

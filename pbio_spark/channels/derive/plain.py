@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -13,7 +14,6 @@ import ecode
 from ecode.defaults import find_counted_bytes, stored_default
 from ecode.in_a_row import EACH, Inputs
 from ecode.interpreter.convert import NULL
-from ecode.support.caching import cached_property
 from ecode.types import Array, Pointer, Record, Ref, Struct, Type, item_type
 from morph.chains.steps import ChainStep
 from pbio_spark.channels.commits.derivation import block_to_inputs

@@ -10,13 +10,12 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from itertools import accumulate
 from typing import Any, NamedTuple
 
 import pyarrow as pa
 
-from ecode.support.caching import cached_property
 from morph import Rejection
 from pbio_spark.base.forks import fork_safe
 from pbio_spark.channels.log.state import ChannelInfo

@@ -18,9 +18,9 @@ import uuid
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cached_property
 from typing import TypeAlias, TypeVar
 
-from ecode.support.caching import cached_property
 from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import LONGEST_TURN, Transaction, Turn

@@ -12,14 +12,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from itertools import groupby
 from typing import Any
 
 import numpy as np
 import pyarrow as pa
 
-from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy, recall_hint
 from morph.units import Path, record_to_fields
 from pbio_spark.base.doubt_kinds import DoubtKind

@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
+from functools import cached_property
 from typing import NamedTuple
 
 import pyarrow as pa
 
-from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ
 from pbio_spark.base.doubt_kinds import DoubtKind

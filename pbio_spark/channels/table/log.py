@@ -5,10 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from typing import Literal
 
-from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedy
 from ecode.support.suggest import did_you_mean
 from pbio_spark.base.encodings import LATIN_1, UTF_8, codec_of_chars

@@ -8,9 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
-from functools import cache
+from functools import cache, cached_property
 
-from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedy
 from morph import PAPER, Policy, Rejection
 from pbio_spark.base.doubt_kinds import DoubtKind

@@ -16,12 +16,12 @@ from __future__ import annotations
 import os
 import threading
 from collections.abc import Iterable, Mapping
+from functools import cached_property
 from typing import Any, TypeAlias
 
 import pyarrow as pa
 from cachetools import FIFOCache
 
-from ecode.support.caching import cached_property
 from ecode.support.remedies import recall_hint
 from ecode.types import Record
 from morph import Rejection

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cached_property
 from itertools import pairwise, takewhile
 from typing import Any
 
-from ecode.support.caching import cached_property
 from morph.units import Path
 from pbio_spark.base.doubts import Strict
 from pbio_spark.engine.columns.encode.encoder import Encoded

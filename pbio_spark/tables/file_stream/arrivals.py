@@ -11,10 +11,10 @@ import re
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 
 import msgspec
 
-from ecode.support.caching import cached_property
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance
 from pbio_spark.tables.file_stream.arrival_doubts import report_repeats, report_vanished
 from pbio_spark.tables.file_stream.comparer import Comparer

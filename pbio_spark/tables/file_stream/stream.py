@@ -7,13 +7,12 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, BinaryIO
 
 import pyarrow as pa
 
 from ecode.native.lazy import deferring_for
-from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedy
 from morph.units import Path, same_unit
 from pbio_spark.base.doubts import Doubt, note_doubts, report_doubt

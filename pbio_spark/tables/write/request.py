@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
+from functools import cached_property
 
 import pyarrow as pa
 
-from ecode.support.caching import cached_property
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import format_to_encode_plan
 from pbio_spark.formats import Format

@@ -59,8 +59,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import cached_property
 
-from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy
 from morph.errors import MorphError
 from morph.history import History

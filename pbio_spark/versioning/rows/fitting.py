@@ -58,8 +58,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import replace
+from functools import cached_property
 
-from ecode.support.caching import cached_property
 from morph.units import NO_UNITS
 from morph.versions import Version
 from pbio_spark.base.doubts import Doubt

@@ -26,11 +26,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
+from functools import cached_property
 from typing import NamedTuple
 
 import pyarrow as pa
 
-from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy
 from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields

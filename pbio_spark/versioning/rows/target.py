@@ -21,9 +21,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, fields
 from enum import Enum, auto
+from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
-from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedy
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format

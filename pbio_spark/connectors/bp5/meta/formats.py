@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import struct
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import NamedTuple
 
 import numpy as np
 
-from ecode.support.caching import cached_property
 from pbio_spark.base.errors import LimitError, PbioError
 from pbio_spark.connectors.bp5.errors import VERIFY, bad
 from pbio_spark.connectors.bp5.meta.variables import NUMBERS, STRING, Variable, field_to_variable

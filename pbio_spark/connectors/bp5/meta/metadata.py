@@ -10,13 +10,13 @@ import struct
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from itertools import accumulate
 from typing import Any, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
 
-from ecode.support.caching import cached_property
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.errors import bad
 from pbio_spark.connectors.bp5.folder import Bytes, DatasetFolder

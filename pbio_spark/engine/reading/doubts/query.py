@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import cached_property
 
 import pyarrow as pa
 
-from ecode.support.caching import cached_property
 from morph.evolution.missing_steps import MissingSteps
 from morph.history import History
 from morph.planning.columns import fold

@@ -29,8 +29,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 
-from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedy
 from ecode.types import Default, Record, Struct, references
 from morph import Key, Problem, Rejection, Transform

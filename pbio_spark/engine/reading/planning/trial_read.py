@@ -12,10 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import cached_property
 
 import pyarrow as pa
 
-from ecode.support.caching import cached_property
 from ecode.types import FLOAT32, FLOAT64
 from morph import Rejection
 from morph.comparison.convertible import shape

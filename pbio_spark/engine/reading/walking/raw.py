@@ -11,13 +11,13 @@ import os
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
 from typing import BinaryIO
 
 import numpy as np
 
 from ecode.native import Kernel, Table
 from ecode.native.table import address_of
-from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy, recall_hint
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt

@@ -9,6 +9,7 @@ import os
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from enum import IntEnum
+from functools import cached_property
 from io import BytesIO
 from threading import Lock
 from typing import BinaryIO
@@ -18,7 +19,6 @@ from cachetools import LRUCache, cached
 
 from ecode.native import Table
 from ecode.native.table import address_of
-from ecode.support.caching import cached_property
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt

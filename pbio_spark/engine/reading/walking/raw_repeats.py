@@ -16,13 +16,12 @@ Noise and constant bytes are no more alike at one distance than at another, and 
 from __future__ import annotations
 
 import math
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import TypeAlias
 
 import numpy as np
 import numpy.typing as npt
 
-from ecode.support.caching import cached_property
 from pbio_spark.engine.reading.walking.raw_short import Bytes
 from pbio_spark.formats.c.spans import MemberSpan
 

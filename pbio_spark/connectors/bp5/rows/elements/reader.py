@@ -6,10 +6,10 @@ import math
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import cached_property
 
 import numpy as np
 
-from ecode.support.caching import cached_property
 from pbio_spark.base.errors import PbioError
 from pbio_spark.connectors.bp5.data.arrays import EXPANSION, ROOM, Elements, read_arrays
 from pbio_spark.connectors.bp5.data.flat import Flat, flat_array

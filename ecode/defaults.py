@@ -47,7 +47,7 @@ def stored_default(field: Field, default: Default = None) -> Stored:
 def _to_digits(amount: Default, scale: int) -> int | None:
     try:
         return int(_WIDEST_DECIMAL.quantize(_WIDEST_DECIMAL.scaleb(Decimal(str(amount)), scale), 1))
-    except (ArithmeticError, ValueError):
+    except ArithmeticError, ValueError:
         return None
 
 

@@ -10,14 +10,11 @@ Every process that plans a read needs them, and importing networkx would take lo
 """
 
 from collections.abc import Collection, Hashable, Iterable, Mapping
-from typing import TypeVar
-
-_Node = TypeVar("_Node", bound=Hashable)
 
 
-def list_reachable(
-    graph: Mapping[_Node, Collection[_Node]], starts: Iterable[_Node], seen: set[_Node] | None = None
-) -> list[_Node]:
+def list_reachable[Node: Hashable](
+    graph: Mapping[Node, Collection[Node]], starts: Iterable[Node], seen: set[Node] | None = None
+) -> list[Node]:
     """List the starts and all that they lead to, in depth-first postorder. The search avoids and extends `seen`."""
     seen = set() if seen is None else seen
     finished = []
@@ -37,12 +34,12 @@ def list_reachable(
     return finished
 
 
-def list_components(graph: Mapping[_Node, Collection[_Node]]) -> list[list[_Node]]:
+def list_components[Node: Hashable](graph: Mapping[Node, Collection[Node]]) -> list[list[Node]]:
     """List the strongly connected components by Kosaraju's algorithm. Each comes after those that it leads to."""
-    predecessors: dict[_Node, list[_Node]] = {node: [] for node in graph}
+    predecessors: dict[Node, list[Node]] = {node: [] for node in graph}
     for node, successors in graph.items():
         for successor in successors:
             predecessors[successor].append(node)
-    seen: set[_Node] = set()
+    seen: set[Node] = set()
     sinks_first = reversed(list_reachable(predecessors, graph))
     return [list_reachable(graph, [node], seen) for node in sinks_first if node not in seen]

@@ -169,7 +169,7 @@ def _signature(value: object) -> str:
         return ""
     try:
         signature = inspect.signature(value)  # type: ignore[arg-type]
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return ""
     shown = [
         parameter.replace(annotation=inspect.Parameter.empty)

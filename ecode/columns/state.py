@@ -45,7 +45,7 @@ def _numbers(value: Any, type_: Array, element: Basic) -> npt.NDArray[Any] | Non
     """The array, if all its numbers fit; None if they must be checked one by one."""
     try:
         given = np.asarray(value)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     dtype = dtype_of(element)
     if given.shape != type_.dims or given.dtype.kind not in ("iuf" if dtype.kind == "f" else "iu"):

@@ -137,7 +137,7 @@ def try_drafting(source: str) -> LazyKernel | None:
         return None
     try:
         compile(source, "<kernel>", "exec")
-    except (SyntaxError, RecursionError, MemoryError):
+    except SyntaxError, RecursionError, MemoryError:
         return None
     return draft(source)
 

@@ -48,7 +48,7 @@ def is_runnable(source: str) -> bool:
     """Say whether this module has all that a text calls. It lacks most of the C library, and calls no kernels."""
     try:
         _, called = _translate(source)
-    except (SyntaxError, RecursionError, MemoryError):  # The compiler takes deeper texts, and has its own errors.
+    except SyntaxError, RecursionError, MemoryError:  # The compiler takes deeper texts, and has its own errors.
         return False
     return called <= {"range", "min", "max", *_define_arithmetic(), *_define_raw_memory()}
 

@@ -48,7 +48,7 @@ def address_of(array: np.ndarray[Any, Any]) -> int:
         try:
             memory: Any = array
             return ctypes.addressof(_NO_BYTES.from_buffer(memory))
-        except (TypeError, ValueError):  # it has gaps, or, as times, a type that buffers do not know
+        except TypeError, ValueError:  # it has gaps, or, as times, a type that buffers do not know
             pass
     # This takes three times as long: numpy describes the array in words.
     return int(array.__array_interface__["data"][0])

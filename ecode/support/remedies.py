@@ -115,11 +115,11 @@ def store_hint(holder: object, hint: str) -> None:
     object.__setattr__(holder, "_packed_hint", _pack(hint))
 
 
-def recall_hint(holder: _HasHint[_Hint_co]) -> _Hint_co:
+def recall_hint[Hint: str | None](holder: _HasHint[Hint]) -> Hint:
     """Return the hint of an error or a dataclass as it was given, with the parts that an entry needs to spell it."""
     hint = _unpack(getattr(holder, "_packed_hint", ""))
     # The parts are stale if the hint was replaced by None, or by `dataclasses.replace`.
-    return cast(_Hint_co, hint) if hint == holder.hint else holder.hint
+    return cast(Hint, hint) if hint == holder.hint else holder.hint
 
 
 def _pack(hint: str) -> PackedHint:

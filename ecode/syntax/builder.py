@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import re
 from itertools import chain
-from typing import Any, TypeVar
+from typing import Any
 
 from lark import Token, Transformer, v_args
 
@@ -14,7 +14,6 @@ from ecode.syntax import tree as syntax
 
 _ESCAPE = re.compile(r"\\(?:([0-7]{1,3})|x([0-9a-fA-F]{1,2})|(.))", re.DOTALL)
 _ESCAPED = {"n": 10, "t": 9, "r": 13, "b": 8, "f": 12, "v": 11, "a": 7}
-_N = TypeVar("_N", bound=syntax.Node)
 
 
 class Refused(Exception):  # noqa: N818  (private: it becomes a diagnostic)
@@ -25,7 +24,7 @@ class Refused(Exception):  # noqa: N818  (private: it becomes a diagnostic)
         self.at, self.hint = at, hint
 
 
-def _nodes(children: tuple[Any, ...], kind: type[_N]) -> tuple[_N, ...]:
+def _nodes[N: syntax.Node](children: tuple[Any, ...], kind: type[N]) -> tuple[N, ...]:
     return tuple(child for child in children if isinstance(child, kind))
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import fields, replace
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ecode.environment import Mode
 from ecode.typed.expressions import AddressOf, Assign, CompoundAssign, Expression, Read
@@ -49,10 +49,7 @@ def walk(node: Typed) -> Iterator[Typed]:
                 waiting += reversed(list(_typed_in(value)))
 
 
-_N = TypeVar("_N", bound=Typed)
-
-
-def rewritten(node: _N, change: Callable[[Typed], Typed]) -> _N:
+def rewritten[N: Typed](node: N, change: Callable[[Typed], Typed]) -> N:
     """The tree with `change` applied to every node, from the inside out. `change` must keep the kind of a node (place,
     expression, statement)."""
     changes: dict[str, Any] = {}
@@ -62,7 +59,7 @@ def rewritten(node: _N, change: Callable[[Typed], Typed]) -> _N:
         if new is not value:
             changes[name] = new
     result = change(replace(node, **changes) if changes else node)
-    return cast(_N, result)
+    return cast(N, result)
 
 
 def _rewritten(value: object, change: Callable[[Typed], Typed]) -> object:

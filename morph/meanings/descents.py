@@ -103,7 +103,7 @@ class Descent:
         try:
             for step in self.steps[start:]:
                 levels.append(step.run(levels[-1]))
-        except (Trap, ParameterError):
+        except Trap, ParameterError:
             return None
         return levels
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Mapping
-from typing import TypeAlias, TypeVar
+from typing import TypeAlias
 
 from ecode.support.remedies import NearWord, recall_hint
 from ecode.support.suggest import did_you_mean
@@ -16,8 +16,6 @@ from morph.shortform.expressions import NotExpressibleError, parse_formula, spli
 from morph.shortform.scales import find_scale_doubts
 from morph.shortform.writer import NO_SOURCE, ElementList, Fill, Take
 from morph.units import Path, field_at, record_to_fields
-
-T = TypeVar("T")
 
 Changes: TypeAlias = Mapping[str, str | None]
 """For a field, by its path with dots, the expression that fills it; None leaves it unwritten."""
@@ -56,7 +54,7 @@ def rewrite_exactly(changes: Changes, argument: str, source: Record, target: Rec
     return _read_entries(changes, argument, source, target, rewrite)
 
 
-def _read_entries(
+def _read_entries[T](
     changes: Changes, argument: str, source: Record, target: Record, parse: Callable[[str, Path], T]
 ) -> dict[Path, T | None]:
     filled, read = _FILLED[argument]

@@ -213,7 +213,7 @@ def _reorders(program: ecode.Program, path: Path, effect: Effect) -> bool:
     record = build_record(new, {path: elements})
     try:
         output = program.writing(path[:1]).run({source: record}).outputs[target]
-    except (ecode.Trap, ecode.ParameterError):
+    except ecode.Trap, ecode.ParameterError:
         return False
     given = list_values(record, path)
     return any(value != own and value in elements for own, value in zip(given, list_values(output, path), strict=False))

@@ -120,7 +120,7 @@ def _returns_samples(program: Program, path: Path, origin: Path, factor: Fractio
         record = build_record(new, {**neighbours, origin: [copies[place] for place in places]})
         try:
             found = list_values(sliced.run({source: record}, budget=_BUDGET).outputs[target], path)
-        except (Trap, ParameterError):
+        except Trap, ParameterError:
             return False
         pairs = zip(found, (samples[place] for place in places), strict=False)
         # Large integers may pass through floats.

@@ -37,7 +37,7 @@ def parse_encoding(value: str) -> str:
         raise NotAValue("Python has no such codec", suggestion=did_you_mean(value, known)) from None
     try:
         "a".encode(name).decode(name)
-    except (LookupError, UnicodeError):
+    except LookupError, UnicodeError:
         raise NotAValue("it is no encoding of text") from None
     return _NAMES.get(name, name)
 

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import os
 import weakref
-from typing import Any, TypeVar
-
-AnyLock = TypeVar("AnyLock")
+from typing import Any
 
 _locks = weakref.WeakSet[Any]()
 
 
-def fork_safe(lock: AnyLock) -> AnyLock:
+def fork_safe[AnyLock](lock: AnyLock) -> AnyLock:
     """Return a `Lock` or an `RLock`, which from now on is free in each forked child."""
     _locks.add(lock)
     return lock

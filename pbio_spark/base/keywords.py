@@ -9,15 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache, wraps
 from inspect import CO_VARKEYWORDS, unwrap
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from ecode.support.suggest import misspelled, suggest_names
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import parse_flag
-
-P = ParamSpec("P")
-R = TypeVar("R")
-T = TypeVar("T")
 
 OF_ANY_FILE_SYSTEM = frozenset(
     {"auto_mkdir", "asynchronous", "loop", "batch_size"}
@@ -36,7 +32,7 @@ def _by_folded_name(names: tuple[str, ...]) -> dict[str, str]:
     return {fold_name(name): name for name in names}
 
 
-def respell_keywords(given: Mapping[str, T], known: Iterable[str]) -> dict[str, T]:
+def respell_keywords[T](given: Mapping[str, T], known: Iterable[str]) -> dict[str, T]:
     """Keywords under their known names; unknown ones are unchanged. Raises PBIO_BAD_OPTION if one has two values.
 
     >>> respell_keywords({"on_reject": "drop", "use_ssl": False}, ["onReject"])
@@ -57,7 +53,7 @@ def respell_keywords(given: Mapping[str, T], known: Iterable[str]) -> dict[str, 
     return respelled
 
 
-def check_keywords(call: Callable[P, R]) -> Callable[P, R]:
+def check_keywords[**P, R](call: Callable[P, R]) -> Callable[P, R]:
     """Let a function take its keywords in any spelling, and refuse unknown ones with PBIO_BAD_OPTION.
 
     A function with `**keywords` gets the unknown ones unchanged, unless they look like typos of its own. A keyword
@@ -93,7 +89,7 @@ def check_keywords(call: Callable[P, R]) -> Callable[P, R]:
     return checked
 
 
-def check_init_keywords(made: type[T]) -> type[T]:
+def check_init_keywords[T](made: type[T]) -> type[T]:
     """`check_keywords` for the constructor of a class."""
     setattr(made, "__init__", check_keywords(made.__init__))  # noqa: B010 - a type checker lets methods be
     return made

@@ -17,7 +17,7 @@ import ast
 import json
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Literal, TypeAlias, TypeVar
+from typing import Any, Literal, TypeAlias
 
 from ecode.support.json_text import DuplicateKeyError
 from ecode.support.remedies import recall_hint
@@ -25,8 +25,6 @@ from ecode.support.suggest import did_you_mean
 from ecode.support.text import TextError
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import PYTHON, hints_for, spell_values
-
-T = TypeVar("T")
 
 StrictValue: TypeAlias = bool | Literal["all", "true", "false", 0, 1]
 """The usual ways to give the option `strict`."""
@@ -49,7 +47,7 @@ class NotAValue(ValueError):  # noqa: N818 - what it says
         self.suggestion = suggestion
 
 
-def parse_option(name: str, value: object, parse: Callable[[str], T]) -> T:
+def parse_option[T](name: str, value: object, parse: Callable[[str], T]) -> T:
     """The value of an option, which is given as text or as a Python scalar. Raises PBIO_BAD_OPTION."""
     text = value if isinstance(value, str) else str(value)
     try:
@@ -58,7 +56,7 @@ def parse_option(name: str, value: object, parse: Callable[[str], T]) -> T:
         raise _bad_value(name, text, parse.__doc__, error) from None
 
 
-def parse_keyword(name: str, value: object, parse: Callable[[str], T]) -> T:
+def parse_keyword[T](name: str, value: object, parse: Callable[[str], T]) -> T:
     """Parse the keyword of a Python call, whose hint spells values as Python does. Raises PBIO_BAD_OPTION."""
     with hints_for(PYTHON):
         return parse_option(name, value, parse)

@@ -15,13 +15,10 @@ import re
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import TypeVar
 
 from ecode.support.literals import to_python_literal
 from ecode.support.remedies import EntryOptions, recall_hint, speaks_python, spell
 from ecode.support.tracebacks import CodedError
-
-R = TypeVar("R")
 
 _IN_PYTHON: dict[str, str | None] = {
     "schema": "schema=...",
@@ -90,7 +87,7 @@ def spell_hint(hint: str) -> str:
     return place + text
 
 
-def with_entries_kept(work: Callable[[], R]) -> Callable[[], R]:
+def with_entries_kept[R](work: Callable[[], R]) -> Callable[[], R]:
     """Work for another thread, whose warnings are spelled like those of this one."""
     entries = _entries.get()
 

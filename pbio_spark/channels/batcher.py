@@ -7,13 +7,10 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass, field
-from typing import Generic, TypeVar
 
 from ecode.support.signals import deferring_signals
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.lifetime import awaited_by_fork, wait_for_future, wait_for_thread
-
-Item = TypeVar("Item")
 
 
 def _future() -> Future[None]:
@@ -24,7 +21,7 @@ def _future() -> Future[None]:
 
 
 @dataclass(slots=True)
-class _Batch(Generic[Item]):
+class _Batch[Item]:
     items: list[Item] = field(default_factory=list)
     count: int = 0
     size: int = 0
@@ -33,7 +30,7 @@ class _Batch(Generic[Item]):
     committed: Future[None] = field(default_factory=_future)
 
 
-class Batcher(Generic[Item]):
+class Batcher[Item]:
     """Fills one batch while a thread of its own commits the one before.
 
     Waiting is done on futures, so that threads (`.result()`) and coroutines (`asyncio.wrap_future`) can be producers.

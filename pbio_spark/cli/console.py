@@ -13,7 +13,7 @@ from functools import cache, wraps
 from pathlib import PurePath
 from shutil import copyfileobj
 from tempfile import TemporaryFile
-from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, TypeAlias, TypeVar, cast, get_type_hints
+from typing import TYPE_CHECKING, Annotated, Any, BinaryIO, TypeAlias, cast, get_type_hints
 
 import typer
 
@@ -319,10 +319,7 @@ def progress_bar() -> Progress:
     return Progress(console=Console(stderr=True, quiet=is_off), transient=True, disable=is_off)
 
 
-T = TypeVar("T")
-
-
-def track(bar: Progress, items: Sequence[T], description: str = "", task: TaskID | None = None) -> Iterator[T]:
+def track[T](bar: Progress, items: Sequence[T], description: str = "", task: TaskID | None = None) -> Iterator[T]:
     """Pass items on, and count them in a task of a bar; by default in a new one.
 
     `Progress.track` starts a thread. If an error leaves its loop, that thread is joined only when the process exits,

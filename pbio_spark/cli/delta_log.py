@@ -79,7 +79,7 @@ class DeltaLog:
                 try:
                     for action in self._read_with_sidecars(name):
                         self._apply(action, changes)
-                except (PbioError, OSError, pa.ArrowException, ValueError, LookupError, TypeError, AttributeError):
+                except PbioError, OSError, pa.ArrowException, ValueError, LookupError, TypeError, AttributeError:
                     self.unreadable.append(name)
             states |= changes
         return states

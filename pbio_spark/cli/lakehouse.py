@@ -68,7 +68,7 @@ def _group_by_folders(files: Iterable[str]) -> Iterator[tuple[AbstractFileSystem
 def _list_names(fs: AbstractFileSystem, subfolder: str, folder: str) -> list[str]:
     try:
         return list(folder_entries(fs, posixpath.join(folder, subfolder)))
-    except (OSError, PbioError):  # most folders have none, and a user may lack permission for those above
+    except OSError, PbioError:  # most folders have none, and a user may lack permission for those above
         return []
 
 

@@ -60,7 +60,7 @@ def find_spark_footer(metadata: Mapping[bytes, bytes] | None) -> SparkFooter | N
         return None
     try:
         columns = {column["name"]: column for column in json.loads(metadata[_SCHEMA_KEY])["fields"]}
-    except (ValueError, LookupError, TypeError):  # Spark, too, then goes by Parquet's own types
+    except ValueError, LookupError, TypeError:  # Spark, too, then goes by Parquet's own types
         return None
     is_before_spark_3 = metadata.get(_VERSION_KEY, b"2.").startswith((b"1.", b"2."))
     return SparkFooter(columns, is_before_spark_3 or not _LEGACY_KEYS.isdisjoint(metadata))

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import reduce
 from itertools import count
-from typing import TypeAlias, TypeVar
+from typing import TypeAlias
 
 from ecode.support.remedies import Remedies, Remedy
 from ecode.types import (
@@ -46,7 +46,6 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.formats.body.type_string import shorten
 
-T = TypeVar("T")
 Symbols: TypeAlias = tuple[tuple[str, int], ...]
 
 MAX_PRECISION = 38
@@ -371,7 +370,7 @@ def _to_digits(field: Field) -> tuple[tuple[int | str, ...], int, int] | None:
     return None
 
 
-def _later(old: T, new: T) -> T:
+def _later[T](old: T, new: T) -> T:
     return old if new is None else new
 
 

@@ -125,7 +125,7 @@ class ChannelPlanner:
         """Return True if the options would still name these versions in a new job."""
         try:
             return self._find_named()[0].list_ids() == named.list_ids()
-        except (PbioError, MorphError):
+        except PbioError, MorphError:
             return False
 
     def plan(self, named: NamedVersions | None, meant: Mapping[int, str]) -> ChannelPlan:

@@ -12,7 +12,7 @@ import os
 import sys
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import pyspark
 
@@ -76,7 +76,6 @@ if TYPE_CHECKING or VERSION >= (4, 1):
 else:
     DataSourceStreamArrowWriter = datasource.DataSourceArrowWriter  # which gets batches in streams too
 
-C = TypeVar("C", bound=type)
 
 LACKING = "" if VERSION >= (4, 2) else "without the options that limit a trigger, which need 4.2"
 
@@ -130,7 +129,7 @@ def refuse_unsigned(unsigned_long_as: str) -> None:
         raise PbioError("PBIO_BAD_OPTION", reason, hint=hint)
 
 
-def for_this_spark(cls: C) -> C:
+def for_this_spark[C: type](cls: C) -> C:
     """Adapt a reader of streams that has the methods of Spark 4.2 to how this Spark calls it."""
     return (
         cls if VERSION >= (4, 2) else cast(C, type(cls.__name__, (_KeepsItsStart, cls), {"__module__": cls.__module__}))

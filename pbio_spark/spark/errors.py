@@ -13,7 +13,7 @@ import logging
 import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 from pyspark import TaskContext
 
@@ -29,7 +29,6 @@ log = logging.getLogger("pbio_spark.source")
 
 _LOG_LINE = "%(asctime)s %(levelname)s %(name)s: %(message)s"
 
-C = TypeVar("C", bound=type)
 
 CALLED = (
     *("schema", "reader", "writer", "streamReader", "streamWriter"),
@@ -60,7 +59,7 @@ def reason_first() -> Iterator[None]:
         raise
 
 
-def says_reason_first(cls: C) -> C:
+def says_reason_first[C: type](cls: C) -> C:
     """Wrap the methods that Spark calls on a class in `reason_first`."""
     for name in CALLED:
         method = getattr(cls, name, None)

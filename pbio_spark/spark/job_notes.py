@@ -129,5 +129,5 @@ class JobNotes:
     def _list_files(self) -> list[Path]:
         try:
             return [] if self._folder is None else [path for path in self._folder.iterdir() if path.suffix == ".note"]
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return []

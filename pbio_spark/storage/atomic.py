@@ -106,7 +106,7 @@ def _write_local(path: str, pieces: Sequence[Any], name: Callable[[str, str], No
                 name(temporary, path)
             except FileExistsError:
                 return False
-            except (OSError, PbioError):
+            except OSError, PbioError:
                 # A network file system may report this although the file has its name.
                 if not _stands(path, written):
                     raise

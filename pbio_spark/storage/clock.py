@@ -28,6 +28,6 @@ def is_recent(fs: AbstractFileSystem, path: str, seconds: float, scratch: str) -
             requests.write(probe, b"")
             now = FileVersion.of_info(requests.head(probe)).modified
             remove_files(fs, [probe])
-    except (PbioError, FileNotFoundError):
+    except PbioError, FileNotFoundError:
         return False
     return bool(written) and now - written < seconds

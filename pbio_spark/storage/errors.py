@@ -9,7 +9,7 @@ import errno
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from traceback import walk_tb
-from typing import TYPE_CHECKING, NoReturn, TypeVar
+from typing import TYPE_CHECKING, NoReturn
 
 from pbio_spark.base.errors import PathNotFoundError, PbioError
 from pbio_spark.storage.backoff import Backoff
@@ -19,7 +19,6 @@ from pbio_spark.storage.secrets import hidden, scrub
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
-T = TypeVar("T")
 
 CONFLICT_RETRIES = 6
 """How often a request that met another is repeated."""
@@ -189,7 +188,7 @@ def definite() -> Iterator[None]:
         raise _refusal(where, cause) or _failure(where, cause) from cause
 
 
-def past_conflicts(request: Callable[[], T]) -> T:
+def past_conflicts[T](request: Callable[[], T]) -> T:
     """The result of a request that changes an object; it is repeated if the store dropped it because of another."""
     backoff = Backoff(0.05, 1.6, jitter=True)
     for _ in range(CONFLICT_RETRIES):

@@ -14,7 +14,7 @@ from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from itertools import compress
 from os.path import realpath
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from pbio_spark.base.errors import PbioError
 from pbio_spark.storage.buckets import Bucket, Info, bucket_of, common_prefix
@@ -26,8 +26,6 @@ from pbio_spark.storage.version import FileVersion
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
-T = TypeVar("T")
-R = TypeVar("R")
 
 SPACE = "_space.json"
 """The file that marks a folder as a channel space."""
@@ -122,7 +120,7 @@ def folder_entries(fs: AbstractFileSystem, folder: str) -> dict[str, PathEntry]:
     return found
 
 
-def map_requests(fs: AbstractFileSystem, function: Callable[[T], R], items: Iterable[T]) -> list[R]:
+def map_requests[T, R](fs: AbstractFileSystem, function: Callable[[T], R], items: Iterable[T]) -> list[R]:
     """The results of calls that look at a file system; in a bucket they run at once."""
     return list(map(function, items)) if bucket_of(fs) is None else at_once(function, items)
 

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from dataclasses import fields
 from operator import attrgetter
-from typing import Any, TypeVar
-
-C = TypeVar("C", bound=type[Any])
+from typing import Any
 
 
-def pickled_as_call(cls: C) -> C:
+def pickled_as_call[C: type[Any]](cls: C) -> C:
     """Let a dataclass pickle as a call of its constructor; with slots it would look up its fields for each instance."""
     values = attrgetter(*(field.name for field in fields(cls)))
 

@@ -19,7 +19,6 @@ from typing import Any, ParamSpec, TypeVar
 from pbio_spark.base.remedies import with_entries_kept
 
 P = ParamSpec("P")
-T = TypeVar("T")
 R = TypeVar("R")
 
 REQUESTS = 32
@@ -59,13 +58,13 @@ def _pool() -> Threads:
 os.register_at_fork(after_in_child=_pool.cache_clear)  # A child inherits no threads.
 
 
-def submit(work: Callable[[], R]) -> Future[R]:
+def submit[R](work: Callable[[], R]) -> Future[R]:
     """Start some work."""
     is_in_pool = threading.current_thread().name.startswith(_NAME)
     return _run_here(work) if is_in_pool else _pool().submit(work)
 
 
-def _run_here(work: Callable[[], R]) -> Future[R]:
+def _run_here[R](work: Callable[[], R]) -> Future[R]:
     done: Future[R] = Future()
     try:
         done.set_result(work())
@@ -74,7 +73,7 @@ def _run_here(work: Callable[[], R]) -> Future[R]:
     return done
 
 
-def ahead(function: Callable[[T], R], items: Iterable[T]) -> Generator[R]:
+def ahead[T, R](function: Callable[[T], R], items: Iterable[T]) -> Generator[R]:
     """`map` with some calls started ahead of its reader. When it ends, by an error too, no call runs."""
     started: deque[Future[R]] = deque()
     try:
@@ -88,7 +87,7 @@ def ahead(function: Callable[[T], R], items: Iterable[T]) -> Generator[R]:
         wait([future for future in started if not future.cancel()])
 
 
-def at_once(function: Callable[[T], R], items: Iterable[T]) -> list[R]:
+def at_once[T, R](function: Callable[[T], R], items: Iterable[T]) -> list[R]:
     """The results of `ahead`. A single call runs in this thread, from where it can use the pool itself."""
     items = list(items)
     return list(map(function, items) if len(items) == 1 else ahead(function, items))

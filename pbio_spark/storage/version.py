@@ -62,7 +62,7 @@ class FileVersion:
         source.seek(position)
         try:
             return cls.of_stat(os.fstat(source.fileno()))
-        except (OSError, AttributeError):
+        except OSError, AttributeError:
             return cls(size, 0.0, _etag(getattr(source, "details", None) or {}))
 
     @classmethod
@@ -118,7 +118,7 @@ def _statx() -> Any:
     """Linux's call; None elsewhere. `os.statx` is missing from a Python that was built for an old C library."""
     try:
         call = ctypes.CDLL(None).statx
-    except (AttributeError, OSError):
+    except AttributeError, OSError:
         return None
     call.argtypes = [ctypes.c_int, ctypes.c_char_p, ctypes.c_int, ctypes.c_uint, ctypes.c_char_p]
     return call

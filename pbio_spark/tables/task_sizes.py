@@ -4,15 +4,12 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Sequence
-from typing import TypeVar
 
 import pyarrow as pa
 
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.tables.base import PARTITION_BYTES
 from pbio_spark.tables.threads import AHEAD
-
-T = TypeVar("T")
 
 LEAST_BYTES = 16 << 20
 """A task that reads fewer bytes costs more to start than it saves."""
@@ -48,7 +45,7 @@ def gains_by_threads(size: int, parts: int) -> bool:
     return size >= parts * (512 << 10)
 
 
-def distribute(items: Sequence[T], sizes: Sequence[int], tasks: int) -> list[list[T]]:
+def distribute[T](items: Sequence[T], sizes: Sequence[int], tasks: int) -> list[list[T]]:
     """Items in their order, in at most so many groups of about equal size.
 
     >>> distribute("abcd", [5, 1, 2, 2], 2)
@@ -62,7 +59,7 @@ def distribute(items: Sequence[T], sizes: Sequence[int], tasks: int) -> list[lis
     return list(groups.values())
 
 
-def pack_in_order(items: Iterable[T], size_of: Callable[[T], int], most: int) -> list[tuple[T, ...]]:
+def pack_in_order[T](items: Iterable[T], size_of: Callable[[T], int], most: int) -> list[tuple[T, ...]]:
     """Items in their order, in groups of at most that size, or of one item.
 
     >>> pack_in_order([9, 1, 2, 2], int, 4)

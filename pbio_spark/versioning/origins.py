@@ -88,6 +88,6 @@ def comment_to_origin(comment: bytes) -> CopyOrigin | None:
         for format_id, names in stored.columns.items():
             for column in names:
                 columns[column] = formats_by_id[format_id]
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return None
     return CopyOrigin(stored.name, columns, tuple(formats_by_id.values()))

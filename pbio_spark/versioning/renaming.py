@@ -49,7 +49,7 @@ def rename_history(known: KnownVersions, name: str, root: Version | None = None)
                 copies[form.id] = copies[alias.id]  # Under one name, the two formats are the same.
             elif root is None or root in version.ancestors:
                 copies[form.id] = _rename_format(form, name, copies, may_skip_steps=root is not None)
-    except (PbioError, MorphError, KeyError):
+    except PbioError, MorphError, KeyError:
         return {}
     return copies if all(form.name == name for form in copies.values()) else {}
 

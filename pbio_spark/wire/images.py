@@ -166,7 +166,7 @@ class Images:
                     return int(value).to_bytes(basic.size, self.byte_order)
                 case Kind.INTEGER | Kind.UNSIGNED | Kind.CHAR | Kind.ENUMERATION, int():
                     return struct.pack(self._order + _code(basic), value)
-        except (struct.error, OverflowError):
+        except struct.error, OverflowError:
             raise ValueError(f"{value!r} is out of the range of {basic}") from None
         if value is None:
             raise ValueError(f"None cannot be stored as {basic}; a field has nulls if it is a pointer, *{basic}")

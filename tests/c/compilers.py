@@ -34,7 +34,7 @@ def _runs_32_bits(program: str) -> bool:
     with tempfile.TemporaryDirectory() as folder:
         try:
             return platform.machine() == "x86_64" and not run([program, "-m32"], "int main(){return 0;}", Path(folder))
-        except (AssertionError, OSError):
+        except AssertionError, OSError:
             return False
 
 

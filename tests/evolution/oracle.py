@@ -43,7 +43,7 @@ class Oracle:
         record |= {"flags": [0]} if new.storage.is_array else {}
         try:
             result = self._compile(older).run({"new": record}).outputs["old"][old.name]
-        except (ecode.Trap, ecode.ParameterError):
+        except ecode.Trap, ecode.ParameterError:
             return FAILS
         if old.storage.decimals and abs(result) >= 10 ** (8 + old.storage.decimals):  # beyond its precision
             return FAILS

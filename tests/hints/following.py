@@ -63,7 +63,7 @@ def to_value(text):
     """The value of a literal of Python. Any other text is a value as Spark takes it."""
     try:
         return ast.literal_eval(text) if text.startswith(('"', "[", "{", "True", "False")) else text
-    except (ValueError, SyntaxError):
+    except ValueError, SyntaxError:
         return text
 
 

@@ -128,7 +128,16 @@ def test_where_no_manager_is_known_that_is_said(commands: Path) -> None:
 
 
 PACKAGES = (
-    *("python3.15-venv", "openjdk-25-jre-headless", "openjdk-17-jre-headless", "maven", "g++", "clang", "zstd", "logrotate"),
+    *(
+        "python3.15-venv",
+        "openjdk-25-jre-headless",
+        "openjdk-17-jre-headless",
+        "maven",
+        "g++",
+        "clang",
+        "zstd",
+        "logrotate",
+    ),
     *("rsync", "curl", "chromium", "gcc-multilib"),
 )
 """What a machine with nothing but npm and Go lacks."""

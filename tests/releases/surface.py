@@ -63,7 +63,7 @@ def name_facts(name):
     module, _, attribute = name.partition(":")
     try:
         thing = getattr(__import__(module, fromlist=[attribute]), attribute)
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         return
     is_exported = module in PACKAGES and attribute in import_module(module).__all__
     yield name, ["exported"] * is_exported + [*signature_facts(thing)]

@@ -91,7 +91,7 @@ def choose_paths(changed_files):
 def main(command):
     try:
         paths = choose_paths(list_changed_files())
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         print("Git cannot tell what has changed, so all folders are tested.")
         paths = ["tests"]
     print("Testing", *paths, flush=True)

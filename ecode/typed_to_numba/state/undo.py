@@ -25,7 +25,7 @@ def fails_after_writing(body: str, block: str) -> bool:
         return False
     try:
         (function,) = ast.parse(f"def event():\n{body}").body
-    except (SyntaxError, RecursionError, MemoryError):
+    except SyntaxError, RecursionError, MemoryError:
         return True  # it is too large to be compiled
     assert isinstance(function, ast.FunctionDef)
     scan = _Scan(block)

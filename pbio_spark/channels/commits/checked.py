@@ -6,7 +6,7 @@ Stored values are refused with PBIO_BAD_LOG, and the arguments of callers (`chec
 from __future__ import annotations
 
 import re
-from typing import Annotated, Any, Literal, NoReturn, TypeAlias, TypeVar
+from typing import Annotated, Any, Literal, NoReturn, TypeAlias
 
 import msgspec
 from msgspec import Meta
@@ -30,7 +30,6 @@ VERIFY = "`pbio space verify` says what else is wrong with the space"
 COPY = "put the file back from a copy of the space"
 PUT_BACK = f"{COPY}; `pbio space verify` says what else is wrong with it"
 
-T = TypeVar("T")
 
 Number: TypeAlias = Annotated[int, Meta(ge=0, le=MOST)]
 Size: TypeAlias = Annotated[int, Meta(ge=0, le=LARGEST)]
@@ -58,14 +57,14 @@ def parse(data: bytes, stored: StoredFormat | None = None) -> Object:
         made = msgspec.json.decode(data, type=Object)
     except msgspec.ValidationError as error:
         bad(str(error))
-    except (msgspec.DecodeError, ValueError, RecursionError):
+    except msgspec.DecodeError, ValueError, RecursionError:
         bad("not JSON, or only a part of it")
     if stored is not None:
         stored.version_of(made)
     return made
 
 
-def typed(said: Any, kind: type[T], where: str = "") -> T:
+def typed[T](said: Any, kind: type[T], where: str = "") -> T:
     """JSON values as a declared type, which objects among them already have; `where` is their place, for errors."""
     try:
         return msgspec.convert(said, kind)

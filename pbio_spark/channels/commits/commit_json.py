@@ -228,7 +228,7 @@ def json_to_states(said: Any, version: int) -> tuple[tuple[int, str, Held], ...]
         check_known(version, channel)
         try:
             typed(json.loads(text or "{}"), Object, "states")  # not by msgspec: a state may hold NaN
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             bad("the state of a derivation is not JSON")
     return tuple((channel, producer, Held(text, ran)) for channel, producer, text, ran in rows)
 

@@ -102,7 +102,7 @@ class ConcentratorConnection:
         except TimeoutError:
             self.close()
             raise FrameError(f"it does not answer within {greeting:g} s") from None
-        except (KeyError, ValueError, TypeError):
+        except KeyError, ValueError, TypeError:
             self.close()
             raise FrameError("its welcome is incomplete") from None
         except BaseException:

@@ -70,7 +70,7 @@ def parsed(text: bytes | bytearray | memoryview) -> dict[str, Any]:
     """The object of a message. Raises FrameError."""
     try:
         said = json.loads(bytes(text))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise FrameError("a message is not JSON") from None
     if not isinstance(said, dict):
         raise FrameError("a message is not a JSON object")

@@ -74,7 +74,7 @@ def points_in(data: bytes) -> list[int]:
     """Where blocks begin in a data file, by its own footer."""
     try:
         footer = read_footer(lambda start, length: data[start : start + length], len(data))
-    except (DamagedFooterError, PbioError):
+    except DamagedFooterError, PbioError:
         return []
     return [] if footer is None else footer.offsets[:-1].tolist()
 

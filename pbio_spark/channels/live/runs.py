@@ -73,7 +73,7 @@ def drain(receiver: Receiver, channel: int, room: int, runs: Runs) -> tuple[int,
             room -= size + OVERHEAD
             try:
                 single = _decode_single(data) if size < _SMALL else None
-            except (MsgspecError, ValueError, RecursionError):
+            except MsgspecError, ValueError, RecursionError:
                 single = None
             if single is None or single.channel != channel or room <= 0:
                 return room, receiver.end_message(sender, data)

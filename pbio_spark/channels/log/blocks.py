@@ -126,7 +126,7 @@ def fold_to_block(fold: Fold | Remnant, space: str) -> FoldBlock | None:
     """The block of a fold; None if something in it is wrong, which reading the commits one by one will report."""
     try:
         return _block(fold, space)
-    except (PbioError, msgspec.DecodeError, ValueError, RecursionError):
+    except PbioError, msgspec.DecodeError, ValueError, RecursionError:
         return None
 
 

@@ -115,7 +115,7 @@ class Folder(Reconnecting):
         if self.is_local:
             try:
                 return read_file(self.path(name), "PBIO_BAD_LOG", length)
-            except (FileNotFoundError, NotADirectoryError):
+            except FileNotFoundError, NotADirectoryError:
                 return None
             except Exception:
                 with self._asking(name):  # only now, since that takes longer than to read a commit

@@ -202,7 +202,7 @@ def names_of(column: pa.Array, name: str, what: str, absent: str | None = None) 
     """The number of each row's name in a column, and the names, which may be None. Raises PBIO_INCOMPATIBLE_TYPE."""
     try:
         strings = column.cast(pa.string())
-    except (pa.ArrowInvalid, pa.ArrowNotImplementedError):
+    except pa.ArrowInvalid, pa.ArrowNotImplementedError:
         raise _unfit(column, name, f"names of {what}s") from None
     coded = (strings if absent is None else pc.fill_null(strings, absent)).dictionary_encode("encode")
     return coded.indices.to_numpy().astype(np.int64), coded.dictionary.to_pylist()

@@ -59,7 +59,7 @@ def read_together(
                 size += piece.end - piece.start
         stretch = FileRange.of(moved, names)
         return [_split(batch) for batch in read_stretch(plan, stretch, io.BytesIO(b"".join(events)), "")]
-    except (PbioError, FileNotFoundError):
+    except PbioError, FileNotFoundError:
         return None
 
 

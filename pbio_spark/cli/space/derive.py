@@ -272,7 +272,7 @@ def _json(text: str, what: str) -> Any:
         return parse_json(text)
     except DuplicateKeyError as error:
         raise typer.BadParameter(f"{what}: {error}") from None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise typer.BadParameter(f"{what} takes a number, or JSON: a string in quotes, a list, an object") from None
 
 

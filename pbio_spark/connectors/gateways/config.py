@@ -11,7 +11,7 @@ import tomllib
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import MISSING, dataclass, fields
-from typing import Any, TypeVar, get_args, get_type_hints
+from typing import Any, get_args, get_type_hints
 
 import msgspec
 
@@ -23,8 +23,6 @@ from pbio_spark.connectors.gateways.grid import GridSettings
 from pbio_spark.connectors.gateways.limits import GatewayLimits
 from pbio_spark.storage.errors import translated
 from pbio_spark.storage.files import saved_text
-
-Settings = TypeVar("Settings")
 
 _WORDS: dict[object, str] = {int: "a whole number from 0", float: "a number from 0", str: "text", bool: "true or false"}
 _POSITIVE_WORDS: dict[object, str] = {int: "a whole number from 1", float: "a number above 0"}
@@ -145,7 +143,7 @@ def _names(said: object) -> dict[str, dict[str, str]]:
         raise PbioError("PBIO_BAD_OPTION", reason, hint=hint) from None
 
 
-def _section(cls: type[Settings], said: object, where: str, *beside: str, **made: Any) -> Settings:
+def _section[Settings](cls: type[Settings], said: object, where: str, *beside: str, **made: Any) -> Settings:
     """A dataclass from a table that has some of its attributes.
 
     Args:

@@ -138,7 +138,7 @@ class Peer:
         try:
             async with asyncio.timeout(self.limits.slow or None):
                 await self._writer.wait_closed()
-        except (OSError, TimeoutError, ssl.SSLError):
+        except OSError, TimeoutError, ssl.SSLError:
             self.abort()
 
     def abort(self) -> None:

@@ -40,7 +40,7 @@ def bound(predicate: Predicate, schema: pa.Schema, zone: tzinfo = UTC) -> Predic
         for value in condition.values:
             try:
                 values.append(None if value is None else _constant(value, type_, zone, is_prefix="with" in op))
-            except (ValueError, TypeError, ArithmeticError):
+            except ValueError, TypeError, ArithmeticError:
                 reason = f"the predicate compares a column of type {name_column_type(type_)} with {value!s:.80}"
                 hint = "give a constant of the column's type; only strings have prefixes"
                 raise PbioError("PBIO_INCOMPATIBLE_TYPE", reason, field=f"$.{'.'.join(path)}", hint=hint) from None

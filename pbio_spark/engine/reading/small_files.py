@@ -100,7 +100,7 @@ class TaskReader:
         try:
             with hold_doubts() as doubts:
                 batch, *rest = islice(maker.chunk_to_batches(chunk), 2)
-        except (PbioError, MemoryError):
+        except PbioError, MemoryError:
             return None
         if rest or doubts:
             return None

@@ -73,7 +73,7 @@ def values_to_array(values: Sequence[Any], type_: pa.DataType, *, is_json: bool 
     """
     try:
         return pa.array(_take_all(type_, is_json, True)(values), type_)
-    except (pa.ArrowInvalid, OverflowError, UnicodeError):  # of a plain value; its rule says why
+    except pa.ArrowInvalid, OverflowError, UnicodeError:  # of a plain value; its rule says why
         return pa.array(_take_all(type_, is_json, False)(values), type_)
 
 

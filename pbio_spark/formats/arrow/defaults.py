@@ -43,7 +43,7 @@ def default_to_value(default: Default, type_: pa.DataType) -> Any:
         if not is_stored_time and (rule := find_rule(ruled, is_json=False)):
             value = rule.take(value, ruled)
         pa.scalar(value, type_)
-    except (pa.ArrowException, OverflowError, ValueError):
+    except pa.ArrowException, OverflowError, ValueError:
         refuse_value(default, f"does not fit {type_}")
     return value
 

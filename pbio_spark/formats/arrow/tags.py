@@ -262,7 +262,7 @@ def _read_metadata(column: pa.Field, key: bytes) -> str:
     metadata = column.metadata or {}
     try:
         return str(metadata.get(key, b"").decode() or json.loads(metadata[SPARK_KEY])[key.decode()])
-    except (LookupError, TypeError, ValueError):
+    except LookupError, TypeError, ValueError:
         return ""
 
 

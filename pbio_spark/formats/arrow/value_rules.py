@@ -99,7 +99,7 @@ def _bytes(value: Any, type_: pa.DataType) -> bytes:
 def _hexadecimal(value: Any, _: pa.DataType) -> bytes:
     try:
         return bytes.fromhex(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         refuse_value(value, "is not bytes in hexadecimal", 'give two digits for each byte, such as "00ff"')
 
 

@@ -98,7 +98,7 @@ def _read_upgrade(data: bytes) -> tuple[bytes, tuple[tuple[str, str | None], ...
         stored = json.loads(data[split:].decode("utf-8"))
         UPGRADE_BLOCK.version_of(stored)
         expressions = tuple(stored["fields"].items())
-    except (ValueError, RecursionError, LookupError, TypeError, AttributeError):
+    except ValueError, RecursionError, LookupError, TypeError, AttributeError:
         _bad("an upgrade must be a JSON object of fields")
     for name, expression in expressions:
         if not isinstance(expression, str | None):
@@ -168,7 +168,7 @@ def opt_info_to_fields(blocks: Iterable[OptInfo], types: Mapping[str, Type]) -> 
         said = json.loads(ours[0].decode("utf-8"), parse_constant=_no_constant)
         FIELD_NOTES.version_of(said)
         items = list(said["fields"].items())
-    except (ValueError, RecursionError, LookupError, TypeError, AttributeError):
+    except ValueError, RecursionError, LookupError, TypeError, AttributeError:
         _bad("the notes on fields must be a JSON object of fields")
     notes = {}
     for name, values in items:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, BinaryIO, TypeVar
+from typing import TYPE_CHECKING, BinaryIO
 
 from pbio_spark.engine.reading.counters import COUNTERS
 from pbio_spark.spark.adapter.early_end import exiting_if_late, has_enough
@@ -17,15 +17,13 @@ from pbio_spark.spark.adapter.early_end import exiting_if_late, has_enough
 if TYPE_CHECKING:
     from pyspark.sql.datasource import InputPartition
 
-T = TypeVar("T")
-
 
 def format_written(records: Iterable[int], sizes: Iterable[int]) -> str:
     """Return the last field of a commit message: the text that the adapter finds in its pickle."""
     return f"recordsWritten={sum(records)};bytesWritten={sum(sizes)};"
 
 
-def with_counts(partition: InputPartition, read: Callable[[], Iterable[T]]) -> Iterator[T]:
+def with_counts[T](partition: InputPartition, read: Callable[[], Iterable[T]]) -> Iterator[T]:
     """Pass on the batches of a scan until its task has enough, and then report what it has read and left out."""
     scan_file = _open_scan_file(partition)
     if scan_file is None:

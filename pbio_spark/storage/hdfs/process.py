@@ -214,7 +214,7 @@ def _as_in_tokens(address: str, settings: HdfsSettings) -> str:
     return f"{host}:{port}"
 
 
-def _start(work: Callable[[], T]) -> Future[T]:
+def _start[T](work: Callable[[], T]) -> Future[T]:
     """Run some work in a thread that does not keep the process from ending."""
     result: Future[T] = Future()
 

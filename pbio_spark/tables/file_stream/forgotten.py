@@ -174,5 +174,5 @@ def _read_page(location: str, name: str, first: int) -> list[FileProgress]:
         return unpack_files(page.remembered, page.details)
     except LaterVersionError as error:
         raise error.at(file=path) from None
-    except (ValueError, msgspec.DecodeError, PbioError):
+    except ValueError, msgspec.DecodeError, PbioError:
         return []

@@ -57,7 +57,7 @@ def find_other_sizes(stat: FileStat) -> OtherSizes:
             if not size or layout.records is not None or length <= 0 or length % size == 0 or is_unfinished(stat):
                 return OtherSizes()
             sample = Window(source, chunk=1).read(layout.skip, max(MIN_SAMPLE, SAMPLED_RECORDS * size))
-    except (FileNotFoundError, PbioError):  # Its walk reports that.
+    except FileNotFoundError, PbioError:  # Its walk reports that.
         return OtherSizes()
     gains = _compare_sizes(np.frombuffer(sample.rstrip(b"\0"), np.uint8), size, length)
     suggested = {other: gain for other, gain in gains.items() if gain > 0}

@@ -97,7 +97,7 @@ def _choose_cached(file: ListedFile, candidates: Sequence[RawVersion]) -> Header
         with opened(file.path) as source:
             check_raw(source, file.path)
             choice = _choose(source, candidates)
-    except (PbioError, FileNotFoundError):
+    except PbioError, FileNotFoundError:
         return HeaderChoice(None, UNSEEN, is_final=False)
     if file.version.stamp and time.time() - max(file.modified, file.version.changed_ns / 1e9) > SETTLED:
         with _lock:

@@ -35,7 +35,7 @@ def recall_index(file: ListedFile) -> FileIndex | None:
         entry = _find_entry(file)
         heading, _, text = entry.read_bytes().partition(b"\n")
         known = file_index_from_json(text) if heading == _make_heading(file).encode() else None
-    except (OSError, LaterVersionError):
+    except OSError, LaterVersionError:
         return None
     if known is None or not known.is_of(file.version):
         return None
@@ -95,6 +95,6 @@ def _is_stale(entry: Path) -> bool:
     try:
         with entry.open("rb") as lines:
             path, _ = json.loads(lines.readline())
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return True
     return not isinstance(path, str) or not ("://" in path or os.path.exists(path))

@@ -177,7 +177,7 @@ def partition_value(text: str | None, field: pa.Field, path: str) -> pa.Scalar:
         if text is not None and _is_number(field.type):
             return _number(text, field.type)
         return pa.scalar(text, pa.string()).cast(field.type)
-    except (pa.ArrowInvalid, pa.ArrowNotImplementedError, ValueError):
+    except pa.ArrowInvalid, pa.ArrowNotImplementedError, ValueError:
         raise PbioError(
             "PBIO_BAD_PARTITIONS",
             f"the folder {field.name}={text} does not have a value of type {name_column_type(field.type)}",

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, closing
 from dataclasses import replace
-from typing import BinaryIO, TypeVar
+from typing import BinaryIO
 
 import pyarrow as pa
 
@@ -34,7 +34,6 @@ from pbio_spark.tables.options.options import Options, tolerates_tail
 
 log = logging.getLogger("pbio_spark.source")
 
-T = TypeVar("T")
 
 HASHED = 12
 """The length of an ID that is a hash of its body."""
@@ -102,7 +101,7 @@ def _partition_of(split: Split, plan: ReadPlan) -> tuple[pa.Scalar, ...]:
     return partition_values(split.file, plan.selection.partition_columns, plan.selection.schema)
 
 
-def read_split(
+def read_split[T](
     plan: ReadPlan,
     split: Split,
     options: Options,

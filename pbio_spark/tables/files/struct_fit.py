@@ -119,7 +119,7 @@ def _judge_hidden(sample: Sample, struct: StructBytes, shown_sizes: set[int]) ->
         elif size % shown == 0 or is_short:
             # The struct may be an array of smaller records, or have two groups of like members.
             is_like = struct.has_same_role(shown).all() or (is_short and struct.has_same_array(shown).mean() >= 0.5)
-            may_fit = is_like and (struct.has_array_of(shown) or not sample.find_clocks(shown).any())
+            may_fit = bool(is_like) and (struct.has_array_of(shown) or not sample.find_clocks(shown).any())
         else:
             may_fit = False
         if may_fit:

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import compress
 from math import inf
-from typing import TYPE_CHECKING, Annotated, BinaryIO, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Annotated, BinaryIO, TypeAlias
 
 import msgspec
 
@@ -35,7 +35,6 @@ from pbio_spark.wire.indexes.sidecar import sidecar_path
 if TYPE_CHECKING:
     from fsspec import AbstractFileSystem
 
-T = TypeVar("T")
 
 STAGING = re.compile(r"_staging-[0-9a-f]{32}")
 INTENT, RECEIPT, SUCCESS = "_intent.json", "_receipt.json", "_SUCCESS"
@@ -149,7 +148,7 @@ def read_write(fs: AbstractFileSystem, staging: str) -> UnfinishedWrite | None:
     return UnfinishedWrite(staging, intent, receipt, committed) if intent else None
 
 
-def _read(fs: AbstractFileSystem, path: str, kind: type[T]) -> T | None:
+def _read[T](fs: AbstractFileSystem, path: str, kind: type[T]) -> T | None:
     try:
         with opened_in(fs, path) as source:
             text = source.read()
@@ -215,7 +214,7 @@ def find_writes(
     return hidden, bool(stagings) or any(seen[folder] not in (None, now[folder]) for folder in seen)
 
 
-def list_until_steady(list_once: Callable[[], tuple[dict[str, T], bool]]) -> dict[str, T]:
+def list_until_steady[T](list_once: Callable[[], tuple[dict[str, T], bool]]) -> dict[str, T]:
     """A listing takes time, so a commit may tear it. It is repeated until two agree on their paths.
 
     Args:

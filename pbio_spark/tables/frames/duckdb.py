@@ -50,7 +50,7 @@ class ScanSource(ArrowScanSource):
     def accepts(self, predicate: Node) -> bool:
         try:
             bound(_to_predicate(predicate), self._schema)
-        except (Untranslatable, PbioError, OverflowError, RecursionError):
+        except Untranslatable, PbioError, OverflowError, RecursionError:
             return False
         return True
 

@@ -19,7 +19,7 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import Field, fields, replace
 from datetime import tzinfo
-from typing import Any, TypeVar
+from typing import Any
 
 from ecode.support.remedies import Remedies, Remedy
 from ecode.support.suggest import suggest_names
@@ -47,7 +47,6 @@ from pbio_spark.tables.options.values import instant, predicate
 HADOOP = "hadoopsecrets"
 """The option in which a source has Hadoop's settings, as JSON. Spark hides options of such a name."""
 
-T = TypeVar("T")
 
 IN_CATALOG = "adapter.table"
 """The option by which the adapter marks a table of the catalog."""
@@ -152,7 +151,7 @@ def parse_options(given: Mapping[str, str], *scopes: Scope) -> Options:
     return options if options.reads_channels or options.writes_channels else with_session(options, parsed, given)
 
 
-def with_session(options: T, stated: Collection[str], given: Mapping[str, str]) -> T:
+def with_session[T](options: T, stated: Collection[str], given: Mapping[str, str]) -> T:
     """Options in which the session's settings stand for those that were not stated."""
     defaults = settings_to_defaults(type(options), json.loads(given.get(HADOOP, "{}")))
     return replace(options, **{name: value for name, value in defaults.items() if name not in stated})  # type: ignore[type-var]

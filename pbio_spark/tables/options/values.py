@@ -280,7 +280,7 @@ def time_zone(value: str) -> tzinfo:
         return datetime.strptime(value.replace("UTC", "Z"), "%z").tzinfo or UTC
     try:
         return ZoneInfo(value)
-    except (KeyError, OSError):
+    except KeyError, OSError:
         raise NotAValue("no such time zone is known") from None
 
 

@@ -158,7 +158,7 @@ def _check_column(column: StoredColumn, form: Format | None) -> None:
 def _check_folder_type(name: str, type_: str) -> None:
     try:
         spark_json_to_arrow({"fields": [{"name": name, "type": type_, "nullable": True}]})
-    except (PbioError, ValueError, OverflowError):
+    except PbioError, ValueError, OverflowError:
         known = "string, integer, long, double, date or decimal(20,0)"
         raise ValueError(f"the type of the column {name!r} cannot be {type_!r}; write one such as {known}") from None
 

@@ -165,7 +165,7 @@ def _commit(fs: AbstractFileSystem, staging: str, receipt: WriteReceipt) -> None
             raise
         try:
             is_lost = is_cancelled()
-        except (PbioError, OSError):
+        except PbioError, OSError:
             error.hint = "the folder has all of the new rows or none: read it before you repeat an append"
             raise error from None
     if is_lost:

@@ -28,7 +28,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from ecode.support.remedies import Remedies, Remedy
 from morph.history import History
@@ -53,8 +53,6 @@ from pbio_spark.versioning.names.record_types import (
     record_to_known,
     settle_name,
 )
-
-T = TypeVar("T")
 
 _HASHED_ID = re.compile("[0-9a-fA-F]{24}")
 _ANY_ID = re.compile("(?:[0-9a-fA-F]{2})+")
@@ -103,7 +101,7 @@ def find_among(name: str, formats: Iterable[Format], read: Iterable[Format] = ()
     return NamedFormat(find_format(name, catalogue, read), catalogue.warnings.get(name))
 
 
-def resolve_label(type_: T, store: FormatStore) -> T | Format:
+def resolve_label[T](type_: T, store: FormatStore) -> T | Format:
     """Return the format that `name@N` or an ID means in a store, and any other type as it is.
 
     Raises PBIO_UNKNOWN_FORMAT.

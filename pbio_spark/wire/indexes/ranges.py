@@ -181,7 +181,7 @@ def ranges_from_json(said: Any, blocks: int) -> Ranges | None:
         texts = said.get("strings", {"fields": (), "least": "", "most": ""})
         text_paths = tuple(tuple(map(str, path)) for path in texts["fields"])
         first, last = (b64decode(texts[name], validate=True) for name in ("least", "most"))
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return None
     paths, kinds = tuple(path for _, path in fields), "".join(kind for kind, _ in fields)
     ranges = Ranges(counts, paths, kinds, least, most, nans, text_paths, first, last)

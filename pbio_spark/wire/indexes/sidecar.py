@@ -336,7 +336,7 @@ def file_index_from_json(text: str | bytes) -> FileIndex | None:
             format.verify_id()
     except LaterVersionError:
         raise
-    except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError, PbioError):
+    except ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError, PbioError:
         return None
     blocks = len(file_index.points) + 1
     has_samples = len(file_index.samples) == blocks + 1

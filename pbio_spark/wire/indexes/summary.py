@@ -134,7 +134,7 @@ def bytes_to_segment(data: bytes) -> list[Summarized]:
         return [_entry_to_file(entry, *layouts[entry.layout]) for entry in body.files]
     except LaterVersionError:
         raise
-    except (msgspec.MsgspecError, ValueError, LookupError, TypeError, RecursionError, PbioError):
+    except msgspec.MsgspecError, ValueError, LookupError, TypeError, RecursionError, PbioError:
         return []
 
 

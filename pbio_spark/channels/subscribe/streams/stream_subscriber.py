@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Collection
-from typing import TypeVar
 
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.position import Position
@@ -13,8 +12,6 @@ from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.subscribe.follower import READERS, LogFollower
 from pbio_spark.channels.subscribe.offset import LogOffset
 from pbio_spark.storage.pool import Threads
-
-T = TypeVar("T")
 
 DUE_EVERY = 1.0
 """How often, in seconds, a stream checks whether to record its presence."""
@@ -82,7 +79,7 @@ class StreamSubscriber:
         return {channel: known for channel, known in _at_once(read, self._log.ids).items() if known is not None}
 
 
-def _at_once(call: Callable[[int], T], channels: Collection[int]) -> dict[int, T]:
+def _at_once[T](call: Callable[[int], T], channels: Collection[int]) -> dict[int, T]:
     """Calls a function for each channel, concurrently: each call waits for a disk or a server."""
     with Threads(READERS) as pool:
         return dict(zip(channels, pool.map(call, channels), strict=True))

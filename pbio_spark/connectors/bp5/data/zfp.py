@@ -34,7 +34,7 @@ def zfp(raw: bytes, version: int, size: int, order: str) -> bytes:
         raise _refused("on a big-endian machine")
     try:
         code, shape, parameters, at = _head(raw)
-    except (struct.error, IndexError):
+    except struct.error, IndexError:
         raise _bad("the head is cut off") from None
     if code not in _TYPES:
         raise _bad(f"elements have the type {code}")

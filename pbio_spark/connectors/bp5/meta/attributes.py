@@ -92,7 +92,7 @@ def _layout(form: Format, name: str, order: str) -> np.dtype[Any] | None:
         formats = [f"{order}u{one.size if one.type == 'integer' else form.pointer_size}" for one in used]
         offsets, names = [one.offset for one in used], list(_GENERIC[name])
         return np.dtype({"names": names, "formats": formats, "offsets": offsets, "itemsize": layout.record_length})
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return None
 
 

@@ -259,7 +259,7 @@ def _blocks(
         writers = step.writers
         if step.length < 8 + 16 * writers:
             raise located.fail(place, None, "the metadata is shorter than its own head")
-        sizes = struct.unpack_from(f"{order}{2 * writers}Q", buffer, base + 8)  # type: ignore[arg-type]
+        sizes = struct.unpack_from(f"{order}{2 * writers}Q", buffer, base + 8)
         starts = list(accumulate(sizes, initial=8 + 16 * writers))
         if starts[-1] > step.length:
             writer = (bisect_right(starts, step.length) - 1) % writers

@@ -120,7 +120,7 @@ class OutwardLink:
     def _translated(self) -> Iterator[None]:
         try:
             yield
-        except (ConnectionResetError, BrokenPipeError):
+        except ConnectionResetError, BrokenPipeError:
             raise self._closed() from None
         except OSError as error:
             reason = f"the connection broke: {system_reason(error)}"

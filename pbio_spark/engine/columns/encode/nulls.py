@@ -141,7 +141,7 @@ def _whole(value: Default, notes: Notes) -> int | None:
     if isinstance(value, str) and notes.logical in TIMES:
         try:
             return int(pa.scalar(value).cast(TIMES[notes.logical]).value)
-        except (pa.ArrowInvalid, pa.ArrowNotImplementedError):
+        except pa.ArrowInvalid, pa.ArrowNotImplementedError:
             return None
     if isinstance(value, bool) or (isinstance(value, float) and not math.isfinite(value)):
         return None

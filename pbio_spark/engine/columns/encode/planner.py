@@ -312,7 +312,7 @@ class _Planner:
         if field.notes.default is not None:
             try:
                 return self._default(field, place)
-            except (ValueError, PbioError):
+            except ValueError, PbioError:
                 type_ = name_type(field.type, field.notes, field.name)
                 reason = f"the field's default {field.notes.default!r} cannot be written as {type_}"
                 raise PbioError("PBIO_BAD_VALUE", reason, field=where.text, hint="add the column") from None

@@ -104,7 +104,7 @@ class SingleConverter:
                 if rows
                 else calls[0]
             )
-        except (NotImplementedError, SyntaxError, RecursionError):
+        except NotImplementedError, SyntaxError, RecursionError:
             self._row = lambda: None
         return self._row
 

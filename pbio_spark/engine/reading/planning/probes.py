@@ -42,7 +42,7 @@ def compile_probes(plan: ReadPlan, format_: Format, route: RecordRoute) -> tuple
             doubts = {name: _mark_to_doubt(mark, route.plan) for name, mark in planned.marks.items()}
             codec = plan.selection.presentation.codec
             probes.append(compile_probe(format_, planned.steps, doubts, codec, is_tested=planned.is_tested))
-    except (MorphError, ecode.NotCompilable):
+    except MorphError, ecode.NotCompilable:
         reason = f"the steps of {format_.name} ({format_.id.hex()}) may change values, and are too large to check"
         doubt = Doubt(DoubtKind.STEPS_TOO_LARGE_TO_CHECK, reason, f"{_READ_AS_SENT}, or select fewer columns")
         report_doubt(doubt, strict=False, reported=plan.reported)

@@ -36,7 +36,7 @@ def suggest_time_transforms(formats: Sequence[Format]) -> str | None:
         if not any(outdated.values()):
             return None
         union = merge(_retype(format_.record, paths) for format_, paths in outdated.items())
-    except (PbioError, MorphError):
+    except PbioError, MorphError:
         return None
     widest = next((format_ for format_ in formats if _holds(format_.record, union)), None)
     reader = widest.id.hex() if widest else json.loads(record_to_json(union))

@@ -55,7 +55,7 @@ class Running:
                 connection.shutdown(socket.SHUT_WR)
                 while connection.recv(1 << 16):
                     pass
-            except (ConnectionError, OSError):
+            except ConnectionError, OSError:
                 pass  # the gateway has closed it before all was sent
 
 

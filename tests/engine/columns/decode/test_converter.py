@@ -53,7 +53,7 @@ def agree(data: st.DataObject, **options: bool) -> None:
     for i, record in enumerate(records):
         try:
             row = record_to_row(form, decode(form, record, text=None), presentation)
-        except (NotPresentableError, UnicodeDecodeError):
+        except NotPresentableError, UnicodeDecodeError:
             assert decoded.status[i]
         else:
             assert not decoded.status[i]

@@ -88,7 +88,7 @@ def agree_on_formats(data: st.DataObject, *, checked: bool) -> None:
     try:
         records = [encode(form, value) for value in values]
         rows = [record_to_row(form, decode(form, record, text=None), presentation) for record in records]
-    except (NotPresentableError, UnicodeDecodeError):
+    except NotPresentableError, UnicodeDecodeError:
         return  # no row represents such a record
     batch = in_the_middle(rows, record_to_arrow(form.record, presentation))
     # Where recursion ends, arrays have no column; null is what they were, too, as far as the rows can tell.

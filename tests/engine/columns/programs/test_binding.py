@@ -110,7 +110,7 @@ def test_programs_see_what_the_codec_sees(data: st.DataObject) -> None:
         program = ecode.compile(PASS, [ecode.Param("input", form.record)])
         with pytest.MonkeyPatch.context() as patch:
             result = run(patch, form, form.record, records, program)
-    except (ecode.NotCompilable, ecode.ParameterError):
+    except ecode.NotCompilable, ecode.ParameterError:
         return
     structs = {s.name: s for s in form.record.structs}
     top = Ref(form.name)
@@ -136,7 +136,7 @@ def test_damaged_records_end_the_event_and_nothing_else(data: st.DataObject) -> 
         program = ecode.compile(PASS, [ecode.Param("input", form.record)])
         with pytest.MonkeyPatch.context() as patch:
             result = run(patch, form, form.record, [bytes(bad)], program)
-    except (ecode.NotCompilable, ecode.ParameterError):
+    except ecode.NotCompilable, ecode.ParameterError:
         return
     try:
         decode(form, bytes(bad), text=None)

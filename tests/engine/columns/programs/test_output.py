@@ -108,7 +108,7 @@ def made_of(
         program = ecode.compile("{ return 1; }", [ecode.Param("input", form.record)])
         with pytest.MonkeyPatch.context() as patch:
             result = run(patch, form, form.record, records, program)
-    except (ecode.NotCompilable, ecode.ParameterError):
+    except ecode.NotCompilable, ecode.ParameterError:
         return None
     output = ProgramOutput(form.record, ColumnSpec(schema, presentation))
     batch, bad = output.to_batch(result.filled["input"].column())

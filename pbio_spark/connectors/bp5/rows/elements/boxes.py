@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
 from math import prod
-from typing import TypeAlias, TypeVar
+from typing import TypeAlias
 
 import numpy as np
 import numpy.typing as npt
@@ -21,7 +21,6 @@ from pbio_spark.engine.pushdown.predicates import Condition
 from pbio_spark.engine.pushdown.statistics import Statistics, may_hold
 
 Bools: TypeAlias = npt.NDArray[np.bool_]
-_T = TypeVar("_T")
 
 SMALL = 8192
 """Reading this many unwanted elements takes less time than skipping them and starting again."""
@@ -114,7 +113,7 @@ def cut(shape: Sequence[int], most: int) -> Iterator[Box]:
             yield Box((*first, begin, *(0 for _ in rest)), (*(i + 1 for i in first), end, *rest))
 
 
-def share_of(boxes: Sequence[_T], share: tuple[int, int]) -> Sequence[_T]:
+def share_of[T](boxes: Sequence[T], share: tuple[int, int]) -> Sequence[T]:
     """The boxes that one of several tasks reads."""
     number, shares = share
     return boxes[len(boxes) * number // shares : len(boxes) * (number + 1) // shares]

@@ -190,5 +190,5 @@ class Feed:
         try:
             await self._session.send(Event(self._outgoing.theirs, None, error.code, error.reason))
             await self._session.unsubscribe(self._outgoing)
-        except (PbioError, OSError):
+        except PbioError, OSError:
             self._session.link.abort()

@@ -123,7 +123,7 @@ def text_to_start(text: str) -> str | Position | datetime:
         return said
     try:
         return Position.parse(said).next if "T" not in said else text_to_microseconds(said).astimezone(UTC)
-    except (ValueError, PbioError):
+    except ValueError, PbioError:
         hint = "give earliest, latest, the position of the last received event, such as 12.0.7, or a time"
         raise PbioError("PBIO_BAD_VALUE", f"After cannot be {said[:40]!r}", hint=hint) from None
 

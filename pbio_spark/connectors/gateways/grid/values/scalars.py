@@ -269,7 +269,7 @@ def symbol(symbols: tuple[tuple[str, int], ...]) -> ValueSyntax:
 def _read_binary(text: str) -> bytes:
     try:
         return base64.b64decode("".join(text.split()), validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         raise ValueError("not base64") from None
 
 

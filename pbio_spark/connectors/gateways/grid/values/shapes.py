@@ -152,7 +152,7 @@ def _texts(message: bytes) -> list[str]:
     parser.CharacterDataHandler = texts.append
     try:
         parser.Parse(message, True)
-    except (ExpatError, ValueError, LookupError):
+    except ExpatError, ValueError, LookupError:
         return []
     return texts
 
@@ -229,7 +229,7 @@ def _generate(plan: EventPlan, pieces: list[str], texts: list[str]) -> MessageFo
 
     try:
         read = _read_symbolically(plan, made.event, convert, names)
-    except (PbioError, NotPlainError):
+    except PbioError, NotPlainError:
         return None
     pattern = "".join(
         re.escape(piece) + (_TEXT if number in values else re.escape(text))

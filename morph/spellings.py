@@ -13,6 +13,7 @@ import re
 from collections.abc import Hashable
 from fractions import Fraction
 from functools import lru_cache, partial
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from morph.measures import Measure, read_kept_measures
@@ -58,6 +59,26 @@ COMMON_NAMES = frozenset(
     )
 )
 """No two of these are one unit. They are told apart without Pint, which takes a second to load."""
+
+_DEFINITIONS = (
+    "ppb = 1e-9",
+    "fathom = survey_fathom",
+    "rod = survey_rod = rd = pole = perch",
+    "chain = survey_chain",
+    "furlong = survey_furlong = fur",
+    "cables_length = survey_cables_length",
+    "league = survey_league",
+    "acre = survey_acre",
+    "acre_foot = survey_acre_foot = _ = acre_feet",
+    "centihour = hour / 100 = ch",
+    "@alias survey_link = link = li",
+    "@alias square_survey_mile = section",
+    "@alias number_meter = Nm",
+)
+"""What Pint lacks, and what it has defined otherwise since 0.26.
+
+A unit must keep its size. Its factor is part of a stored step, and so of the ID of the format that carries the step.
+"""
 
 _SPELLINGS_OF_A_REGISTRY = 10_000
 """Pint never forgets a unit that it has parsed, and the peers of a gateway may send any number of them."""
@@ -144,6 +165,8 @@ def _load_registry(_generation: int) -> Any:
     import pint
 
     spellings = [partial(re.sub, *spelling) for spelling in _UDUNITS.items()]
-    registry: Any = pint.UnitRegistry(non_int_type=Fraction, preprocessors=spellings)
-    registry.define("ppb = 1e-9")
+    registry: Any = pint.UnitRegistry(None, non_int_type=Fraction, preprocessors=spellings, on_redefinition="ignore")
+    # A registry that loads its definitions itself caches their sizes at once, and would not see the later ones.
+    registry.load_definitions(Path(pint.__file__).with_name("default_en.txt"))
+    registry.load_definitions(list(_DEFINITIONS))
     return registry

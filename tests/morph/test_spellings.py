@@ -6,6 +6,7 @@ from itertools import product
 
 import pytest
 
+import pbio_spark as pbio
 from docs.reference.generate_measures import MEASURES, measures
 from morph import spellings as spellings_module
 from morph.measures import read_kept_measures
@@ -89,3 +90,25 @@ def test_equal_spellings_and_common_units_are_compared_without_pint():
     )
     result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     assert result.stdout.split() == ["True", "False", "False", "False", "False"]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "factor"),
+    [
+        ("acre", "m^2", 43560 * (1200 / 3937) ** 2),
+        ("acre_feet", "m^3", 43560 * (1200 / 3937) ** 3),
+        ("fathom", "m", 6 * 1200 / 3937),
+        ("sq_rod", "m^2", (16.5 * 1200 / 3937) ** 2),
+        ("li", "m", 0.66 * 1200 / 3937),
+        ("section", "acre", 640),
+        ("ch", "s", 36),
+        ("Nm", "kNm", 0.001),
+        ("mil", "deg", 360 / 6400),
+    ],
+)
+def test_a_unit_keeps_its_size_whatever_pint_redefines(tmp_path, old, new, factor):
+    first, second = ({"plot": {"x": {"type": "float64", "units": unit}}} for unit in (old, new))
+    with pbio.open_writer(tmp_path / "1.ffs", first) as writer:
+        writer.write({"x": 1.0})
+    rows = pbio.read_arrow(tmp_path, readerFormat=pbio.evolve(first, second, changes={}), strict="all")
+    assert rows["x"].to_pylist() == [pytest.approx(factor, rel=1e-12)]

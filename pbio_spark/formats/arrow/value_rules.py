@@ -80,6 +80,8 @@ def _boolean(value: Any, _: pa.DataType) -> bool:
 
 
 def _string(value: Any, _: pa.DataType) -> str:
+    if isinstance(value, float) and math.isnan(value):  # pandas has it for missing text
+        refuse_value(value, "is not text", "give None for a missing value, if the field can be null")
     if not isinstance(value, str | bytes | bytearray | memoryview):
         refuse_value(value, "is not text", "give str(value)")
     try:

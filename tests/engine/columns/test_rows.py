@@ -224,6 +224,7 @@ def test_a_value_that_is_not_a_row_gets_a_hint(tmp_path: Path, channel: Channel,
         ("decimal(10,2)", Decimal("1.505"), "round it to 2 digits"),
         ("int32", "1", "int(text)"),
         ("int32", pd.NA, "give None"),
+        ("string", float("nan"), "give None"),
         ("boolean", 1, "give True or False"),
         ("boolean", "true", "give True or False"),
         ("string", 5, "give str(value)"),
@@ -232,7 +233,7 @@ def test_a_value_that_is_not_a_row_gets_a_hint(tmp_path: Path, channel: Channel,
         ("float64[]", (one for one in [1.0]), "list(value)"),
         ("char[4]", "abcde", "'abcde' has 5 bytes, for which the field has no room"),
     ],
-    ids=range(11),
+    ids=range(12),
 )
 def test_values_of_another_type_get_the_way_to_it(tmp_path: Path, type_: str, value: Any, said: str) -> None:
     writer = open_writer(tmp_path / "x.ffs", {"t": {"x": type_}})

@@ -16,7 +16,7 @@ from pbio_spark.channels.commits.checked import check_name
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.types import event_format, is_event_type
 from pbio_spark.engine.columns import Rows
-from pbio_spark.engine.values.frames import FormatOf, as_rows, count_bytes, is_scan
+from pbio_spark.engine.values.frames import FormatOf, as_rows, is_scan
 from pbio_spark.formats import Format, check_format
 from pbio_spark.formats.arrow.tags import mark_as_untouched
 from pbio_spark.formats.spellings import is_label
@@ -117,7 +117,7 @@ def in_pieces(
         piece.append(submission)
         events = getattr(submission, "events", None)
         if isinstance(submissions, Iterator) and isinstance(events, pa.RecordBatch | pa.Table):
-            size += count_bytes(events) + head * events.num_rows
+            size += events.nbytes + head * events.num_rows
     yield piece
 
 

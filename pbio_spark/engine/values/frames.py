@@ -50,13 +50,6 @@ def is_scan(given: object) -> bool:
     return getattr(given, "_is_scan", False) is True
 
 
-def count_bytes(rows: pa.RecordBatch | pa.Table) -> int:
-    try:
-        return int(rows.nbytes)
-    except pa.ArrowTypeError:  # older versions of pyarrow cannot measure views of strings, which Polars gives
-        return int(rows.get_total_buffer_size())
-
-
 def as_batches(
     given: Any, format_of: FormatOf, target: str, types_of: TypesOf = lambda _: ()
 ) -> pa.RecordBatchReader | None:

@@ -14,14 +14,11 @@ import pyarrow as pa
 
 from pbio_spark.tables.base import Scan
 
-_FIRST_PYARROW = 25
-"""The cast of earlier versions leaves a null buffer if all strings are short, on which their export crashes."""
-
 
 def with_string_views(scan: Scan) -> Scan:
     """Return the same scan with views for strings. Those inside lists, maps and structures stay as they are."""
     texts = [number for number, field in enumerate(scan.schema) if pa.types.is_string(field.type)]
-    if not texts or int(pa.__version__.partition(".")[0]) < _FIRST_PYARROW:
+    if not texts:
         return scan
     schema = scan.schema
     for number in texts:

@@ -12,7 +12,7 @@ import pyarrow as pa
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import StrictValue, one_of, parse_option
 from pbio_spark.base.remedies import PYTHON, hints_for, without_options
-from pbio_spark.engine.values.frames import as_batches, count_bytes, find_gaps
+from pbio_spark.engine.values.frames import as_batches, find_gaps
 from pbio_spark.engine.values.rows import rows_to_batch
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import list_tags, mark_as_untouched
@@ -146,7 +146,7 @@ def _frame_to_batches(frame: Any, path: str, types: TargetTypes) -> tuple[pa.Rec
 
 def _cut(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
     for batch in batches:
-        rows = max(batch.num_rows * _BATCH // max(count_bytes(batch), 1), 1)
+        rows = max(batch.num_rows * _BATCH // max(batch.nbytes, 1), 1)
         for start in range(0, batch.num_rows, rows):
             yield rows_to_batch(batch.slice(start, rows), None)
 

@@ -1,4 +1,4 @@
-# `make demo` and `make test` need nothing but Python 3.15 and make; the rest they set up by themselves.
+# `make demo` and `make test` need make, Python 3.15 and Java 25, and install the last two if the system has them.
 .DEFAULT_GOAL := help
 SHORT_FORMS := test-against test-sparks test-lakehouse test-cluster test-hosts test-arm kills soak
 .PHONY: help demo check test test-more test-release $(SHORT_FORMS) coverage tools lock fixtures lint bench profile docs notebooks clean

@@ -8,15 +8,17 @@ set -u
 look_up() {
     case $1 in
     java)
-        what="Java 25 or later"
-        choices="apt-get:openjdk-25-jre-headless apt-get:temurin-25-jre dnf:java-25-openjdk-headless
+        what="Java 25 or later; if your system has none, set JAVA_HOME to one from elsewhere"
+        choices="apt-get:openjdk-25-jre-headless dnf:java-25-openjdk-headless
             apk:openjdk25-jre-headless brew:openjdk@25" ;;
     old-java)
         what="Java 17 or 21, for the tests on Spark before 4.2"
         choices="apt-get:openjdk-21-jre-headless apt-get:openjdk-17-jre-headless
             dnf:java-21-openjdk-headless dnf:java-17-openjdk-headless
             apk:openjdk21-jre-headless apk:openjdk17-jre-headless brew:openjdk@21" ;;
-    python) what="Python 3.15" choices="apt-get:python3.15-venv dnf:python3.15 apk:python3 brew:python@3.15" ;;
+    python)
+        what="Python 3.15; if your system has none, set PYTHON to one from elsewhere"
+        choices="apt-get:python3.15-venv dnf:python3.15 apk:python3 brew:python@3.15" ;;
     python*-venv) what="the venv module of ${1%-venv}" choices="apt-get:$1" ;;
     mvn) what="Maven, for the tests' Kafka broker and HDFS" choices="apt-get:maven dnf:maven apk:maven brew:maven" ;;
     kinit) what="kinit, for the tests of Kerberos" choices="apt-get:krb5-user dnf:krb5-workstation apk:krb5" ;;

@@ -124,7 +124,7 @@ def test_a_failed_installation_is_reported(debian: Path) -> None:
 def test_where_no_manager_is_known_that_is_said(commands: Path) -> None:
     ran = run(commands, "install.sh", "java")
     assert ran.returncode == 1
-    assert ran.stdout.endswith("are missing. Install them, and run make again:\n\n    # Java 25 or later\n\n")
+    assert "are missing. Install them, and run make again:\n\n    # Java 25 or later; if" in ran.stdout
 
 
 PACKAGES = (

@@ -97,13 +97,13 @@ clean:  ## Remove the environment and everything that can be made again
 # venv would keep the interpreter of an environment that another version of Python has made.
 OF_OTHER_PYTHON = $(and $(wildcard $(VENV)/pyvenv.cfg),$(filter-out %/python3.15,$(wildcard $(VENV)/lib/python3.*)))
 
-# The tools that build this package and pyspark are pinned, too.
+# The tools that build this package, and the libraries without a wheel, are pinned too.
 INSTALL = $(BIN)/python -m pip install --disable-pip-version-check --constraint $(LOCK)
 $(READY_FOR_DEMO): EXTRAS := spark
 $(READY): EXTRAS := test
 $(READY) $(READY_FOR_DEMO): pyproject.toml $(LOCK)
 	@python="$$(scripts/find-python.sh)" && echo "Setting up $(VENV) with $$python ..." && \
 		"$$python" -m venv $(if $(OF_OTHER_PYTHON),--clear) $(VENV)
-	@$(INSTALL) pip setuptools hatchling editables
+	@$(INSTALL) pip setuptools hatchling editables cython
 	@$(INSTALL) --no-build-isolation --editable '.[$(EXTRAS)]'
 	@touch $(READY_FOR_DEMO) $@

@@ -145,11 +145,12 @@ QUERIES = {
     "applyInArrow": lambda frame: frame.groupBy("name").applyInArrow(lambda rows: rows, frame.schema).collect(),
     "cogroup": cogroup,
     "UDTF": lambda frame: udtf(frame, False),
-    "Arrow-optimised UDTF": lambda frame: udtf(frame, True),
     "UDTF of a table": udtf_of_table,
     "to_pbio and from_pbio": binary_round_trip,
 }  # fmt: skip
 
 if VERSION >= (4, 1):
+    # Spark 4.0 has this kind too, but with pandas 3 it fails for text, whatever the source.
+    QUERIES["Arrow-optimised UDTF"] = lambda frame: udtf(frame, True)
     QUERIES["Arrow UDF"] = lambda frame: beside(frame, sf.arrow_udf(lambda ids: pc.negate(ids), "long")("id"))
     QUERIES["Arrow UDTF"] = arrow_udtf

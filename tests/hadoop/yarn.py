@@ -9,6 +9,7 @@ import pyspark
 
 from tests.connectors.kafka.broker import free_ports
 from tests.hadoop.servers import HERE, configure, java_with
+from tests.platforms.sparks import find_old_java
 from tests.storage.servers import running
 
 SPARK = Path(pyspark.__file__).parent
@@ -59,8 +60,8 @@ def yarn(folder, hdfs):
     configure(daemons, settings | {"fs.AbstractFileSystem.file.impl": "Yarn$Disk"}, sites)
     (clients / "spark-defaults.conf").write_text(_SPARK_DEFAULTS, "utf-8")
     command = [*java_with(daemons, (*_JARS, "common", "hdfs-client")), HERE / "Yarn.java"]
-    variables = {"HADOOP_CONF_DIR": str(clients), "JAVA_HOME": str(Path(command[0]).resolve().parents[1])}
-    variables["SPARK_LOCAL_IP"] = "127.0.0.1"
+    # On Java 25, the threads of Spark's own tasks lose the job's user (HADOOP-19906).
+    variables = {"HADOOP_CONF_DIR": str(clients), "JAVA_HOME": find_old_java(), "SPARK_LOCAL_IP": "127.0.0.1"}
     try:
         with running(command, folder, (folder / "ready").exists, **variables, **hdfs.superuser):
             yield variables | {"SPARK_CONF_DIR": str(clients), "SPARK_HOME": str(SPARK)}

@@ -53,11 +53,11 @@ def installed(version):
 
 
 def find_old_java():
-    """Return the home of a Java for Spark before 4.2, whose Hadoop fails on Java 25."""
+    """Return the home of a Java for Spark before 4.2 and for YARN, where Hadoop fails on Java 25."""
     command = [ROOT / "scripts" / "find-java.sh", "--for-old-spark", "--list"]
     found = subprocess.run(command, capture_output=True, text=True, check=False)
     if found.returncode:
-        missing("there is no Java 17 or 21, which Spark needs before 4.2")
+        missing("there is no Java 17 or 21, which Spark needs before 4.2 and on YARN")
     return found.stdout.strip()
 
 

@@ -85,7 +85,9 @@ SUITES = {
         [PYTHON, "-m", "tests.platforms.sparks"], {version: [version] for version in VERSIONS}, tools=WITH_OLD_SPARK
     ),
     "lakehouse": Suite([PYTHON, "-m", "tests.lakehouse.test_session"], tools=WITH_OLD_SPARK, picks_by_name=True),
-    "cluster": Suite([PYTHON, *PYTEST, "tests/hadoop/cluster.py"], tools=["mvn", "kinit"], picks_by_name=True),
+    "cluster": Suite(
+        [PYTHON, *PYTEST, "tests/hadoop/cluster.py"], tools=["old-java", "mvn", "kinit"], picks_by_name=True
+    ),
     "hosts": Suite(
         ["scripts/isolated.sh", PYTHON, *PYTEST, "-sv", "--tb=short", "--no-showlocals", "tests/hosts/scenarios.py"],
         environment={"PBIO_SEEDS": setting("SEEDS", "")},

@@ -89,7 +89,7 @@ class Actor:
 
     def __init__(self, space: ChannelSpace, chance: random.Random, monkeypatch: pytest.MonkeyPatch) -> None:
         self.chance = chance
-        self.seconds = 1_000
+        self.seconds = 10_000  # Forty steps back stay after 1970, which a commit requires.
         monkeypatch.setattr(times, "now", lambda: self.seconds * 1_000_000)
         services = [TWICE]
         names = ["one", "two", "one"]

@@ -75,7 +75,7 @@ _DEFINITIONS = (
     "@alias square_survey_mile = section",
     "@alias number_meter = Nm",
 )
-"""What Pint lacks, and what it has defined otherwise since 0.26.
+"""What Pint lacks, and what it has defined otherwise since 0.26.2.
 
 A unit must keep its size. Its factor is part of a stored step, and so of the ID of the format that carries the step.
 """

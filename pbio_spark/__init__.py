@@ -45,7 +45,7 @@ refuse_foreign_packages()
 from ecode.support.exports import lazy_exports  # noqa: E402
 from pbio_spark.base.text import prepare_logs  # noqa: E402
 
-__version__ = "1.8.0"
+__version__ = "2.0.0.dev0"
 
 if TYPE_CHECKING:
     from ecode.support.tracebacks import CodedError as CodedError

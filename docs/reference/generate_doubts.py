@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import logging
-
 from pbio_spark.base.doubt_kinds import DoubtKind, DoubtRow, DoubtSubject
 
 OPENING = """\
@@ -77,14 +75,14 @@ ROWS: list[DoubtRow] = [kind.value for kind in DoubtKind]
 
 
 def doubts() -> str:
-    """Return the page. A suspected kind has no line of its own, but marks that of the kind which it repeats."""
+    """Return the page."""
     lines = [OPENING]
     for subject in DoubtSubject:
         lines += ["", f"## {subject.value}", "", INTRODUCTIONS[subject], ""]
-        lines += ["| when | code | error from | what settles it |", "| --- | --- | --- | --- |"]
+        lines += ["| when | code | what settles it |", "| --- | --- | --- |"]
         for row in ROWS:
-            if row.subject is subject and not row.is_suspected:
-                lines.append(f"| {row.situation} | `{row.code}` | {_spell_level(row)} | {row.remedy} |")
+            if row.subject is subject:
+                lines.append(f"| {row.situation} | `{row.code}` | {row.remedy} |")
     return "\n".join(lines) + "\n"
 
 
@@ -93,10 +91,3 @@ def link_doubts(code: str) -> str:
     headings = dict.fromkeys(row.subject.value for row in ROWS if row.code == code)
     links = [f"[{heading}](doubts.md#{heading.lower().replace(' ', '-')})" for heading in headings]
     return f"As a doubt, see {', '.join(links)}." if links else ""
-
-
-def _spell_level(row: DoubtRow) -> str:
-    if row.error_from == "never":
-        return "never" if row.level == logging.WARNING else f"never; logged as `{logging.getLevelName(row.level)}`"
-    may_be_suspected = any(other.is_suspected and other.situation == row.situation for other in ROWS)
-    return f"`{row.error_from}`†" if may_be_suspected else f"`{row.error_from}`"

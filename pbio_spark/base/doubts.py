@@ -1,18 +1,16 @@
 """A doubt is a place where the product cannot tell what the values of a column mean, or whether it may leave records
 out. `report_doubt` reports each one.
 
-By default a doubt is one warning for each query. `strict=all` makes it an error, unless its kind never is one.
-`strict=true` makes errors only of the kinds that `doubt_kinds` marks so, a set to which no later release adds.
+A doubt is an error by default. With `strict=false` it is one warning for each query.
 
->>> kind = DoubtKind.ROWS_FIT_TWO_VERSIONS
->>> doubt = Doubt(kind, "'load' fits two meanings", "give writeFormat=node@1", "load")
+>>> doubt = Doubt(DoubtKind.SPLIT_COLUMN, "'fee' may be called 'fare' now", "give transforms", "fee")
 >>> try:
-...     report_doubt(doubt, strict="all")
+...     report_doubt(doubt, strict=True)
 ... except PbioError as error:
 ...     print(error)
-[PBIO_AMBIGUOUS_VERSION] 'load' fits two meanings
-  at: field $.load
-  hint: give writeFormat=node@1
+[PBIO_SPLIT_COLUMN] 'fee' may be called 'fare' now
+  at: field $.fee
+  hint: give transforms
 """
 
 from __future__ import annotations
@@ -26,18 +24,19 @@ from dataclasses import dataclass
 from typing import Literal, NamedTuple, TypeAlias
 
 from ecode.support.escaping import printable
-from pbio_spark.base.doubt_kinds import DoubtKind, ErrorFrom
-from pbio_spark.base.errors import PbioError, path_to_text
+from pbio_spark.base.doubt_kinds import DoubtKind
+from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import parse_option, strictness
+from pbio_spark.base.refusal import refusal
 from pbio_spark.base.remedies import spell_hint
 
 STRICT_VARIABLE = "PBIO_STRICT"
-_LEVELS: tuple[Strict, ...] = (False, True, "all")
 
 Strict: TypeAlias = bool | Literal["all"]
+"""The value of `strict`, of which "all" is another spelling of True."""
 
 _log = logging.getLogger("pbio_spark.source")
-_collected: ContextVar[dict[Strict, PbioError] | None] = ContextVar("collected", default=None)
+_collected: ContextVar[list[PbioError] | None] = ContextVar("collected", default=None)
 _noted: ContextVar[set[tuple[Doubt, str | None]] | None] = ContextVar("noted", default=None)
 _held: ContextVar[list[HeldDoubt] | None] = ContextVar("held", default=None)
 
@@ -49,7 +48,7 @@ class Doubt:
     Two doubts are equal if a user could not tell them apart, even if their kinds differ. So a query warns only once.
 
     Attributes:
-        kind: its row in the table of doubts, which has the code and the levels.
+        kind: its row in the table of doubts, which has the code.
         reason: a sentence that names the column and the versions.
         hint: what settles the doubt, spelled so that a user can copy it.
         column: the path of the column, with dots; empty if the doubt concerns all columns.
@@ -71,32 +70,15 @@ class Doubt:
         return hash(self._facts())
 
     def _facts(self) -> tuple[object, ...]:
-        return self.code, self.error_from, self.level, self.reason, self.hint, self.column, self.versions, self.outcome
+        return self.code, self.reason, self.hint, self.column, self.versions, self.outcome
 
     @property
     def code(self) -> str:
         """The code of the warning and of the error."""
         return self.kind.value.code
 
-    @property
-    def error_from(self) -> ErrorFrom:
-        """The lowest level of `strict` at which the doubt is an error."""
-        return self.kind.value.error_from
-
-    @property
-    def level(self) -> int:
-        """The level of the log's record."""
-        return self.kind.value.level
-
-    def is_error(self, strict: Strict | None) -> bool:
-        """Whether the doubt stops a job that has this value for `strict`."""
-        level = resolve_strict(strict)
-        return bool(level) and self.error_from in ("true", level)
-
     def to_error(self, place: str | None = None) -> PbioError:
-        field = path_to_text(self.column.split(".")) if self.column else None
-        versions = " or ".join(self.versions) or None
-        return PbioError(self.code, self.reason, file=place, format=versions, field=field, hint=self.hint)
+        return refusal(self.code, self.reason, self.hint, self.column, self.versions, place=place)
 
 
 class HeldDoubt(NamedTuple):
@@ -110,15 +92,15 @@ class HeldDoubt(NamedTuple):
         report_doubt(self.doubt, strict=False, place=self.place, log=self.log)
 
 
-def resolve_strict(strict: Strict | None) -> Strict:
-    """Which doubts are errors. An option or argument decides if it is given, and otherwise the environment does.
+def resolve_strict(strict: Strict | None) -> bool:
+    """Whether doubts are errors. An option or argument decides, then the environment; by default they are.
 
     Raises PBIO_BAD_OPTION if the variable has an unknown value.
     """
     if strict is not None:
-        return strict
+        return bool(strict)
     text = os.environ.get(STRICT_VARIABLE, "").strip()
-    return parse_option(STRICT_VARIABLE, text, strictness) if text else False
+    return parse_option(STRICT_VARIABLE, text, strictness) if text else True
 
 
 def report_doubt(
@@ -129,19 +111,18 @@ def report_doubt(
     reported: set[Doubt] | None = None,
     log: logging.Logger = _log,
 ) -> None:
-    """Warn of a doubt, or in a strict job raise it. Call this before a row is stored or delivered.
+    """Raise a doubt, or with `strict=false` warn of it. Call this before a row is stored or delivered.
 
     Args:
         strict: the option or argument of that name; None if it is not given.
         place: the folder or channel concerned.
         reported: the doubts of which this query has warned; the new one is added.
     """
-    if doubt.is_error(strict):
+    if resolve_strict(strict):
         raise doubt.to_error(place)
     held = _held.get()
     if held is None and (errors := _collected.get()) is not None:
-        for level in filter(doubt.is_error, _LEVELS):
-            errors.setdefault(level, doubt.to_error(place))
+        errors.append(doubt.to_error(place))
     if reported is not None:
         if doubt in reported:
             return
@@ -153,8 +134,7 @@ def report_doubt(
         noted.add((doubt, place))
     where = f"{place}: " if place else ""
     outcome = f". {doubt.outcome}" if doubt.outcome else ""
-    log.log(
-        doubt.level,
+    log.warning(
         "[%s] %s",
         doubt.code,
         printable(f"{where}{doubt.reason}{outcome}; {spell_hint(doubt.hint)}"),
@@ -184,9 +164,9 @@ def note_doubts(noted: set[tuple[Doubt, str | None]]) -> Iterator[None]:
 
 
 @contextmanager
-def collect_doubts() -> Iterator[dict[Strict, PbioError]]:
-    """For each value of `strict`, the error that a job would have raised in place of the warnings of a block."""
-    errors: dict[Strict, PbioError] = {}
+def collect_doubts() -> Iterator[list[PbioError]]:
+    """List the errors that a strict job would have raised in place of the warnings of a block."""
+    errors: list[PbioError] = []
     token = _collected.set(errors)
     try:
         yield errors

@@ -4,7 +4,7 @@ A parser turns text into a value, and its docstring describes the valid texts. T
 packages below `tables` need too; `tables.options.values` has the others.
 
 >>> parse_option("strict", "ALL", strictness), parse_option("strict", 1, strictness)
-('all', True)
+(True, True)
 >>> parse_option("on_reject", "dorp", one_of("fail", "drop"))
 Traceback (most recent call last):
 pbio_spark.base.errors.PbioError: [PBIO_BAD_OPTION] option 'on_reject' cannot be 'dorp'
@@ -62,7 +62,7 @@ def parse_keyword[T](name: str, value: object, parse: Callable[[str], T]) -> T:
         return parse_option(name, value, parse)
 
 
-def parse_strict(value: object) -> bool | Literal["all"] | None:
+def parse_strict(value: object) -> bool | None:
     """The keyword `strict` of a call; None if it is not given. Raises PBIO_BAD_OPTION."""
     return None if value is None else parse_keyword("strict", value, strictness)
 
@@ -82,11 +82,11 @@ def boolean(value: str) -> bool:
     return {"true": True, "false": False}[value.lower()]
 
 
-def strictness(value: str) -> bool | Literal["all"]:
+def strictness(value: str) -> bool:
     """`all`, `true` or `false`"""
     if value in ("0", "1"):
         return value == "1"
-    return "all" if value.lower() == "all" else boolean(value)
+    return value.lower() == "all" or boolean(value)
 
 
 def one_of(*words: str) -> Callable[[str], Any]:

@@ -243,8 +243,7 @@ def warn_if_superseded(channel: Channel, seen: ChannelInfo, handlers: Handlers |
             f"{before} of its handle"
         )
         hint = f"to keep {before}, give the handler its type, or subscribe on {spell_handle(seen, named)}"
-        is_established = bool(find_redefined(seen, named, store, Certainty.ESTABLISHED))
-        kind = DoubtKind.HANDLE_SUPERSEDED if is_established else DoubtKind.SUSPECTED_HANDLE_SUPERSEDED
+        kind = DoubtKind.HANDLE_SUPERSEDED
         report_doubt(
             Doubt(kind, reason, hint, fields[0], versions),
             channel.space.strict,
@@ -279,8 +278,7 @@ def warn_if_moved(channel: Channel, seen: ChannelInfo, handlers: Handlers | None
             f"give the handler its type, or subscribe on {spell_handle(own, stored.format)} for {before}, "
             f"or on {spell_handle(own, own.format)} for {now}"
         )
-        is_established = bool(lost or find_redefined(own, stored.format, space.formats, Certainty.ESTABLISHED))
-        kind = DoubtKind.SUBSCRIBER_MOVED if is_established else DoubtKind.SUSPECTED_SUBSCRIBER_MOVED
+        kind = DoubtKind.SUBSCRIBER_MOVED
         report_doubt(
             Doubt(kind, reason, hint, fields[0], versions),
             space.strict,
@@ -311,12 +309,7 @@ def doubt_plain_type(info: ChannelInfo, type_: AnyType, store: FormatStore) -> D
                 f"leave the type out to change only keep, and take the handle from {spell_handle(info, other)} for "
                 f"{later}, or from {spell_handle(info, first)} for {earlier}"
             )
-            is_established = certainty is Certainty.ESTABLISHED
-            kind = (
-                DoubtKind.PLAIN_TYPE_FITS_TWO_VERSIONS
-                if is_established
-                else DoubtKind.SUSPECTED_PLAIN_TYPE_FITS_TWO_VERSIONS
-            )
+            kind = DoubtKind.PLAIN_TYPE_FITS_TWO_VERSIONS
             return Doubt(kind, reason, hint, fields[0], versions)
     return None
 

@@ -88,8 +88,7 @@ def evolve(
             copied from the one of its name, and converted if its unit differs, unless `ecode` writes it.
         upgrade: for a new field, an expression over the old fields. Copies, and linear functions into floating-point
             fields, need none: they are inverted.
-        strict: whether a doubt about an expression is an error, and not a warning. `"all"` covers every doubt, and
-            `True` those that the list of doubts marks. By default `PBIO_STRICT` decides.
+        strict: with False, a doubt about an expression is a warning, and not an error.
 
     Raises:
         MorphError: MORPH_BAD_CHANGES, also for an old field that nothing fills; MORPH_BAD_TRANSFORM with all mistakes

@@ -57,7 +57,7 @@ class PbioDataSource(TableSource):
 
     @property
     def has_strict_source(self) -> bool:
-        """Whether this is a sink without the option `strict`, in a query whose source has `strict=all`."""
+        """Whether this is a sink without the option `strict`, in a query whose source has `strict=true`."""
         return self.follows_session and STRICT_SOURCE in self.options
 
     @property

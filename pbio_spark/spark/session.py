@@ -18,7 +18,7 @@ from pyspark import SparkContext
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
-from pbio_spark.base.doubts import resolve_strict
+from pbio_spark.base.doubts import STRICT_VARIABLE, resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.spark.adapter.jar import adapter_jar
 from pbio_spark.spark.hadoop import session_settings
@@ -104,9 +104,9 @@ def register(spark: SparkSession) -> bool:
         raise PbioError("PBIO_BAD_OPTION", reason, hint="register(SparkSession.builder.getOrCreate())")
     if _STORAGE not in (redacted := spark.conf.get(REDACTED)):
         spark.conf.set(REDACTED, f"{redacted}|{_STORAGE}")
-    if (strict := resolve_strict(None)) and spark.conf.get(STRICT_SETTING, None) is None:
+    if os.environ.get(STRICT_VARIABLE, "").strip() and spark.conf.get(STRICT_SETTING, None) is None:
         # Spark's processes have the environment of the JVM, which may have started earlier or on another machine.
-        spark.conf.set(STRICT_SETTING, str(strict).lower())
+        spark.conf.set(STRICT_SETTING, str(resolve_strict(None)).lower())
     try:
         if _set_up(spark):
             return True

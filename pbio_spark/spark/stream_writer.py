@@ -37,7 +37,7 @@ class _Writer:
             raise refusal("OutputMode").at(file=path)
         self._path, self._schema = path, schema
         # The commit's only doubt is PBIO_OTHER_BATCH, the one of a sink that a strict source covers.
-        self._commit_options = replace(options, strict="all") if has_strict_source else options
+        self._commit_options = replace(options, strict=True) if has_strict_source else options
         self._job = plan_batch(path, options, mark_as_untouched(schema, is_from_spark=True))
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> BatchMessage:

@@ -15,7 +15,7 @@ from tests.conftest import ROOT
 from tests.platforms.sparks import VERSIONS
 
 GOAL_MINUTES = 45
-LAST_RELEASE = "3f2ea078"
+LAST_RELEASE = "a337c86d"
 
 PYTHON = sys.executable
 PYTEST = ["-m", "pytest"]

@@ -55,11 +55,7 @@ def doubt_new_code(
         f"derive a channel under a new name, from a handle that names the version: {spell_handle(seen, used)} for "
         f"{before}, or {spell_handle(seen, seen.format)} for {now}"
     )
-    kind = (
-        DoubtKind.NEW_CODE_SEES_OTHER_MEANING
-        if reads_redefined(seen, used, code, store)
-        else DoubtKind.SUSPECTED_NEW_CODE_SEES_OTHER_MEANING
-    )
+    kind = DoubtKind.NEW_CODE_SEES_OTHER_MEANING
     return Doubt(kind, reason, hint, fields[0], versions)
 
 
@@ -79,11 +75,7 @@ def doubt_kept_code(name: str, seen: ChannelInfo, named: str, code: Derivation, 
         f"this program's {own}"
     )
     hint = f"if the code is meant for {own}, give it a new name; else use {spell_handle(seen, seen.format)}"
-    kind = (
-        DoubtKind.KEPT_CODE_SEES_OTHER_MEANING
-        if reads_redefined(seen, named, code, store)
-        else DoubtKind.SUSPECTED_KEPT_CODE_SEES_OTHER_MEANING
-    )
+    kind = DoubtKind.KEPT_CODE_SEES_OTHER_MEANING
     return Doubt(kind, reason, hint, fields[0], versions)
 
 
@@ -112,7 +104,7 @@ def doubt_state(
         f"and reads other meanings in {now}"
     )
     hint = "declare other state, which starts anew, or derive a channel under a new name"
-    kind = DoubtKind.STALE_STATE if list_stale(Certainty.ESTABLISHED) else DoubtKind.SUSPECTED_STALE_STATE
+    kind = DoubtKind.STALE_STATE
     return Doubt(kind, reason, hint, fields[0], versions)
 
 

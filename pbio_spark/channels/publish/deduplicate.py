@@ -107,8 +107,7 @@ def next_transaction(
             f"{numbered(lost, 'event')}, since its number is below the last one, {last}"
         )
         hint = "publish it with a higher number, or under another application's name"
-        kind = DoubtKind.BATCH_DROPPED if fail_on_loss else DoubtKind.BATCH_DROPPED_TOLERATED
-        report_doubt(Doubt(kind, reason, hint), strict, log=log)
+        report_doubt(Doubt(DoubtKind.BATCH_DROPPED, reason, hint), strict if fail_on_loss else False, log=log)
     is_known = not is_gapless if published is None else published.contents in (None, contents)
     if not is_known and published is not None and data is not None:
         is_known = published.contents == draft.recount(history.all_groups(data))

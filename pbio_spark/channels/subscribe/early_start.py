@@ -6,7 +6,7 @@ import logging
 from typing import Literal
 
 from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.doubts import Doubt, Strict, report_doubt, resolve_strict
 from pbio_spark.channels.derive.modulator import Modulator
 from pbio_spark.channels.log.files import Folder
 from pbio_spark.channels.log.history import CommitHistory, has_events
@@ -49,7 +49,7 @@ def check_start(
         remedy = "read without the modulator, select them with filter=, and do the rest of its work after reading"
     hint = f"to get them, {remedy}; or start from 'latest' to skip them"
     doubt = Doubt(DoubtKind.START_BEFORE_MODULATOR, reason, hint)
-    if doubt.is_error(strict):
+    if resolve_strict(strict):
         subscribers.forget(folder, derived.id, subscriber)
         release(history, folder, derived.id)
     report_doubt(doubt, strict, log=log)

@@ -45,7 +45,7 @@ def refuse_unfilled(
         strict: the space's setting of that name.
     """
     schema = record_to_arrow(type_)
-    unchecked = set() if resolve_strict(strict) == "all" else list_map_parts(schema)
+    unchecked = set() if resolve_strict(strict) else list_map_parts(schema)
     columns = [path for path in schema_to_paths(schema) if path not in unchecked]
     reaching: list[Record] = []
     lacking: list[str] | None = None

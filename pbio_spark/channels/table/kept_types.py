@@ -152,7 +152,7 @@ def find_outdated_tag(kept: Format, inferred: Format, catalogue: Catalogue) -> D
     formats = catalogue.list_all()
     changes = StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), link_aliases(formats))
     for change in sorted(changes, key=lambda change: not change.is_established):
-        kind = DoubtKind.OUTDATED_CHANNEL_TAG if change.is_established else DoubtKind.SUSPECTED_OUTDATED_CHANNEL_TAG
+        kind = DoubtKind.OUTDATED_CHANNEL_TAG
         name = KnownVersions.across_sources(formats).name(kept)
         return change.doubt_tag(kind, Remedy("give {readerFormat}={}", name))
     return None

@@ -50,8 +50,7 @@ class ChannelLog(LogFollower):
             types: by the ID of a channel, the version of its type from which the query has its columns.
             reader: the name under which sources know this reader; None for a new one.
         """
-        # A query's `strict=true` does not cover the space's doubts about its modulator, and must not begin to.
-        self.space = ChannelSpace.open(root, strict="all" if options.strict == "all" else None)
+        self.space = ChannelSpace.open(root, strict=options.strict)
         self.eager: EagerStream | None = None
         self._options = options
         state = self.space.history.snapshot()

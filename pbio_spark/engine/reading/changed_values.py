@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.base.doubts import Doubt, report_doubt, resolve_strict
 from pbio_spark.engine.columns import AnyDecoder, Decoded, Int64s, Stepper, chain_steppers, rows_of, take_rows
 from pbio_spark.engine.pushdown.predicates import TRUE, rewritten
 from pbio_spark.engine.pushdown.pruning import predicate_to_mask
@@ -103,7 +103,7 @@ def _select_news(plan: ReadPlan, probe: Probe, marks: Mapping[str, Any]) -> dict
 
 
 def _is_due(plan: ReadPlan, doubt: Doubt) -> bool:
-    return plan.strict != "silent" and (doubt not in plan.reported or doubt.is_error(plan.strict))
+    return plan.strict != "silent" and (doubt not in plan.reported or resolve_strict(plan.strict))
 
 
 def _report(plan: ReadPlan, doubt: Doubt, value: Any, place: str | None) -> None:

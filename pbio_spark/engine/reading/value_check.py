@@ -21,7 +21,7 @@ from morph.planning.columns import fold
 from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.units import Path, path_to_column, record_to_leaves, units_differ
 from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.base.doubts import Doubt, report_doubt, resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.changed_values import with_item_probes
 from pbio_spark.formats.arrow.nesting import find_element, nested_fields
@@ -185,7 +185,7 @@ def _check_values(plan: ReadPlan, column: CheckedColumn, values: Iterable[Any], 
     if doubt is None or plan.strict == "silent":
         return
     has_warned = any((known.code, known.column) == (doubt.code, doubt.column) for known in tuple(plan.reported))
-    if not has_warned or doubt.is_error(plan.strict):
+    if not has_warned or resolve_strict(plan.strict):
         report_doubt(doubt, plan.strict, place=place, reported=plan.reported)
 
 

@@ -15,7 +15,7 @@ from pbio_spark.tables.options.parse import parse_options
 
 
 def check_units(question: Mapping[str, Any]) -> None:
-    """Report the columns that `ForeignWrites` has found. Raises PBIO_UNIT_CONFLICT under `strict=all`.
+    """Report the columns that `ForeignWrites` has found. Raises PBIO_UNIT_CONFLICT unless `strict` is false.
 
     The question names a `table`, or the `path` of a Delta table, and says whether it `isNew`. Each of its `columns` has
     a `path`, the `unit` of its values, the unit that the table has `stated`, and the option `strict` of its read.

@@ -27,21 +27,21 @@ from pbio_spark.tables.options.parse import parse_options, paths_of
 
 
 def check_file_sink(question: Mapping[str, Any]) -> None:
-    """Report that Spark's own file sink is ahead. Raises PBIO_OTHER_BATCH if any source has `strict=all`.
+    """Report that Spark's own file sink is ahead. Raises PBIO_OTHER_BATCH if any source is strict.
 
     The question has the sink's `path`, the last batch that it has `written`, and the last one that the checkpoint has
     `planned`. `strict` has that option of each source, or null.
     """
     of_sources = (question["options"] | ({"strict": text} if text else {}) for text in question["strict"])
     levels = [resolve_strict(parse_options(CaseInsensitiveDict(given), Scope.READ).strict) for given in of_sources]
-    _report(question["path"], question["planned"], question["written"], "all" if "all" in levels else False)
+    _report(question["path"], question["planned"], question["written"], any(levels))
 
 
 def check_folder_sink(question: Mapping[str, Any]) -> None:
     """Report that a folder of records is ahead. Its commit would miss that if the batch had as many rows as before.
 
     The question has the `options` of the sink, the ID of the `query`, and the last batch that it has `planned`.
-    Raises PBIO_OTHER_BATCH under `strict=all`.
+    Raises PBIO_OTHER_BATCH unless `strict` is false.
     """
     from pbio_spark.tables.write.sink import find_last_batch
 
@@ -53,7 +53,7 @@ def check_folder_sink(question: Mapping[str, Any]) -> None:
     except PbioError:  # the sink raises it, if it gets a batch
         return
     if options.fail_on_data_loss and written > question["planned"]:
-        _report(path, question["planned"], written, "all" if sink.has_strict_source else options.strict)
+        _report(path, question["planned"], written, sink.has_strict_source or options.strict)
 
 
 def _report(path: str, planned: int, written: int, strict: Strict | None) -> None:

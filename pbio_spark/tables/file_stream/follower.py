@@ -89,13 +89,13 @@ class FileFollower:
     """Checks the files of a stream, and caches what it found between checks."""
 
     def __init__(self, paths: Sequence[str], options: Options, *, compares_all: bool = False) -> None:
-        """With `compares_all`, as under `strict=all`, the first look compares each changed file as a whole."""
+        """With `compares_all`, as in a strict stream, the first look compares each changed file as a whole."""
         self.folders = Folders(paths, options)
         self._options = options
         self._formats: dict[str, Mapping[bytes, Format]] = {}
         """By the digest of what was read of a file, its known formats."""
         self._indexed = IndexedFiles()
-        begins_whole = compares_all or resolve_strict(options.strict) == "all"
+        begins_whole = compares_all or resolve_strict(options.strict)
         self._comparer = Comparer(self._formats_of, self._indexed.find, begins_whole=begins_whole)
         self._forgotten = ForgottenFiles(options.schema_location, self._comparer)
         self._moves: Sequence[tuple[str, str]] = ()

@@ -103,5 +103,5 @@ def find_wrong_tags(schema: pa.Schema, progress: Progress, known: Sequence[Forma
         hint = Remedies(
             Remedy("give {readerFormat}={}", change.old.id.hex()), Remedy("use {pbio.schemaLocation}"), by=", or "
         )
-        kind = DoubtKind.OUTDATED_FILE_TAG if change.is_established else DoubtKind.SUSPECTED_OUTDATED_FILE_TAG
+        kind = DoubtKind.OUTDATED_FILE_TAG
         yield change.doubt_tag(kind, hint)

@@ -69,7 +69,7 @@ def write(
         writeFormat: the version that the rows are: `"latest"`, `"name@2"`, or a type, such as a result of `evolve`.
         transforms: for a new version, its steps to older ones: `[{"to": "name@1", "changes": {"old": "new / 100"}}]`.
         compression: the codec of the files; by default none, or that of the path's suffix.
-        strict: whether a doubt is an error, not a warning: `"all"`, or `True` for those that the list of doubts marks.
+        strict: with False, a doubt is a warning, and not an error.
         storage_options: arguments for the file system of a URL, as in pandas.
         options: the other options of writing, such as `nulls` and `machine`; see docs/reference/options.md.
 

@@ -440,10 +440,9 @@ class Options:
         None,
         *DECODES,
         *ENCODES,
-        doc="Whether a doubt about the meaning of a column, or about records that are left out, is an error. "
-        "Otherwise it is a warning. The manual's table of doubts gives each its level. `true` covers a set that no "
-        "upgrade extends; `all` covers further doubts, including those that later releases add. By default "
-        "`spark.pbio.strict` or `PBIO_STRICT` decides.",
+        doc="Whether [a doubt](doubts.md) is an error. With `false` it is a warning, for a first look at damaged data; "
+        "other errors stay. `all` is another spelling of `true`. `spark.pbio.strict` or `PBIO_STRICT` gives the "
+        "default, which is otherwise `true`.",
     )
     on_reject: Literal["fail", "drop", "corrupt"] = option(
         values.one_of("fail", "drop", "corrupt"),

@@ -61,7 +61,7 @@ STREAM_BATCH = "adapter.stream"
 """The option by which the adapter marks the write of a stream's batch."""
 
 STRICT_SOURCE = "adapter.strict"
-"""The option by which the adapter tells a sink that a source of its query has `strict=all`."""
+"""The option by which the adapter tells a sink that a source of its query has `strict=true`."""
 
 TOLERATED = frozenset(
     {HADOOP, IN_CATALOG, OVERWRITE_FILTERS, READ_LISTINGS, STREAM_BATCH, STRICT_SOURCE, "adapter.settled"}

@@ -160,20 +160,18 @@ def find_changes(
     for path in dict.fromkeys((*converted, *redefined)):
         column = ".".join(path)
         if path in converted:
-            is_established = True
             labels: tuple[str, ...] = ()
             reason = (
                 f"the column {column!r} has been in {old_units[path]!r} in this stream; its schema or readerFormat now "
                 f"changes it to {new_units[path]!r}"
             )
         else:
-            is_established = redefined[path].is_established
             labels = redefined[path].labels
             reason = (
                 f"the column {column!r} has meant the field of {labels[0]} in this stream; that of {labels[1]} has "
                 "another scale or meaning"
             )
-        kind = DoubtKind.MEANING_CHANGED if is_established else DoubtKind.SUSPECTED_MEANING_CHANGED
+        kind = DoubtKind.MEANING_CHANGED
         yield Doubt(kind, reason, _suggest_remedies(before.versions.get(path)), column, labels)
 
 

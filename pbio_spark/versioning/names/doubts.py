@@ -128,8 +128,7 @@ def find_name_doubts(
     if doubts and channel is not None and _is_fixed_by_channel(name, key, channel, as_read):
         return []
     history, _ = as_read.history_of_names()
-    is_doubted = any(doubt.is_error("all") for doubt in doubts)  # A mere notice does not count.
-    if not is_doubted and history.version_of(key) in history.chained:  # Stored steps link it to other versions.
+    if not doubts and history.version_of(key) in history.chained:  # Stored steps link it to other versions.
         doubts += _doubt_cut_history(name, key, history, as_read, files) or _doubt_copy(name, key, history, files)
     return doubts
 
@@ -156,7 +155,7 @@ def check_number(
     except PbioError:
         return None
     history, _ = as_read.history_of_names([chosen])
-    doubts = [doubt for doubt in find_name_doubts(name, catalogue, read, files, channel) if doubt.is_error("all")]
+    doubts = find_name_doubts(name, catalogue, read, files, channel)
     if history.version_of(found.id.hex()).stem is not history.version_of(chosen.id.hex()).stem:
         reason = f"{name} means another type here than in a read, which gets {found.id.hex()}"
         doubts.append(Doubt(DoubtKind.NUMBER_OUTSIDE_READ, reason, "", versions=(name,)))
@@ -204,8 +203,7 @@ def _doubt_implied_step(name: str, key: str, catalogue: Catalogue) -> list[Doubt
     earlier = min(in_channel_order.keys, key=implied.__contains__)
     reason = f"{name} counts only declared steps, and has had another meaning before the channel evolved"
     hint = Remedy("to keep that, give {readerFormat}={}; for the later one, give {readerFormat}={}", earlier, key)
-    is_established = _is_established(history, route)
-    kind = DoubtKind.NUMBER_SKIPS_IMPLIED_STEP if is_established else DoubtKind.SUSPECTED_NUMBER_SKIPS_IMPLIED_STEP
+    kind = DoubtKind.NUMBER_SKIPS_IMPLIED_STEP
     return [Doubt(kind, reason, hint, versions=(name,))]
 
 
@@ -276,10 +274,7 @@ def _doubt_copy(name: str, key: str, history: History, files: FileHistories) -> 
         first_label,
         key,
     )
-    if not has_same_names or _is_established(history, route):
-        kind = DoubtKind.FIRST_VERSION_WITHOUT_RECORDS
-    else:
-        kind = DoubtKind.SUSPECTED_FIRST_VERSION_WITHOUT_RECORDS
+    kind = DoubtKind.FIRST_VERSION_WITHOUT_RECORDS
     return [Doubt(kind, reason, hint, versions=(copied_label, first_label))]
 
 

@@ -148,7 +148,7 @@ class _Lookup:
             return [self._find_end(name.lower(), history)]
         if versions := find_called(name, history):
             return self._choose_called(name, versions, history, takes_alike=takes_alike)
-        key, doubt = find_numbered(name, history, self._known)
+        key, doubt = find_numbered(name, history)
         if doubt is not None:
             self._catalogue.warnings[name] = doubt
         return [self._by_key[key]]

@@ -13,16 +13,13 @@ True
 >>> find_numbered("trip@2", link_formats([km, m]))[1].reason
 'no history fixes the number of trip@2, so other files may change what it means'
 
-Releases up to 1.1.0 numbered all types by their order. Where that gave another version, the reader gets a notice.
-
 A *key* is the hexadecimal ID of a format.
 """
 
 from __future__ import annotations
 
-import json
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 
 from ecode.support.escaping import valid_text
 from ecode.support.remedies import Remedies, Remedy
@@ -35,11 +32,6 @@ from morph.versions import Version
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.stored_formats import FIELD_NOTES
-from pbio_spark.formats import Format
-from pbio_spark.formats.body.opt_info import NOTES
-from pbio_spark.formats.history import base_id
-from pbio_spark.versioning.implied import carries_implied_step
 
 LATEST = "latest"
 OLDEST = "oldest"
@@ -58,11 +50,8 @@ def find_fixed(label: str, history: History) -> Version | None:
     return next((version for version in history.fixed_numbers if history.label(version) == label), None)
 
 
-def find_numbered(label: str, history: History, formats: Collection[Format] = ()) -> tuple[Key, Doubt | None]:
+def find_numbered(label: str, history: History) -> tuple[Key, Doubt | None]:
     """Return a key of the version that `name@N` means, and a doubt if the label may mean another one elsewhere.
-
-    Args:
-        formats: the formats of the history. They may show that no release up to 1.1.0 can have numbered it.
 
     Raises PBIO_UNKNOWN_FORMAT.
     """
@@ -72,7 +61,7 @@ def find_numbered(label: str, history: History, formats: Collection[Format] = ()
     version = labelled.get(label)
     by_position = positions.get(label)
     if version is not None and version in history.fixed_numbers:
-        return _choose_fixed(label, version, by_position, history, formats)
+        return _choose_fixed(version, by_position, history), None
     if unfixed := by_position or (version and version.key):
         reason = f"no history fixes the number of {label}, so other files may change what it means"
         return unfixed, Doubt(DoubtKind.UNFIXED_NUMBER, reason, suggest_ids(unfixed, history), versions=(label,))
@@ -80,33 +69,11 @@ def find_numbered(label: str, history: History, formats: Collection[Format] = ()
     raise PbioError("PBIO_UNKNOWN_FORMAT", reason, hint=_suggest_name(label, labelled))
 
 
-def _choose_fixed(
-    label: str, version: Version, by_position: Key | None, history: History, formats: Collection[Format]
-) -> tuple[Key, Doubt | None]:
-    """Choose among the formats of a version whose number is fixed.
-
-    Releases up to 1.1.0 numbered record types by their position, and programs of that time still run. So the format at
-    that position, `by_position`, is taken if it is of this version. If it has another type, the reader is told
-    that the number has changed, unless the formats are too new for such a program.
-    """
+def _choose_fixed(version: Version, by_position: Key | None, history: History) -> Key:
+    """Choose among the formats of a version: the one at the position of its number, or the one with fewest nulls."""
     if by_position in version.keys:
-        return by_position, None
-    key = min(version.keys, key=lambda other: count_nullable(history.graph.known(other)))
-    if by_position is None or history.graph.type_of(by_position) in map(history.graph.type_of, version.keys):
-        return key, None
-    if any(map(_is_beyond_1_1, formats)):
-        return key, None
-    earlier = history.labels[by_position]
-    reason = f"for these files, releases up to 1.1.0 meant by {label} the version that is now {earlier}"
-    hint = f"to read as they did, name the ID {by_position}; to mean today's {label}, name the ID {key}"
-    return key, Doubt(DoubtKind.RENUMBERED_SINCE_1_1, reason, hint, versions=(label, earlier))
-
-
-def _is_beyond_1_1(form: Format) -> bool:
-    """Return True if releases up to 1.1.0 refuse a format, or cannot have written it."""
-    notes = (json.loads(block.data) for block in form.structs[0].opt_info if block.type == NOTES)
-    has_later_notes = any(FIELD_NOTES.version_of(each) > 1 for each in notes)
-    return has_later_notes or carries_implied_step(form) or base_id(form) is not None
+        return by_position
+    return min(version.keys, key=lambda other: count_nullable(history.graph.known(other)))
 
 
 def _suggest_name(label: str, labelled: Mapping[str, Version]) -> str:

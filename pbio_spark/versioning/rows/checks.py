@@ -78,12 +78,7 @@ def ambiguity_to_doubt(ambiguity: Ambiguity | None, columns: Candidates, *, is_a
         "wrong one"
     )
     remedies = Remedies(*(suggest_version(columns.known.locate(form), columns) for form in formats), by=" or ")
-    if is_about_tag:
-        kind = DoubtKind.TAG_CONFLICT if ambiguity.is_established else DoubtKind.SUSPECTED_TAG_CONFLICT
-    else:
-        kind = (
-            DoubtKind.ROWS_FIT_TWO_VERSIONS if ambiguity.is_established else DoubtKind.SUSPECTED_ROWS_FIT_TWO_VERSIONS
-        )
+    kind = DoubtKind.TAG_CONFLICT if is_about_tag else DoubtKind.ROWS_FIT_TWO_VERSIONS
     return Doubt(kind, reason, Remedy("say which the rows have, with {}", remedies), column, (first, second))
 
 

@@ -175,10 +175,7 @@ def find_unknown_origin(tags: ColumnTags, form: Format, target: WriteTarget) -> 
             Remedy("read as the version that they have, such as {readerFormat}={}", tags.known.name(earlier)),
             Remedy("if that is {}, confirm it once with {writeFormat}={}", tag_label, confirmed),
         )
-        if certainty is Certainty.ESTABLISHED:
-            kind = DoubtKind.STORED_ROWS_OF_UNKNOWN_VERSION
-        else:
-            kind = DoubtKind.SUSPECTED_STORED_ROWS_OF_UNKNOWN_VERSION
+        kind = DoubtKind.STORED_ROWS_OF_UNKNOWN_VERSION
         return Doubt(kind, reason, hint, column, (earlier_label, tag_label))
     return None
 

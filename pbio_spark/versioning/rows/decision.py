@@ -38,7 +38,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.doubts import Doubt, resolve_strict
 from pbio_spark.versioning.rows.copies import find_origin
 from pbio_spark.versioning.rows.heeded_tags import place_named_rows, place_unnamed_rows
 from pbio_spark.versioning.rows.losses import find_lost_unit
@@ -58,7 +58,7 @@ def place_rows(request: WriteRequest) -> Placement:
     placement = replace(placement, doubt=placement.doubt or find_lost_correction(request, placement))
     placement = replace(placement, origin=find_origin(request, placement))
     placement = replace(placement, doubt=placement.doubt or _find_lesser_doubt(request, placement))
-    if placement.doubt is not None and placement.doubt.is_error(request.strict):
+    if placement.doubt is not None and resolve_strict(request.strict):
         raise placement.doubt.to_error(request.target.path)
     return placement
 

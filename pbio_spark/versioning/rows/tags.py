@@ -98,8 +98,7 @@ class TagConflict(NamedTuple):
 
     def to_doubt(self, hint: str) -> Doubt:
         """Return the doubt about storing the column unconverted. Its kind depends on `change`, not on `is_certain`."""
-        is_established = self.change is Certainty.ESTABLISHED
-        kind = DoubtKind.TAG_CONFLICT if is_established else DoubtKind.SUSPECTED_TAG_CONFLICT
+        kind = DoubtKind.TAG_CONFLICT
         return Doubt(kind, self.reason, hint, self.column, (self.read_as, self.stored_as))
 
     def doubt_conversion(self, if_untouched: str, target_option: str) -> Doubt:

@@ -9,7 +9,7 @@ links        an entry without `from` and `to` that copies a column past a change
 unlinked     a column that passes by name between two histories, past such a change
 reader_splits  a field of `readerFormat` that a sender has renamed without a step
 expressions  likely mistakes in `transforms`, as far as the query's columns take those expressions
-code         the reader's own programs, and entries of `transforms` that a slip leaves idle
+code         the reader's own programs
 entries      spells a step as an entry of `transforms`, for hints
 report       finds all of these for a plan, and reports each once
 """

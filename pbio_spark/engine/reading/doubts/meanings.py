@@ -189,5 +189,5 @@ def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path], earlier: 
     if units_differ(unit, later_unit) and query.plan.wording.is_projection and not query.request.reader.types:
         hint = Remedies(hint, f"put {json.dumps({'units': unit})} in the column's metadata", by="; or ")
     outcome = f"It is read as {query.label(change.bound.key)}"
-    kind = DoubtKind.UNNAMED_MEANING if change.is_established else DoubtKind.SUSPECTED_UNNAMED_MEANING
+    kind = DoubtKind.UNNAMED_MEANING
     return Doubt(kind, reason, hint, column, labels, outcome=outcome)

@@ -65,7 +65,8 @@ def check_meanings(
         report_doubts(plan, _skip_repeated(plan, find_link_doubts(query)))
         report_doubts(plan, find_assumed(query))
         report_doubts(plan, find_array_doubts(query))
-    if plan.wording.is_projection and not plan.wording.has_types:
+    # A checkpoint keeps the units of its stream.
+    if plan.wording.is_projection and not (plan.wording.has_types or plan.wording.is_stream):
         report_doubts(plan, _find_implied_units(plan, formats, needed, in_doubt), _of_source)
 
 
@@ -119,9 +120,7 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
             if query.plan.wording.has_options:
                 with suppress(MorphError):  # The types are too complex for an entry.
                     hint = suggest_for_conflict(key, conflict, query.missing_steps, query.label)
-            kind = (
-                DoubtKind.FORMAT_FITS_TWO_VERSIONS if is_established else DoubtKind.SUSPECTED_FORMAT_FITS_TWO_VERSIONS
-            )
+            kind = DoubtKind.FORMAT_FITS_TWO_VERSIONS
             yield Doubt(kind, reason, hint, ".".join(column), labels)
         history = query.planner.history
         is_established = any(isinstance(problem, CircleConflict) for problem in problems)
@@ -129,7 +128,7 @@ def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
             label = query.label(key)
             reason = f"{label}: {CIRCLE} (MORPH_TRANSFORMS_DISAGREE)"
             hint = "evolve each format from the one before it, not from a bare type"
-            kind = DoubtKind.CIRCULAR_HISTORY if is_established else DoubtKind.SUSPECTED_CIRCULAR_HISTORY
+            kind = DoubtKind.CIRCULAR_HISTORY
             yield Doubt(kind, reason, hint, versions=(label,))
         for problem in problems:
             if problem.code == "MORPH_MISSING_BODY" and len(query.needed):
@@ -160,6 +159,4 @@ def _find_implied_units(
                 Remedy("name a version that has this unit with {readerFormat}"),
                 by=", or ",
             )
-            is_kept = plan.wording.is_stream  # a checkpoint keeps the unit
-            kind = DoubtKind.IMPLIED_UNIT_IN_STREAM if is_kept else DoubtKind.IMPLIED_UNIT
-            yield Doubt(kind, reason, hint, column)
+            yield Doubt(DoubtKind.IMPLIED_UNIT, reason, hint, column)

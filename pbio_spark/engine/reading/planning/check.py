@@ -19,7 +19,7 @@ import pyarrow as pa
 from morph import Rejection
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.pruning import Pushdown
-from pbio_spark.engine.reading.doubts.code import find_idle_entries, find_program_doubts
+from pbio_spark.engine.reading.doubts.code import find_program_doubts
 from pbio_spark.engine.reading.doubts.report import check_meanings, check_splits, report_doubts
 from pbio_spark.engine.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.engine.reading.planning.match import find_route
@@ -115,15 +115,13 @@ class PlanChecker:
 
     def _report_doubts(self, summary: InputSummary, plan: ReadPlan, pushdown: Pushdown | None) -> None:
         request, catalogue = self._request, self._catalogue
-        # `find_name_doubts` gives the advice about a number, since a channel may settle it.
-        report_doubts(plan, (doubt for doubt in catalogue.warnings.values() if doubt.is_error("all")))
+        report_doubts(plan, catalogue.warnings.values())
         if not request.is_stream or summary.channel is not None:  # A stream of files checks names when it fixes them.
             ends = (end for text in request.transforms for end in (text.source, text.target))
             for name in (*request.type_names, *ends):
                 report_doubts(plan, find_name_doubts(name, catalogue, summary.formats, summary.files, summary.channel))
         check_meanings(plan, summary.formats, _find_needed(plan, pushdown), summary.files)
         report_doubts(plan, find_program_doubts(plan, summary.formats))
-        report_doubts(plan, find_idle_entries(plan, (*summary.earlier, *summary.formats), catalogue))
 
 
 def _find_needed(plan: ReadPlan, pushdown: Pushdown | None) -> pa.Schema:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Collection
 from functools import partial
 from typing import TYPE_CHECKING
 
 import ecode
+from ecode.support.escaping import printable
 from ecode.support.remedies import Remedy
 from morph import MorphError
 from morph.chains.marking import ValueChange
@@ -15,7 +17,7 @@ from morph.planning.columns import fold
 from morph.planning.format_plan import FormatPlan
 from morph.units import Path, overlaps, path_to_column
 from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.pushdown.pruning import leaves
 from pbio_spark.engine.reading.names import is_mentioned
@@ -25,6 +27,8 @@ from pbio_spark.formats import Format
 
 if TYPE_CHECKING:
     from pbio_spark.engine.columns import Probe
+
+log = logging.getLogger("pbio_spark.source")
 
 _READ_AS_SENT = "read the records as their sender's version"
 
@@ -44,8 +48,7 @@ def compile_probes(plan: ReadPlan, format_: Format, route: RecordRoute) -> tuple
             probes.append(compile_probe(format_, planned.steps, doubts, codec, is_tested=planned.is_tested))
     except MorphError, ecode.NotCompilable:
         reason = f"the steps of {format_.name} ({format_.id.hex()}) may change values, and are too large to check"
-        doubt = Doubt(DoubtKind.STEPS_TOO_LARGE_TO_CHECK, reason, f"{_READ_AS_SENT}, or select fewer columns")
-        report_doubt(doubt, strict=False, reported=plan.reported)
+        log.warning("%s; %s, or select fewer columns", printable(reason), _READ_AS_SENT)
     return tuple(probes)
 
 

@@ -24,7 +24,7 @@ from morph.linear import may_overflow_float32
 from morph.planning.format_plan import FormatPlan
 from morph.units import Path, path_to_column, record_to_leaves
 from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt, hold_doubts, report_doubt
+from pbio_spark.base.doubts import Doubt, hold_doubts
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.pruning import Pushdown, leaves, pruned
 from pbio_spark.engine.reading.plan import ReadPlan
@@ -48,7 +48,7 @@ class TrialRead:
 
     def __init__(self, plan: ReadPlan, formats: Sequence[Format]) -> None:
         self.plan = plan
-        self.strict_plan = with_checked_columns(replace(plan, strict="all"), formats)
+        self.strict_plan = with_checked_columns(replace(plan, strict=True), formats)
         self._checked = sorted({column for columns in self.strict_plan.checked.values() for column in columns})
         self._narrowed: set[Path] = set()
         for format_ in formats:
@@ -71,10 +71,8 @@ class TrialRead:
             for _ in read(self._without_narrowed):  # This raises unless those floats are the only cause.
                 pass
             return error
-        for doubt, place, log in changes:
-            if not doubt.is_error("all"):
-                report_doubt(doubt, strict=False, place=place, reported=self.strict_plan.reported, log=log)
-            elif doubt.code == "PBIO_VALUE_BEYOND_TYPE":  # `evolve` has doubted a step that renumbers.
+        for doubt, place, _ in changes:
+            if doubt.code == "PBIO_VALUE_BEYOND_TYPE":  # `evolve` has doubted a step that renumbers.
                 misfits.append(doubt.to_error(place))
         return next(filter(None, misfits), None)
 

@@ -85,7 +85,7 @@ class FrameChunker:
         self.source, self._name, self.layout, self._limits = source, name, layout, limits
 
     def _warn(self, doubt: Doubt) -> None:
-        report_doubt(replace(doubt, kind=DoubtKind.COVERED_RECORDS_TOLERATED), strict=False, place=self._name)
+        report_doubt(doubt, strict=False, place=self._name)
 
     @cached_property
     def file_layout(self) -> RawLayout:

@@ -35,11 +35,11 @@ final class StreamRun {
 
     void addSource(Map options) { strict.add(options.get("strict")); }
 
-    /** Adds a mark to the options of a write, if this thread runs a query of which a source has `strict=all`. */
+    /** Adds a mark to the options of a write, if this thread runs a query of which a source has `strict=true`. */
     static void markIfStrict(Map ofWrite) {
         if (CURRENT.get() == null) return;
         for (Object level : current().strict) {
-            if ("all".equalsIgnoreCase(String.valueOf(level).trim())) ofWrite.put("adapter.strict", "all");
+            if (String.valueOf(level).trim().matches("(?i)true|all|1")) ofWrite.put("adapter.strict", "true");
         }
     }
 

@@ -70,7 +70,7 @@ tools:
 lock:  ## Pin the versions in conf/ again after a change of pyproject.toml; UPGRADE=1 takes the newest
 	@scripts/lock.sh $(if $(UPGRADE),--upgrade)
 
-fixtures: $(READY)  ## At a release: keep what this version stores and offers in tests/releases
+fixtures: $(READY)  ## At a release: keep what this version stores in tests/releases
 	@$(SPARK) $(BIN)/python -m tests.releases.add
 
 lint: $(READY)  ## ruff, mypy --strict, and the direction of imports

@@ -1,1 +1,1 @@
-"""What each release stored and offered, and the tests that it still opens and works. `make fixtures` adds a release."""
+"""What each release stored, and the tests that it still opens. `make fixtures` adds a release."""

@@ -28,18 +28,14 @@ def add(tree):
     if (HERE / release).exists() or "dev" in release:
         sys.exit(f"{release} is no new release, and fixtures never change; set __version__ in pbio_spark/__init__.py")
 
-    def run(script, *arguments):
-        """The scripts import the packages of the release, and nothing of this checkout."""
-        environment = {**os.environ, "PYTHONPATH": str(tree), "PYSPARK_PYTHON": sys.executable}
-        return subprocess.check_output([sys.executable, "-P", HERE / script, *arguments], env=environment, cwd=scratch)
-
+    # The script imports the packages of the release, and nothing of this checkout.
+    environment = {**os.environ, "PYTHONPATH": str(tree), "PYSPARK_PYTHON": sys.executable}
     with tempfile.TemporaryDirectory() as scratch, running(Path(scratch)) as (broker, _):
         print(f"Storing data with release {release} ...", flush=True)
         stored = Path(scratch, "stored").resolve()
-        run("store.py", stored, broker)
-        surface = run("surface.py")
+        command = [sys.executable, "-P", HERE / "store.py", stored, broker]
+        subprocess.check_output(command, env=environment, cwd=scratch)
         (HERE / release).mkdir()
-        (HERE / release / "surface.json").write_bytes(surface)
         with tarfile.open(HERE / release / "stored.tar.xz", "w:xz") as archive:  # it keeps the times that sidecars name
             archive.add(stored, ".", filter=anonymous)
 

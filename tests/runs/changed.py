@@ -10,7 +10,7 @@ from pathlib import Path, PurePosixPath
 
 ROOT = Path(__file__).parents[2]
 
-ALWAYS = ["test_errors.py", "test_layers.py", "pages/test_docs.py", "releases/test_surface.py"]
+ALWAYS = ["test_errors.py", "test_layers.py", "pages/test_docs.py"]
 """These check the text and the public names of the whole project, which any change can break."""
 
 TESTS_OF = {

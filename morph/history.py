@@ -264,6 +264,11 @@ class History:
         fixed = {(version.name, number): version.key for version, number in apart.fixed_numbers.items()}
         return {**numbered, **apart.positions, **fixed}
 
+    def has_roots(self, versions: Iterable[Version]) -> bool:
+        """Whether the beginning of the history of each of some versions is known."""
+        roots = (version for version in self.find_family(versions) if not version.parents)
+        return not any(self._is_cut(key) for root in roots for key in root.keys)
+
     def _is_cut(self, key: Key) -> bool:
         return key in self._finder.unordered or any(not hop.is_own for hop in self.graph.transforms_of(key))
 

@@ -685,9 +685,13 @@ def add_extension(graph: TransformGraph, key: Key, base: Key) -> None:
     graph.bases[key] = base
 
 
-def copy_by_name(graph: TransformGraph, source: Key, target: Key) -> Transform:
-    """The step that nobody has declared: each field takes its namesake. Raises MORPH_TOO_COMPLEX."""
-    return Transform(source, target, _write_by_name(graph.known(source), graph.known(target)))
+def copy_by_name(graph: TransformGraph, source: Key, target: Key, copied: Record | None = None) -> Transform:
+    """The step that nobody has declared: each field takes its namesake. Raises MORPH_TOO_COMPLEX.
+
+    Args:
+        copied: the source's type without the fields that the step leaves out; by default it leaves none out.
+    """
+    return Transform(source, target, _write_by_name(copied or graph.known(source), graph.known(target)))
 
 
 def find_priors(graph: TransformGraph, keys: Iterable[Key]) -> list[Key]:

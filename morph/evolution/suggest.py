@@ -27,6 +27,7 @@ from morph.analysis.slots import list_prefixes
 from morph.errors import MorphError
 from morph.evolution.changes import NO_RENAMES, ChangeKind, field_changes
 from morph.evolution.complete import complete_transform
+from morph.evolution.entry_ends import EntryEnds
 from morph.evolution.missing_steps import MissingStep
 from morph.evolution.moves import Moves, guess_moves
 from morph.evolution.names import SAME, compare_names
@@ -216,10 +217,10 @@ def is_valid(old: Record, new: Record, changes: _Changes, upgrade: _Changes | No
     return True
 
 
-def entries_to_hint(entries: Sequence[SuggestedEntry], purpose: str, *, has_entries: bool) -> str:
+def entries_to_hint(entries: Sequence[SuggestedEntry], purpose: str, ends: EntryEnds, *, has_entries: bool) -> str:
     """Word the remedies that some entries make. `has_entries` says that the query has others already."""
-    linked = spell_entries({entry.step: entry.linked for entry in entries})
-    unrelated = spell_entries({entry.step: entry.unrelated for entry in entries})
+    linked = spell_entries({entry.step: entry.linked for entry in entries}, ends)
+    unrelated = spell_entries({entry.step: entry.unrelated for entry in entries}, ends)
     guessed = ", ".join(dict.fromkeys(str(pair) for entry in entries for pair in entry.guessed))
     withheld = ", ".join(dict.fromkeys(str(pair) for entry in entries for pair in entry.withheld))
     has_null = any(None in entry.linked.values() for entry in entries)
@@ -235,8 +236,11 @@ def entries_to_hint(entries: Sequence[SuggestedEntry], purpose: str, *, has_entr
     return Remedy("to {}, give {}; {}", purpose, linked, remarks)
 
 
-def spell_entries(steps: Mapping[MissingStep, _Changes]) -> str:
-    entries = ({"from": step.source, "to": step.target, "changes": changes} for step, changes in steps.items())
+def spell_entries(steps: Mapping[MissingStep, _Changes], ends: EntryEnds) -> str:
+    entries = (
+        {"from": ends.spell(step.source), "to": ends.spell(step.target), "changes": changes}
+        for step, changes in steps.items()
+    )
     return Remedy("{transforms}={}", f"[{', '.join(map(changes_to_json, entries))}]")
 
 

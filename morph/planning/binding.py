@@ -77,7 +77,7 @@ class Binder:
     """Binds the columns of one reader.
 
     Attributes:
-        conflicts: the unlinked formats so far that join no version, since they fit two.
+        conflicts: the unlinked formats so far that fit two versions with different meanings.
     """
 
     def __init__(self, history: History, reader: ReaderSpec) -> None:

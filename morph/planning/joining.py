@@ -1,8 +1,10 @@
 """Joins a type that no step links to the nearest version of a history.
 
 A sender may write `{id, temp, note}` without a history, beside versions in which `temp` went from degF to degC.
-MaxMatch finds the nearest versions. If they agree on the meaning of the sender's fields, an *entry step* copies these
-fields by name to the first of them, and routes go on from there. Otherwise the type stays apart, with a `Conflict`.
+MaxMatch finds the nearest versions. An *entry step* copies the sender's fields by name to the first of them, and routes
+go on from there. A field on whose meaning they disagree makes a `Conflict`, which stops the reads that need it.
+
+A field that states another unit than every version takes no part, so the others still find their columns.
 """
 
 from __future__ import annotations
@@ -18,12 +20,12 @@ from morph.comparison.convertible import shape
 from morph.errors import MorphError
 from morph.history import History
 from morph.matcher import Matcher
-from morph.meanings.table import Certainty
+from morph.planning.partial_types import without_fields
 from morph.planning.reader import ReaderSpec
 from morph.policy import PAPER, Policy
 from morph.resolution import Candidate, Verdict
 from morph.transforms import Key, Route, copy_by_name
-from morph.units import NO_UNITS, Path, Units, record_to_leaves
+from morph.units import NO_UNITS, Path, Units, record_to_leaves, units_differ
 from morph.versions import Version
 
 
@@ -48,8 +50,7 @@ class Joiner:
     """Finds the entry step of each format once.
 
     Attributes:
-        conflicts: the formats so far that join no version, since they fit two.
-        doubts: those that join the first of two, since release 1.5.0 saw no difference and let them.
+        conflicts: the formats so far that fit two versions with different meanings.
     """
 
     def __init__(self, history: History, reader: ReaderSpec) -> None:
@@ -57,7 +58,6 @@ class Joiner:
         self._reader = reader
         self._entries: dict[Key, Route] = {}
         self.conflicts: dict[Key, Conflict] = {}
-        self.doubts: dict[Key, Conflict] = {}
 
     def find_entry(self, key: Key) -> Route:
         """Return the entry step of a format as a route, which is empty if the format joins no version."""
@@ -77,17 +77,31 @@ class Joiner:
 
     def _write_entry(self, key: Key) -> Route:
         graph = self._history.graph
-        nearest = self._list_nearest(graph.known(key))
+        record = graph.known(key)
+        nearest = self._list_nearest(record)
+        if not nearest and (converted := self._list_converted(record)):
+            record = without_fields(record, converted)
+            nearest = self._list_nearest(record)
         if not nearest:
             return ()
-        if conflict := self._find_conflict(graph.known(key), nearest, Certainty.ESTABLISHED):
+        if conflict := self._find_conflict(record, nearest):
             self.conflicts[key] = conflict
-            return ()
-        if conflict := self._find_conflict(graph.known(key), nearest, Certainty.POSSIBLE):
-            self.doubts[key] = conflict
-        entry = copy_by_name(graph, key, nearest[0].key)
+        entry = copy_by_name(graph, key, nearest[0].key, record)
         graph.program(entry)  # raises if the step does not compile
         return (entry,)
+
+    def _list_converted(self, record: Record) -> list[Path]:
+        """List the fields that state another unit than they have in the version that differs in the fewest."""
+        fields = record_to_leaves(record).items()
+
+        def compare(version: Version) -> tuple[int, int, list[Path]]:
+            theirs = record_to_leaves(version.shape)
+            shared = [(path, field.notes.units) for path, field in fields if path in theirs]
+            converted = [path for path, unit in shared if units_differ(unit, theirs[path].notes.units)]
+            return -len(shared), len(converted), converted
+
+        namesakes = (version for version in self._joinable if version.name == record.name)
+        return min(map(compare, namesakes), default=(0, 0, []))[-1]
 
     def _list_nearest(self, record: Record) -> list[Version]:
         distances = {}
@@ -105,15 +119,15 @@ class Joiner:
         parents = {parent for version in linked if version.base is None for parent in version.parents}
         return [version for version in linked if version.base is None or version in parents]
 
-    def _find_conflict(self, record: Record, versions: Sequence[Version], certainty: Certainty) -> Conflict | None:
+    def _find_conflict(self, record: Record, versions: Sequence[Version]) -> Conflict | None:
         """How versions that fit a type equally well differ in the meaning of its fields, if they do."""
         history = self._history
         first, *others = versions
         routes = history.find_routes(first.key) if others else {}
         for other in others:
             changes = history.meanings.find_changes(routes.get(other, ()), record_to_leaves(record))
-            if fields := tuple(path for path in changes if changes[path] >= certainty):
-                return Conflict(first, other, fields)
+            if changes:
+                return Conflict(first, other, tuple(changes))
         return None
 
 

@@ -10,7 +10,6 @@ import math
 import os
 import re
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import replace
 from functools import cache
 from typing import Annotated
@@ -236,11 +235,13 @@ def chosen_among(formats: tuple[Format, ...], spec: str) -> list[Format]:
     chosen = [f for f in formats if not which or f.is_called((which,)) or f.id.hex().startswith(which.lower())]
     types = versions(formats)
     if not chosen:
-        from pbio_spark.versioning.names.numbers import find_numbered  # It loads pyarrow.
+        from pbio_spark.versioning.names.numbers import find_listed, find_numbered  # It loads pyarrow.
 
-        with suppress(PbioError):
-            key, _ = find_numbered(which, formats_to_history(formats))
-            chosen = [f for f in formats if f.id.hex() == key]
+        history = formats_to_history(formats)
+        key = find_numbered(which, history) or find_listed(
+            which, history
+        )  # A single file fixes the order of its types.
+        chosen = [f for f in formats if f.id.hex() == key]
     if not chosen:
         names = list(dict.fromkeys(text for one in types for text in (one.name, one.label)))
         raise unknown_choice(which, names, path)

@@ -37,7 +37,6 @@ from ecode.types import Record
 from morph import Transform
 from morph.history import History
 from morph.transforms import record_to_meaning
-from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
@@ -54,13 +53,13 @@ MAX_GUESSED_TYPES = 32
 class Catalogue:
     """The formats that a job has met, with records or without, and the store that may have more.
 
-    The order of the formats matters, since types that no step links are numbered in the order in which they were met.
+    The order of the formats matters, since messages and pictures number unlinked types in the order of their meeting.
 
     Attributes:
         store: the place of the formats that files do not describe. It may grow, so it is listed anew each time.
         declared: the formats that a C header declares for raw logs. They count as read, even without records.
-        own_steps: the reader's own steps, which the lookup of `latest` and `oldest` heeds. No method here uses them.
-        warnings: the doubts about the names that were looked up, by name. Whoever plans a query reports them.
+        own_steps: the reader's own steps, which the lookup of names heeds. No method here uses them.
+        channel: the type of the channel that is read or written, whose own history fixes its numbers.
     """
 
     def __init__(
@@ -69,11 +68,12 @@ class Catalogue:
         store: FormatStore | None = None,
         declared: Iterable[Format] = (),
         own_steps: tuple[Transform, ...] = (),
+        channel: Format | None = None,
     ) -> None:
         self.store = store
         self.declared = tuple(declared)
         self.own_steps = own_steps
-        self.warnings: dict[str, Doubt] = {}
+        self.channel = channel
         self._formats = dict.fromkeys(append_histories((*self.declared, *formats)))
 
     @classmethod
@@ -93,9 +93,11 @@ class Catalogue:
         if new_ids := {form.id for form in new}:
             self._formats = {form: None for form in self._formats if form.id not in new_ids} | new
 
-    def with_formats(self, formats: Iterable[Format], own_steps: tuple[Transform, ...] = ()) -> Catalogue:
+    def with_formats(
+        self, formats: Iterable[Format], own_steps: tuple[Transform, ...] = (), channel: Format | None = None
+    ) -> Catalogue:
         """Return a new catalogue of other formats, which takes nothing from this one but its store."""
-        return Catalogue(formats, self.store, own_steps=own_steps)
+        return Catalogue(formats, self.store, own_steps=own_steps, channel=channel)
 
     def list_all(self) -> list[Format]:
         """List all formats in the order that decides numbers: the declared ones, those met, those in the store."""

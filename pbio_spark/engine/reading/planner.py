@@ -7,7 +7,7 @@ Every read of records is planned here: files, streams, channels, subscriptions, 
     bind      `BoundRead`      looking up the names in the request among the known formats
     match     `Matches`        finding each format's steps to the columns; MaxMatch judges them if a type is named
     compile   `CompiledRead`   making a converter of each route, which is machine code unless the query prunes it
-    check     nothing          warning of columns that nothing fills, and of doubts; it may refuse the read
+    check     nothing          refusing a read that would guess a meaning or lose a value, and its doubts
     prune     `ReadPlan`       dropping the columns and rows that the query does not need, and compiling the rest
 
 The `ReadPlan` pickles with its converters, and Spark broadcasts it as a part of `spark.reader.BatchReader`. Executors
@@ -48,7 +48,7 @@ from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.doubts.report import check_meanings, check_splits
 from pbio_spark.engine.reading.names import warn_of_new_columns
 from pbio_spark.engine.reading.plan import ReadPlan
-from pbio_spark.engine.reading.planning.bind import bind_reader_types, bind_request
+from pbio_spark.engine.reading.planning.bind import bind_reader_types, bind_request, find_entry_ends
 from pbio_spark.engine.reading.planning.check import CompiledRead, PlanChecker
 from pbio_spark.engine.reading.planning.compile import (
     FUSED,
@@ -187,9 +187,8 @@ class ReadPlanner:
 
         # A channel stores all its formats, so none that comes later changes a route, and its type is bound once.
         if plans is None:
-            own = catalogue.with_formats([channel, *self._given])
+            own = catalogue.with_formats([channel, *self._given], channel=channel)
             bound = bind_request(request, own, [channel], channel)
-            catalogue.warnings |= own.warnings
             return BoundRead(summary, self._start_plan(bound, NO_UNITS))
         if plans.whole.formats != catalogue.formats:
             plans.whole = with_router(replace(plans.whole, formats=catalogue.formats))
@@ -291,7 +290,8 @@ class ReadPlanner:
             stored = [form.record for form in formats]
             types = self.find_types(formats)
             return merge(with_brought_nulls(type_.record, type_.inner_nulls, stored) for type_ in types)
-        bound = bind_request(self.request, self.catalogue, formats, None) or BoundRequest()
+        bound = bind_request(self.request, self.catalogue, formats, None)
+        bound = bound or BoundRequest(ends=find_entry_ends(self.request, formats))
         return merge_formats(bound, formats, self.catalogue, is_needed, apart)
 
     def find_sources(self, form: Format) -> FormatPlan:

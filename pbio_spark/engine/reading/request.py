@@ -11,6 +11,7 @@ import pyarrow as pa
 import ecode
 from ecode.types import Default, Record
 from morph import PAPER, Policy, Transform
+from morph.evolution.entry_ends import BY_IDS, EntryEnds
 from morph.planning.reader import Pin, ReaderSpec
 from morph.units import NO_UNITS, Units
 from pbio_spark.base.doubts import Doubt, Strict
@@ -170,11 +171,12 @@ class ReadRequest:
         is_stream: whether formats that the request names may appear later.
         is_open: whether unknown formats may appear, and fill what the known ones do not.
         pins: the meanings of the columns, if a stored schema gives them.
-        strict: whether a doubt about a meaning is an error or a warning; with None, `PBIO_STRICT` decides. The default
-            reports no doubt. It is for the reads that the product makes for itself, as to admit an event.
+        strict: whether a doubt is an error or a warning; with None, `PBIO_STRICT` decides. The default checks no
+            meaning and reports no doubt. It is for the reads that the product makes for itself, as to admit an event.
         type_names: the names in `readerFormat`, which stay here when formats take their place in `reader_types`.
         has_options: whether the reader asks with the data source's options; a subscriber or a deserialiser has a type.
         machine_doubts: about the structs of `cHeader`.
+        headers: by the ID of each of those structs, what the user calls its header; in the order of that option.
         has_class_defaults: whether a dataclass gives an enumeration a default. A reader's type may say so by its name.
     """
 
@@ -199,6 +201,7 @@ class ReadRequest:
     type_names: tuple[str, ...] = ()
     has_options: bool = False
     machine_doubts: tuple[Doubt, ...] = ()
+    headers: tuple[tuple[str, str], ...] = ()
     has_class_defaults: bool = False
 
     @property
@@ -248,6 +251,7 @@ class BoundRequest:
         read: the formats that `reader` has read.
         table: the record type of inferred columns.
         has_class_defaults: whether the defaults of enumerations are a dataclass's, and so no order to replace a name.
+        ends: for the hints that suggest entries of `transforms`. It decides no route.
     """
 
     reader: ReaderSpec = field(default_factory=ReaderSpec)
@@ -263,6 +267,7 @@ class BoundRequest:
     unused_changes: tuple[str, ...] = ()
     step_doubts: tuple[StepDoubt, ...] = ()
     has_class_defaults: bool = False
+    ends: EntryEnds = field(default=BY_IDS, compare=False)
 
     def with_reader(self, **changes: Any) -> BoundRequest:
         return replace(self, reader=replace(self.reader, **changes))

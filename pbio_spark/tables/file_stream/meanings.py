@@ -1,29 +1,21 @@
-"""What the columns of a stream have meant at an offset, and the doubts of a restart that changes it."""
+"""What the columns of a stream have meant at an offset, and the errors of a restart that would change it."""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator, Sequence
-from contextlib import suppress
-from dataclasses import replace
+from collections.abc import Sequence
 
 import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
-from ecode.types import STRING, Basic, Field, Record, record
-from morph.comparison.convertible import shape
 from morph.planning.columns import fold
-from morph.units import Path, path_to_column, record_to_leaves
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
-from pbio_spark.base.errors import PbioError
+from morph.units import Path
+from pbio_spark.base.refusal import refusal
 from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.reading.names import warn_of_dropped
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.nesting import find_element, list_parts, nested_fields
-from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import list_carried, list_tags
-from pbio_spark.formats.merge import merge
 from pbio_spark.tables.file_stream.progress import Progress
 from pbio_spark.versioning.columns.restart import StreamMeanings, find_changes, with_parents
 
@@ -51,50 +43,31 @@ def list_column_types(schema: pa.Schema) -> dict[Path, str]:
     return {path: str(find_element(field.type)) for path, field in nested_fields(schema) if not list_parts(field.type)}
 
 
-def warn_of_changed_types(before: Progress, after: Progress, known: Sequence[Format]) -> None:
+def warn_of_changed_types(before: Progress, after: Progress) -> None:
     """Warn of the inferred columns to which the first batch of a run gives another type."""
     types = dict(zip(after.columns, after.column_types, strict=False))
     if not types:
         return
-    earlier = dict(zip(before.columns, before.column_types, strict=False)) or dict(_list_mixed(before, known))
+    earlier = dict(zip(before.columns, before.column_types, strict=False))
     for path, old in earlier.items():
         if types.get(path, old) != old:
             log.warning(
-                "the column %r has changed its type from %s%s to %s. Check that the sink takes it; %s keeps a type",
+                "the column %r has changed its type from %s to %s. Check that the sink takes it; %s keeps a type",
                 ".".join(path),
                 old,
-                "" if before.column_types else ", which releases up to 1.5.0 inferred,",
                 types[path],
                 spell_hint(Remedies(Remedy("{schema}"), Remedy("{pbio.schemaLocation}"), by=" or ")),
             )
 
 
-def _list_mixed(progress: Progress, known: Sequence[Format]) -> Iterator[tuple[Path, str]]:
-    """List the columns in which release 1.5.0 took a step for a copy, with the type that held both versions."""
-    kept = find_meanings(progress, known)
-    for format_ in (form for form in progress.bodies if form.id in progress.formats):
-        for change in kept.compare(StreamMeanings.of([format_]), known):
-            if not change.is_established:
-                values = (_isolate(record_to_leaves(end.record)[change.path]) for end in (change.old, change.new))
-                with suppress(PbioError):  # no type holds both, so that release had today's
-                    (column,) = record_to_arrow(merge(values))
-                    yield path_to_column(change.old.record, change.path), str(column.type)
+def check_restart(before: Progress, after: Progress, known: Sequence[Format]) -> None:
+    """Raise PBIO_MEANING_CHANGED if the first batch of a run gives a column another unit or scale."""
+    for doubt in find_changes(find_meanings(before, known), find_meanings(after, known), after.columns, known):
+        raise doubt.to_error()
 
 
-def _isolate(field: Field) -> Record:
-    """Return a record type with a single value of a field."""
-    notes = replace(field.notes, null_bit=None, null_items=None)
-    core = shape(field.type).core
-    return record("alone", [Field("value", core if isinstance(core, Basic) else STRING, notes)])
-
-
-def find_restart_doubts(before: Progress, after: Progress, known: Sequence[Format]) -> Iterator[Doubt]:
-    """The columns to which the first batch of a run gives another unit or scale."""
-    return find_changes(find_meanings(before, known), find_meanings(after, known), after.columns, known)
-
-
-def find_wrong_tags(schema: pa.Schema, progress: Progress, known: Sequence[Format]) -> Iterator[Doubt]:
-    """The columns whose inferred tags name a version with another meaning than the stream keeps."""
+def check_tags(schema: pa.Schema, progress: Progress, known: Sequence[Format]) -> None:
+    """Raise PBIO_MEANING_CHANGED if an inferred tag names a version with another meaning than the stream keeps."""
     carried = {form.id.hex(): form for form in (*known, *list_carried(schema))}
     tagged = {path: carried[key] for path, key in list_tags(schema) if key in carried}
     kept = find_meanings(progress, known)
@@ -103,5 +76,10 @@ def find_wrong_tags(schema: pa.Schema, progress: Progress, known: Sequence[Forma
         hint = Remedies(
             Remedy("give {readerFormat}={}", change.old.id.hex()), Remedy("use {pbio.schemaLocation}"), by=", or "
         )
-        kind = DoubtKind.OUTDATED_FILE_TAG
-        yield change.doubt_tag(kind, hint)
+        column = ".".join(change.path)
+        kept_label, tagged_label = change.labels
+        reason = (
+            f"the column {column!r} keeps the meaning of {kept_label} in this stream, but its metadata names "
+            f"another version, {tagged_label}, which a write may believe"
+        )
+        raise refusal("PBIO_MEANING_CHANGED", reason, hint, column, change.labels)

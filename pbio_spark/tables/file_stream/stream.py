@@ -15,7 +15,7 @@ import pyarrow as pa
 from ecode.native.lazy import deferring_for
 from ecode.support.remedies import Remedy
 from morph.units import Path, same_unit
-from pbio_spark.base.doubts import Doubt, note_doubts, report_doubt
+from pbio_spark.base.doubts import Doubt, note_doubts
 from pbio_spark.base.errors import PbioError, StillOpenError
 from pbio_spark.engine.pushdown.pruning import Pushdown, leaves
 from pbio_spark.engine.reading.plan import ReadPlan
@@ -33,9 +33,9 @@ from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.follower import FileFollower, refuse_loss
 from pbio_spark.tables.file_stream.matching import match
 from pbio_spark.tables.file_stream.meanings import (
+    check_restart,
+    check_tags,
     find_meanings,
-    find_restart_doubts,
-    find_wrong_tags,
     list_column_types,
     warn_of_changed_types,
     warn_of_lost_columns,
@@ -68,7 +68,7 @@ from pbio_spark.tables.query.request import (
 from pbio_spark.tables.query.schema import formats_with_records, is_wanted, new_format
 from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker, stream_hints
 from pbio_spark.versioning.catalogue import Catalogue, order_versions
-from pbio_spark.versioning.names.doubts import FileHistories, counts_from_root, find_name_doubts
+from pbio_spark.versioning.names.doubts import FileHistories, counts_from_root, find_name_error
 from pbio_spark.versioning.names.renames import is_renamed
 
 log = logging.getLogger("pbio_spark.source")
@@ -188,9 +188,9 @@ class FileStream(Follower):
         if self._latest is None or latest.units.wanted != before.units.wanted:
             known = self._catalogue.formats
             warn_of_lost_columns(before, latest)
-            warn_of_changed_types(before, latest, known)
-            for doubt in (*find_restart_doubts(before, latest, known), *find_wrong_tags(self._schema, latest, known)):
-                report_doubt(doubt, self._options.strict)
+            warn_of_changed_types(before, latest)
+            check_restart(before, latest, known)
+            check_tags(self._schema, latest, known)
         self._renamed = self._report_renamed(before)
         renamed = (*before.renamed, *(form.id.hex() for form in self._renamed))
         self._latest = progress_to_json(replace(latest, renamed=renamed))
@@ -242,14 +242,13 @@ class FileStream(Follower):
         return [partial(read, plan, group) for plan, group in zip(plans, groups, strict=True)]
 
     def _compare_repeated(self, progress: Progress, plan: ReadPlan) -> None:
-        """Report the columns to which this run gives another meaning in a batch that an earlier run has planned."""
+        """Refuse to give a column another meaning in a batch that an earlier run has planned."""
         look_up = partial(self._types.look_up, self._catalogue, self._formats_read(progress))
         fixed = self._types.fix(dict(progress.reader_types), self._catalogue, look_up)
         types = tuple((name, form.id.hex()) for name, form in fixed.items())
         now = replace(progress, units=plan.selection.units, reader_types=types)
         now = replace(now, references=() if fixed else now.references or self._find_references(now, were_unbound=True))
-        for doubt in find_restart_doubts(progress, now, self._catalogue.formats):
-            report_doubt(doubt, self._options.strict)
+        check_restart(progress, now, self._catalogue.formats)
 
     def _resume(self, progress: Progress) -> None:
         """Hold the columns of this run to what they have meant. Raises what `SchemaTracker.start` raises."""
@@ -369,11 +368,12 @@ class FileStream(Follower):
         return self._types.look_up(catalogue, read)
 
     def _check_names(self, names: Sequence[str]) -> None:
-        """Report the doubts about names in `readerFormat`, which no offset has fixed yet."""
+        """Raise PBIO_UNSTABLE_NUMBER for a name in `readerFormat` that may move, and that no offset has fixed yet."""
         if any(map(counts_from_root, names)):
             surveyed = self._survey_files()
-            for doubt in (doubt for name in names for doubt in find_name_doubts(name, *surveyed)):
-                report_doubt(doubt, self._options.strict)
+            for name in names:
+                if error := find_name_error(name, *surveyed):
+                    raise error
 
     def _survey_files(self) -> tuple[Catalogue, list[Format], FileHistories]:
         """The formats that today's files describe, the wanted ones with records, and the history of each file."""

@@ -66,10 +66,9 @@ class ScanPlanner:
         if planner is None or has_store or case != self._case:
             planner = ReadPlanner(request, options_to_catalogue(scan.options), self._reported)
         planner.begin_query(request.pushdown)
-        counts = scan.counts if scan.is_whole else None
         histories = FileHistories(scan.file_indexes)
         may_sweep = any(file.may_be_swept for file in scan.files)
-        plan = planner.plan(InputSummary(scan.formats, described, size, counts, files=histories, may_sweep=may_sweep))
+        plan = planner.plan(InputSummary(scan.formats, described, size, files=histories, may_sweep=may_sweep))
         self._case = case
         self._planner = planner
         return plan

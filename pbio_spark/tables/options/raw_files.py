@@ -58,6 +58,8 @@ class RawFiles:
     rules: tuple[PathRule, ...]
     doubts: tuple[Doubt, ...] = ()
     unit_changes: tuple[UnitChange, ...] = ()
+    headers: tuple[tuple[str, str], ...] = ()
+    """By the ID of a struct, the entry of `cHeader` that names just this struct in `readerFormat` and `transforms`."""
 
     @property
     def formats(self) -> tuple[Format, ...]:
@@ -156,9 +158,11 @@ def with_raw_files(parsed: Mapping[str, Any], parse: Callable[[Mapping[str, str]
             text, source=source, target=text.target if target == source and text.target in own_names else target
         )
 
+    labels = (version.pattern for version in versions if version.pattern != EVERY_FILE)
+    headers = tuple((named(label), label) for label in labels if named(label) != label)
     return {
         **parsed,
-        "c_header": _make_raw_files(versions, rules, doubts, parsed),
+        "c_header": replace(_make_raw_files(versions, rules, doubts, parsed), headers=headers),
         "reader_format": tuple(map(named, parsed.get("reader_format", ()))),
         "transforms": tuple(map(with_ids, parsed.get("transforms", ()))),
     }

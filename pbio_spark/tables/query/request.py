@@ -71,6 +71,7 @@ def options_to_request(
         type_names=tuple(type_ for type_ in options.reader_format if isinstance(type_, str)),
         has_options=True,
         machine_doubts=() if options.c_header is None else options.c_header.doubts,
+        headers=() if options.c_header is None else options.c_header.headers,
     )
 
 

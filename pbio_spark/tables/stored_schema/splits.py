@@ -11,6 +11,7 @@ from functools import cache
 from itertools import takewhile
 
 from morph.effects import Effects
+from morph.evolution.entry_ends import EntryEnds
 from morph.evolution.missing_steps import MissingStep, MissingSteps
 from morph.planning.format_plan import FormatPlan
 from morph.planning.new_fields import find_new_fields
@@ -69,7 +70,9 @@ def _make_finder(
     owners = {pin.column: pin.key for pin in schema.pins}
     keys = [*(form.id.hex() for form in planner.sort_by_age(formats)), *owners.values()]
     missing = MissingSteps(declared, keys, [form.id.hex() for form in earlier])
-    return SplitFinder(missing, history, find_effects, owners, options.transforms)
+    headers = {} if options.c_header is None else dict(options.c_header.headers)
+    ends = EntryEnds(tuple(headers), headers)
+    return SplitFinder(missing, history, find_effects, owners, options.transforms, ends)
 
 
 def _plan_to_effects(plan: FormatPlan) -> Effects:

@@ -180,7 +180,7 @@ def _suggest_remedies(old: Format | None) -> str:
     keep = "state it in the schema" if old is None else Remedy("give {readerFormat}={}", old.id.hex())
     return Remedies(
         Remedy("to keep the meaning, {}", keep),
-        Remedies(f"to change it, {RENEW_TOGETHER}", Remedy("run one batch with {strict}=false"), by="; or "),
+        f"to change it, {RENEW_TOGETHER}",
     )
 
 

@@ -2,7 +2,7 @@
 
 If a sender renames `rh` to `humidity` without declaring it, a reader's column `rh` turns null from then on, in silence.
 A read with a reader's type and a stream with a stored schema therefore ask here about the columns that a format leaves
-null. They report a split as a `Doubt`, a warning whose hint spells out the declaration that would mend it.
+null. They report a split as a `Doubt`, whose hint spells out the declaration that would mend it.
 
 A *step* converts the records of one format, its *source*, to another, its *target*. The source is usually the newer
 one. A format can carry a step, or the reader can give it as an *entry* of the option `transforms`. An entry either
@@ -17,7 +17,8 @@ target fills the column, while its source has another field instead. So with the
     {id, humidity, site}    no further one: the version before it has left rh null already
 
 A format that only drops `rh` makes no split, since it brings no field to which the values could have gone. Nor
-does one whose loss an entry explains. `_is_lost` has a rarer case, in which a declared rename follows the missing step.
+does one that drops a text and brings a number with an unlike name, or the reverse, nor one whose loss an entry
+explains. `_is_lost` has a rarer case, in which a declared rename follows the missing step.
 
 Formats are given by their *keys*, which are their IDs, and fields by their *paths*, the names that lead to them.
 """
@@ -29,14 +30,18 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ecode.types import Record
+from ecode.types import Basic, Field, Kind, Record
 from morph.analysis.slots import list_prefixes
+from morph.comparison.convertible import shape
 from morph.effects import Copy, Effects, effect_at
 from morph.errors import MorphError
 from morph.evolution.entries import EntryRule, parse_rules
+from morph.evolution.entry_ends import EntryEnds
 from morph.evolution.missing_steps import MissingStep, MissingSteps
+from morph.evolution.names import compare_names
 from morph.evolution.suggest import SuggestedEntry, entries_to_hint, suggest_entry
 from morph.history import History
+from morph.shortform.numbers import count_decimals
 from morph.transforms import Key
 from morph.units import Path, record_to_fields, record_to_leaves
 from pbio_spark.base.doubt_kinds import DoubtKind
@@ -65,6 +70,7 @@ class SplitFinder:
         effects: A function that says how a format fills each column. The columns that it leaves null are absent.
         owners: For each column, a format of the version whose field it shows.
         texts: The entries of the option `transforms`.
+        ends: How a hint orders and names the two types of an entry.
     """
 
     missing: MissingSteps
@@ -72,6 +78,7 @@ class SplitFinder:
     effects: Callable[[Key], Effects]
     owners: Mapping[Path, Key]
     texts: Sequence[TransformText]
+    ends: EntryEnds
 
     def find(self, key: Key, columns: Iterable[Path]) -> Iterator[ColumnSplit]:
         """Yield the splits that keep the format `key` from filling some of `columns`.
@@ -84,7 +91,7 @@ class SplitFinder:
             lost = [column for column in null_columns if self._is_lost(column, step, key)]
             kept = record_to_leaves(self._record(step.target)).keys() - self._list_fields(step.target, lost)
             brought = [field for field in record_to_leaves(self._record(step.source)) if field not in kept]
-            if lost and brought:
+            if self._may_have_moved(step, lost, brought):
                 yield ColumnSplit(step, lost, brought)
 
     def to_doubt(self, split: ColumnSplit, brought: str, outcome: str = "") -> Doubt:
@@ -100,8 +107,17 @@ class SplitFinder:
             f"null and bring {brought}, and no step explains that"
         )
         entries = [self._suggest(split.step), *self._suggest_further(split.step)]
-        hint = entries_to_hint(entries, "link them", has_entries=bool(self.texts))
+        hint = entries_to_hint(entries, "link them", self.ends, has_entries=bool(self.texts))
         return Doubt(DoubtKind.SPLIT_COLUMN, reason, hint, ".".join(split.lost[0]), outcome=outcome)
+
+    def _may_have_moved(self, step: MissingStep, lost: Sequence[Path], brought: Sequence[Path]) -> bool:
+        """Return True if one of the fields that a step's source brings may have the values of a lost column."""
+        old = record_to_fields(self._record(step.target))
+        new = record_to_fields(self._record(step.source))
+        dropped = [old[path] for path in self._list_fields(step.target, lost) if path in old]
+        if not dropped:  # A step of the target computes the columns from no field.
+            return bool(lost and brought)
+        return any(not are_unrelated(field, new[path]) for field in dropped for path in brought)
 
     def _is_lost(self, column: Path, step: MissingStep, key: Key) -> bool:
         """Return True if the format `key` leaves a column null because `step` is missing, and for no other reason."""
@@ -157,6 +173,7 @@ class SplitFinder:
 
     def _suggest(self, step: MissingStep) -> SuggestedEntry:
         """Return the entry that would declare a step, in two forms: with guessed renames (`linked`), and without."""
+        step = self.ends.orient(step, self.missing.history)
         new = self._record(step.source)
         old = self._record(step.target)
         lost = [column for column in self.effects(step.target) if column not in self.effects(step.source)]
@@ -186,6 +203,23 @@ class SplitFinder:
     def _record(self, key: Key) -> Record:
         """Return the record type of the format `key`."""
         return self.missing.history.graph.known(key)
+
+
+def are_unrelated(dropped: Field, added: Field) -> bool:
+    """Return True if the names of two fields are unlike, and one is text while the other is a number."""
+    sorts = {_find_sort(dropped), _find_sort(added)}
+    return sorts == {"text", "number"} and not compare_names(dropped.name, added.name)
+
+
+def _find_sort(field: Field) -> str | None:
+    """Enumerations and times are neither, since either may replace a text."""
+    dims, core = shape(field.type).dims, shape(field.type).core
+    if not isinstance(core, Basic):
+        return None
+    if core.kind is Kind.STRING or (core.kind is Kind.CHAR and dims):
+        return None if field.notes.logical else "text"
+    is_number = core.kind in (Kind.INTEGER, Kind.UNSIGNED, Kind.FLOAT) and not field.notes.symbols
+    return "number" if is_number and (not field.notes.logical or count_decimals(field.notes)) else None
 
 
 def list_sources(effects: Effects, columns: Iterable[Path]) -> list[Path]:

@@ -19,8 +19,8 @@ True
 >>> find_format("trip@1", catalogue).record.fields[0].name
 'km'
 
-Here a *step*, the conversion that `changes` declares, fixes the two numbers. Types without steps are numbered by their
-order, which other files may change. Such a number is found as well, but leaves a warning in `catalogue.warnings`.
+Here a *step*, the conversion that `changes` declares, fixes the two numbers. So do the reader's own steps, and the
+order of a list of headers. Any other number is an error.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ecode.support.remedies import Remedies, Remedy
+from morph import Key
 from morph.history import History
 from morph.twins import count_nullable, without_nulls
 from morph.versions import Version
@@ -45,7 +46,14 @@ from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.catalogue import Catalogue, link_formats
 from pbio_spark.versioning.names.ends import find_end, is_end
-from pbio_spark.versioning.names.numbers import find_called, find_numbered, show_versions
+from pbio_spark.versioning.names.numbers import (
+    find_along_own_steps,
+    find_called,
+    find_listed,
+    find_numbered,
+    refuse_number,
+    show_versions,
+)
 from pbio_spark.versioning.names.record_types import (
     as_programs_see,
     has_open_name,
@@ -72,7 +80,8 @@ def find_format(name: str, catalogue: Catalogue, read: Iterable[Format] = (), wa
         read: the formats whose records are read. With those of the store, they decide between types of one name.
         wanted: formats that were made of the types in `readerFormat`, and that no file need have.
 
-    Raises PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS, and PBIO_BAD_TYPE for JSON that is not a record type.
+    Raises PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS, PBIO_UNSTABLE_NUMBER, and PBIO_BAD_TYPE for JSON that is not a
+    record type.
     """
     return _Lookup(catalogue, read, wanted).find(name, takes_alike=False)[0]
 
@@ -98,7 +107,7 @@ def has_format(name: str, catalogue: Catalogue, read: Iterable[Format] = ()) -> 
 def find_among(name: str, formats: Iterable[Format], read: Iterable[Format] = ()) -> NamedFormat:
     """Look a name up among just some formats and their histories. Raises what `find_format` raises."""
     catalogue = Catalogue(formats)
-    return NamedFormat(find_format(name, catalogue, read), catalogue.warnings.get(name))
+    return NamedFormat(find_format(name, catalogue, read))
 
 
 def resolve_label[T](type_: T, store: FormatStore) -> T | Format:
@@ -148,10 +157,22 @@ class _Lookup:
             return [self._find_end(name.lower(), history)]
         if versions := find_called(name, history):
             return self._choose_called(name, versions, history, takes_alike=takes_alike)
-        key, doubt = find_numbered(name, history)
-        if doubt is not None:
-            self._catalogue.warnings[name] = doubt
-        return [self._by_key[key]]
+        return [self._by_key[self._find_number(name, history)]]
+
+    def _find_number(self, label: str, history: History) -> Key:
+        """Ask the stored steps, and then whatever else fixes a number. Raises what `refuse_number` returns."""
+        catalogue = self._catalogue
+        key = find_numbered(label, history)
+        if key is None and catalogue.channel is not None:
+            # The types of other channels do not move the numbers of this one.
+            key = find_numbered(label, catalogue.with_formats([catalogue.channel]).history_of_routes())
+        if key is None and catalogue.declared:
+            key = find_listed(label, link_formats(catalogue.declared))
+        if key is None and catalogue.own_steps:
+            key = find_along_own_steps(label, link_formats(self._known, catalogue.own_steps))
+        if key is None:
+            raise refuse_number(label, history)
+        return key
 
     def _find_spelled(self, text: str, *, takes_alike: bool) -> list[Format]:
         record = json_to_record(text)

@@ -1,17 +1,18 @@
 """Decides which version a number such as `trip@2` means.
 
-*Steps*, the programs that convert a format to an older one, *fix* a number: `trip@2` is the version that lies one step
-after the first `trip`. Such a number means the same in every folder that has the history. Types that no step links get
-their numbers from the order in which they were met. Other files may change these, so they come with a doubt:
+Steps *fix* a number: `trip@2` is the version that lies one step after the first `trip`. Such a number means the same in
+every folder that has the history. Any other number would depend on the order of files, and is an error:
 
+>>> from pbio_spark.formats import Format
 >>> from pbio_spark.formats.evolve import evolve
 >>> from pbio_spark.versioning.catalogue import link_formats
 >>> km, m = Format.of({"trip": {"km": "float64"}}), Format.of({"trip": {"m": "float64"}})
 >>> linked = evolve(km, m, changes={"km": "m / 1000"})
->>> find_numbered("trip@2", link_formats([linked, km])) == (linked.id.hex(), None)
+>>> find_numbered("trip@2", link_formats([linked, km])) == linked.id.hex()
 True
->>> find_numbered("trip@2", link_formats([km, m]))[1].reason
-'no history fixes the number of trip@2, so other files may change what it means'
+>>> unlinked = link_formats([km, m])
+>>> find_numbered("trip@2", unlinked), refuse_number("trip@2", unlinked).code
+(None, 'PBIO_UNSTABLE_NUMBER')
 
 A *key* is the hexadecimal ID of a format.
 """
@@ -29,9 +30,8 @@ from morph.history import History
 from morph.twins import count_nullable
 from morph.units import NO_UNITS
 from morph.versions import Version
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.refusal import refusal
 
 LATEST = "latest"
 OLDEST = "oldest"
@@ -50,30 +50,48 @@ def find_fixed(label: str, history: History) -> Version | None:
     return next((version for version in history.fixed_numbers if history.label(version) == label), None)
 
 
-def find_numbered(label: str, history: History) -> tuple[Key, Doubt | None]:
-    """Return a key of the version that `name@N` means, and a doubt if the label may mean another one elsewhere.
+def find_numbered(label: str, history: History) -> Key | None:
+    """Return a key of the version that `name@N` means if steps fix that number, and otherwise None.
 
-    Raises PBIO_UNKNOWN_FORMAT.
+    Of the version's formats it is the one at the position of that number, or else the one with the fewest nulls.
     """
     label = valid_text(label)
-    labelled = {valid_text(history.label(version)): version for version in history.versions}
-    positions = {valid_text(f"{name}@{number}"): key for (name, number), key in history.positions.items()}
-    version = labelled.get(label)
-    by_position = positions.get(label)
-    if version is not None and version in history.fixed_numbers:
-        return _choose_fixed(version, by_position, history), None
-    if unfixed := by_position or (version and version.key):
-        reason = f"no history fixes the number of {label}, so other files may change what it means"
-        return unfixed, Doubt(DoubtKind.UNFIXED_NUMBER, reason, suggest_ids(unfixed, history), versions=(label,))
-    reason = f"no file and no store describes a format {label!r}"
-    raise PbioError("PBIO_UNKNOWN_FORMAT", reason, hint=_suggest_name(label, labelled))
-
-
-def _choose_fixed(version: Version, by_position: Key | None, history: History) -> Key:
-    """Choose among the formats of a version: the one at the position of its number, or the one with fewest nulls."""
+    version = next((one for one in history.fixed_numbers if valid_text(history.label(one)) == label), None)
+    if version is None:
+        return None
+    by_position = find_listed(label, history)
     if by_position in version.keys:
         return by_position
     return min(version.keys, key=lambda other: count_nullable(history.graph.known(other)))
+
+
+def find_along_own_steps(label: str, history: History) -> Key | None:
+    """Return the key of the Nth version of a name, if all versions of that name lie on one chain of steps."""
+    name, _, number = valid_text(label).rpartition("@")
+    versions = [version for version in find_called(name, history) if version.base is None]
+    by_number = {}
+    for version in versions:
+        older = history.find_family([version], directions=[False])
+        by_number[str(sum(other in versions for other in older))] = version.key
+    is_one_chain = by_number.keys() == {str(count + 1) for count in range(len(versions))}
+    return by_number.get(number) if is_one_chain and history.has_roots(versions) else None
+
+
+def find_listed(label: str, history: History) -> Key | None:
+    """Return the key of the Nth type of a name. Only the order of a list that the user has given makes that a name."""
+    positions = history.positions.items()
+    return next((key for (name, number), key in positions if valid_text(f"{name}@{number}") == valid_text(label)), None)
+
+
+def refuse_number(label: str, history: History) -> PbioError:
+    """Return the error for a label that means no version: PBIO_UNSTABLE_NUMBER, or PBIO_UNKNOWN_FORMAT."""
+    label = valid_text(label)
+    labelled = {valid_text(history.label(version)): version for version in history.versions}
+    if key := labelled[label].key if label in labelled else find_listed(label, history):
+        reason = f"no history fixes the number of {label}, so other files may change what it means"
+        return refusal("PBIO_UNSTABLE_NUMBER", reason, suggest_ids(key, history), versions=(label,))
+    reason = f"no file and no store describes a format {label!r}"
+    return PbioError("PBIO_UNKNOWN_FORMAT", reason, hint=_suggest_name(label, labelled))
 
 
 def _suggest_name(label: str, labelled: Mapping[str, Version]) -> str:

@@ -16,13 +16,13 @@ from morph.planning.flaws import FlawedStepError
 from morph.planning.routes import ComposedRoute, RouteFinder
 from morph.transforms import Route, Transform, is_in_link
 from morph.units import Path, record_to_leaves
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.refusal import refusal
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.doubts.steps import find_reached
 
 
-def find_link_doubts(query: ReadQuery) -> Iterator[Doubt]:
+def find_skipped_steps(query: ReadQuery) -> Iterator[PbioError]:
     if all(text.target for text in query.plan.wording.transforms):
         return
     for form in query.formats:
@@ -33,8 +33,8 @@ def find_link_doubts(query: ReadQuery) -> Iterator[Doubt]:
                     yield from _find_skipped(query, finder.to(version), (*head, *tail), columns)
 
 
-def _find_skipped(query: ReadQuery, taken: ComposedRoute, other: Route, columns: Sequence[Path]) -> Iterator[Doubt]:
-    """The doubts about the declared steps that only the other route takes."""
+def _find_skipped(query: ReadQuery, taken: ComposedRoute, other: Route, columns: Sequence[Path]) -> Iterator[PbioError]:
+    """The errors about the declared steps that only the other route takes."""
     graph = query.planner.history.graph
     filled = [path for path in columns if effect_at(taken.effects, path).sources]
     for place, step in enumerate(other):
@@ -49,7 +49,7 @@ def _find_skipped(query: ReadQuery, taken: ComposedRoute, other: Route, columns:
                 f"{query.label(step.source)} to {query.label(step.target)}, which changes the meaning of {column!r}"
             )
             hint = f"add an entry between {labels[0]} and its neighbour, with the ID {source} as its `from` or `to`"
-            yield Doubt(DoubtKind.ENTRY_SKIPS_STEP, reason, hint, column, labels)
+            yield refusal("PBIO_TWO_MEANINGS", reason, hint, column, labels)
 
 
 def _find_reused(query: ReadQuery, step: Transform, columns: Sequence[Path]) -> str | None:

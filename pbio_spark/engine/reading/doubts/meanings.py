@@ -8,6 +8,7 @@ and to which the same read may be bound on another day. With `length` in km in `
     no readerFormat                        trip@1     trip@2, once the old files are gone
     a type or a schema that states km      trip@1     none
     readerFormat=trip@1, oldest or an ID   trip@1     none
+    exactly the type of a version          the first version that has it, and no rival
 """
 
 from __future__ import annotations
@@ -20,13 +21,12 @@ from typing import NamedTuple
 import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
-from morph.meanings.table import Certainty, Equivalence
+from morph.meanings.table import Equivalence
 from morph.planning.columns import fold
-from morph.units import NO_UNITS, Path, record_to_leaves, units_differ, units_match
+from morph.units import NO_UNITS, Path, field_at, record_to_leaves, units_differ, units_match
 from morph.versions import Version
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.refusal import refusal
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.arrow.written import columns_to_record
@@ -35,7 +35,10 @@ from pbio_spark.formats.spellings import is_label
 from pbio_spark.versioning.names.numbers import LATEST, OLDEST
 
 SHOWN = 4
-"""The most columns that a doubt names."""
+"""The most columns that an error names."""
+
+OFFERED = 8
+"""The most versions that a hint offers."""
 
 
 class _Change(NamedTuple):
@@ -48,31 +51,26 @@ class _Change(NamedTuple):
     bound: Version
     earlier: Sequence[Version]
     after: Version
-    is_established: bool
 
     @property
     def before(self) -> Version:
         return self.earlier[-1]
 
 
-def find_two_meanings(query: ReadQuery) -> tuple[list[Doubt], list[Path]]:
-    """One doubt for all such columns, or none; and the columns whose change is established."""
+def find_two_meanings(query: ReadQuery) -> Iterator[PbioError]:
+    """One error for all such columns, or none."""
     reader, history = query.request.reader, query.planner.history
     if reader.pins or not history.linked:
-        return [], []
+        return
     bound: dict[Version, dict[Path, None]] = {}
     for form in query.formats:
         for version, paths in query.list_bound(form).items():
             bound.setdefault(version, {}).update(dict.fromkeys(paths))
     changes = [change for version, paths in bound.items() for change in _find_changes(query, version, list(paths))]
-    if not changes:
-        return [], []
-    established = [change for change in changes if change.is_established]
-    changes = established or changes
-    # `latest` has moved with the last change. Other reads still have the meanings from before the first one.
-    changes.sort(key=lambda change: history.age_of(change.before), reverse=bool(reader.named))
-    columns = list(dict.fromkeys(change.column for change in changes))
-    return [_to_doubt(query, changes[0], columns[1:], _spell_earlier(query, changes))], columns if established else []
+    if changes:
+        # `latest` has moved with the last change. Other reads still have the meanings from before the first one.
+        changes.sort(key=lambda change: history.age_of(change.before), reverse=bool(reader.named))
+        yield _to_error(query, changes)
 
 
 def _list_candidates(query: ReadQuery, version: Version) -> list[Version]:
@@ -83,7 +81,7 @@ def _list_candidates(query: ReadQuery, version: Version) -> list[Version]:
     is_named = any(history.version_of(key) is version for _, key in reader.named)
     if own_types and not is_named:
         is_exact = any(history.find_version(record) is version for record in own_types)
-        return history.equals_of(version) if is_exact else relatives
+        return [] if is_exact else relatives
     if wording.is_stream:  # its checkpoint keeps the version
         return []
     if not wording.has_types:
@@ -103,26 +101,24 @@ def _find_changes(query: ReadQuery, version: Version, paths: Sequence[Path]) -> 
         return
     routes, stated = history.find_routes(version.key), _find_stated(query)
     paths = [path for path in paths if not _is_kept(query, path)]
-    rivals: dict[tuple[Path, bool], list[Version]] = {}
+    rivals: dict[Path, list[Version]] = {}
     for other in others if paths else ():
         route = routes.get(other, ())
         changes = history.meanings.find_changes(route, paths, (Equivalence.SAME, Equivalence.INTERRUPTED))
         for path in paths if route else ():
             unit, other_unit = _unit_of(version, path), _unit_of(other, path)
-            certainty = changes.get(path)
-            if units_differ(unit, other_unit) and certainty is not Certainty.POSSIBLE:
-                certainty = Certainty.ESTABLISHED
+            is_changed = path in changes or units_differ(unit, other_unit)
             is_told_apart = fold(path) in stated and unit is not None and not units_match(unit, other_unit)
-            if certainty is not None and not is_told_apart:
-                rivals.setdefault((path, certainty is Certainty.ESTABLISHED), []).append(other)
-    for (path, is_established), of_path in rivals.items():
+            if is_changed and not is_told_apart:
+                rivals.setdefault(path, []).append(other)
+    for path, of_path in rivals.items():
         newer = [rival for rival in of_path if history.age_of(rival) > history.age_of(version)]
         if newer:
             same = [other for other in others if other not in of_path and other in newer[0].ancestors]
             same = [other for other in same if version in other.ancestors and path in record_to_leaves(other.shape)]
-            yield _Change(path, version, (version, *same), newer[0], is_established)
+            yield _Change(path, version, (version, *same), newer[0])
         else:
-            yield _Change(path, version, of_path[-1:], version, is_established)
+            yield _Change(path, version, of_path[-1:], version)
 
 
 def _find_stated(query: ReadQuery) -> set[Path]:
@@ -146,30 +142,8 @@ def _unit_of(version: Version, path: Path) -> str | None:
     return None if field is None else field.notes.units
 
 
-def _spell_earlier(query: ReadQuery, changes: Sequence[_Change]) -> str:
-    """What a reader writes to keep the earlier meaning, and also the other columns that its query needs.
-
-    That is the last version which has them all. A query that combines the columns of several gets a type of its own.
-    """
+def _to_error(query: ReadQuery, changes: Sequence[_Change]) -> PbioError:
     change = changes[0]
-    family = query.planner.history.find_family([change.bound])
-    fields = {field.name for version in family for field in version.shape.fields}
-    needed = fields.intersection(query.needed.names)
-    if needed == fields:  # a query of the whole table is served by any version
-        return query.spell(change.before.key)
-    for version in reversed(change.earlier):
-        if needed <= {field.name for field in version.shape.fields}:
-            return query.spell(version.key)
-    wording = query.plan.wording
-    do_units_tell = all(units_differ(_unit_of(c.bound, c.column), _unit_of(c.after, c.column)) for c in changes)
-    if do_units_tell and wording.has_options and not (wording.has_types or query.plan.selection.aliases):
-        with suppress(PbioError):  # no record type has such columns
-            columns = pa.schema(column for column in query.needed if column.name in needed)
-            return record_to_json(columns_to_record(columns, change.bound.name))
-    return query.spell(change.before.key)
-
-
-def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path], earlier: str) -> Doubt:
     column = ".".join(change.column)
     labels = query.label(change.before.key), query.label(change.after.key)
     unit, later_unit = _unit_of(change.before, change.column), _unit_of(change.after, change.column)
@@ -178,16 +152,61 @@ def _to_doubt(query: ReadQuery, change: _Change, more: Sequence[Path], earlier: 
     else:
         reason = f"the column {column!r} has one meaning in {labels[0]} and another in {labels[1]}"
     reason += ", and the read names neither"
-    if more:
+    if more := list(dict.fromkeys(other.column for other in changes))[1:]:
         names = ", ".join(repr(".".join(path)) for path in more[:SHOWN])
         reason += f" (also changed: {names}{' and more' * (len(more) > SHOWN)})"
-    keep_earlier, take_later = (
-        Remedy("give {readerFormat}={}", version) if query.plan.wording.has_options else f"give as the type {version}"
-        for version in (earlier, query.spell(change.after.key))
-    )
-    hint: str = Remedy("to keep the earlier meaning, {}; for the later one, {}", keep_earlier, take_later)
+    remedies = [_offer(query, version, change.column) for version in _list_offered(query, change)]
+    if own_type := _spell_own_type(query, changes):
+        remedies.insert(0, Remedy("for all its columns, with {} in {}, give {readerFormat}={}", column, unit, own_type))
     if units_differ(unit, later_unit) and query.plan.wording.is_projection and not query.request.reader.types:
-        hint = Remedies(hint, f"put {json.dumps({'units': unit})} in the column's metadata", by="; or ")
-    outcome = f"It is read as {query.label(change.bound.key)}"
-    kind = DoubtKind.UNNAMED_MEANING
-    return Doubt(kind, reason, hint, column, labels, outcome=outcome)
+        remedies.append(f"put {json.dumps({'units': unit})} in the column's metadata")
+    return refusal("PBIO_TWO_MEANINGS", reason, Remedies(*remedies, by="; or "), column, labels)
+
+
+def _list_offered(query: ReadQuery, change: _Change) -> list[Version]:
+    """The versions that have the column, from old to new; of a long history, those around the change.
+
+    If some of them have all columns that the query needs, only these are offered.
+    """
+    history = query.planner.history
+    family = sorted(history.find_family([change.bound]), key=history.age_of)
+    sides = change.before, change.after
+    versions = [one for one in family if one in sides or (one.base is None and field_at(one.shape, change.column))]
+    needed = _list_needed(query, change)
+    complete = [version for version in versions if needed <= {field.name for field in version.shape.fields}]
+    versions = [version for version in versions if version in complete or version in sides or not complete]
+    start = max(min(versions.index(change.after) - OFFERED // 2, len(versions) - OFFERED), 0)
+    return versions[start : start + OFFERED]
+
+
+def _offer(query: ReadQuery, version: Version, column: Path) -> str:
+    """The remedy that names one version, in each way that lasts."""
+    spellings = query.list_spellings(version.key)
+    if query.plan.wording.has_options:
+        ways = Remedies(*(Remedy("{readerFormat}={}", spelling) for spelling in spellings), by=" or ")
+    else:
+        ways = Remedies("as the type", " or ".join(spellings), by=" ")
+    unit = _unit_of(version, column)
+    return Remedy("for {}, give {}", unit or f"its meaning in {query.label(version.key)}", ways)
+
+
+def _list_needed(query: ReadQuery, change: _Change) -> set[str]:
+    """The outermost fields of all versions that the query needs; none if it takes the whole table."""
+    family = query.planner.history.find_family([change.bound])
+    fields = {field.name for version in family for field in version.shape.fields}
+    needed = fields.intersection(query.needed.names)
+    return set() if needed == fields else needed
+
+
+def _spell_own_type(query: ReadQuery, changes: Sequence[_Change]) -> str | None:
+    """A type with the earlier units, for a query whose columns no single earlier version has."""
+    change, wording = changes[0], query.plan.wording
+    needed = _list_needed(query, change)
+    if any(needed <= {field.name for field in version.shape.fields} for version in change.earlier):
+        return None
+    do_units_tell = all(units_differ(_unit_of(c.bound, c.column), _unit_of(c.after, c.column)) for c in changes)
+    if do_units_tell and wording.has_options and not (wording.has_types or query.plan.selection.aliases):
+        with suppress(PbioError):  # no record type has such columns
+            columns = pa.schema(column for column in query.needed if column.name in needed)
+            return record_to_json(columns_to_record(columns, change.bound.name))
+    return None

@@ -23,7 +23,7 @@ from pbio_spark.engine.reading.planning.entry_hints import find_exact, find_miss
 from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
 from pbio_spark.versioning.catalogue import Catalogue
-from pbio_spark.versioning.names.doubts import FileHistories, find_name_doubts
+from pbio_spark.versioning.names.doubts import FileHistories, find_name_error
 from pbio_spark.versioning.names.lookup import find_format
 
 
@@ -83,14 +83,20 @@ class ReadQuery:
         return self._numbered.labels.get(key) or self.planner.history.labels[key]
 
     def spell(self, key: Key) -> str:
-        """What a reader writes to mean the version of a format: `name@N` if that draws no doubt, or else the ID."""
+        """What a reader writes to mean the version of a format: its header, a fixed `name@N`, or else the ID."""
+        return self.list_spellings(key)[0]
+
+    def list_spellings(self, key: Key) -> list[str]:
+        """The header of a format if it has one; or else its number, if that is fixed, and its ID."""
+        if header := self.request.ends.headers.get(key):
+            return [header]
         label = self.label(key)
         with suppress(PbioError):
             found = find_format(label, self.catalogue, self.formats).id.hex()
             is_same = self._numbered.labels[found] == self._numbered.labels.get(key)
-            if is_same and not find_name_doubts(label, self.catalogue, self.formats, self.files):
-                return label
-        return key
+            if is_same and not find_name_error(label, self.catalogue, self.formats, self.files):
+                return [label, key]
+        return [key]
 
     @cached_property
     def catalogue(self) -> Catalogue:

@@ -67,7 +67,7 @@ def _make_finder(query: ReadQuery, wanted: Key, name: str) -> SplitFinder:
         if len(owners) == len(record_to_leaves(types[wanted])):
             break
     missing = find_missing_steps(declared, request.reader, versions)
-    return SplitFinder(missing, query.planner.history, effects, owners, query.plan.wording.transforms)
+    return SplitFinder(missing, query.planner.history, effects, owners, query.plan.wording.transforms, request.ends)
 
 
 def _find_effects(query: ReadQuery, wanted: Record, key: Key) -> Effects:

@@ -1,34 +1,36 @@
-"""Finds the doubts of reading some formats by a plan, and reports each once for the plan's query."""
+"""Checks the reading of some formats by a plan. It raises the first error, and reports each doubt once for a query."""
 
 from __future__ import annotations
 
 import json
 import logging
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 
 import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
 from morph import MorphError, Rejection
-from morph.planning.conflicts import CIRCLE, CircleConflict
-from morph.units import Path
-from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.refusal import refusal
 from pbio_spark.engine.reading.doubts.arrays import find_array_doubts
-from pbio_spark.engine.reading.doubts.assumed import find_assumed
 from pbio_spark.engine.reading.doubts.expressions import find_expression_doubts
-from pbio_spark.engine.reading.doubts.links import find_link_doubts
+from pbio_spark.engine.reading.doubts.gaps import find_gaps
+from pbio_spark.engine.reading.doubts.links import find_skipped_steps
+from pbio_spark.engine.reading.doubts.lost_values import check_lost_values
 from pbio_spark.engine.reading.doubts.meanings import find_two_meanings
 from pbio_spark.engine.reading.doubts.query import ReadQuery, is_among, list_columns
 from pbio_spark.engine.reading.doubts.reader_splits import find_reader_splits
-from pbio_spark.engine.reading.doubts.steps import find_step_doubts
+from pbio_spark.engine.reading.doubts.steps import find_rival_programs
 from pbio_spark.engine.reading.doubts.unlinked import find_unlinked_columns
 from pbio_spark.engine.reading.plan import ReadPlan
-from pbio_spark.engine.reading.planning.entry_hints import suggest_for_conflict
 from pbio_spark.engine.reading.planning.implied_units import find_implied_conversions
 from pbio_spark.formats import Format
 from pbio_spark.versioning.names.doubts import NO_FILES, FileHistories
+
+_FINDERS = find_rival_programs, find_gaps, find_unlinked_columns, find_two_meanings, find_skipped_steps
+"""Each yields the errors of a query. The earlier ones explain those of the later ones."""
 
 _of_source, _of_columns = logging.getLogger("pbio_spark.source"), logging.getLogger("pbio_spark.columns")
 
@@ -44,30 +46,31 @@ def report_doubts(plan: ReadPlan, doubts: Iterable[Doubt], log: logging.Logger =
 def check_meanings(
     plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema, files: FileHistories = NO_FILES
 ) -> None:
-    """Report the doubts about the needed columns of some formats, whose converters and router the plan has.
+    """Check the needed columns of some formats, whose converters and router the plan has.
 
-    Raises the first doubt if the query is strict.
+    Raises the first error, and the first doubt if the query is strict.
     """
     formats = [form for form in formats if not isinstance(plan.converters[form.id], Rejection)]
     if plan.strict == "silent" or not formats:
         return
     report_doubts(plan, _skip_repeated(plan, _find_machine_doubts(plan, needed)), _of_source)
-    request, in_doubt = plan.selection.request, list[Path]()
+    request = plan.selection.request
     planner = None if plan.router is None else plan.router.planner_for(formats)
     if request is not None and planner is not None:
         query = ReadQuery(plan, request, planner, needed, formats, files)
         report_doubts(plan, find_expression_doubts(query))
-        report_doubts(plan, _skip_repeated(plan, find_step_doubts(query)))
-        report_doubts(plan, _find_gaps(query))
-        report_doubts(plan, find_unlinked_columns(query))
-        doubts, in_doubt = find_two_meanings(query)
-        report_doubts(plan, _skip_repeated(plan, doubts), _of_source)
-        report_doubts(plan, _skip_repeated(plan, find_link_doubts(query)))
-        report_doubts(plan, find_assumed(query))
+        for find_errors in _FINDERS:
+            _raise_first(find_errors(query))
+        check_lost_values(query)
         report_doubts(plan, find_array_doubts(query))
     # A checkpoint keeps the units of its stream.
     if plan.wording.is_projection and not (plan.wording.has_types or plan.wording.is_stream):
-        report_doubts(plan, _find_implied_units(plan, formats, needed, in_doubt), _of_source)
+        _raise_first(_find_implied_units(plan, formats, needed))
+
+
+def _raise_first(errors: Iterable[PbioError]) -> None:
+    for error in errors:
+        raise error
 
 
 def check_splits(plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema) -> None:
@@ -101,54 +104,11 @@ def _find_machine_doubts(plan: ReadPlan, needed: pa.Schema) -> Iterator[Doubt]:
             yield doubt
 
 
-def _find_gaps(query: ReadQuery) -> Iterator[Doubt]:
-    """Where the history does not say which version a format is, so that its fields match by name."""
-    for form in query.formats:
-        key = form.id.hex()
-        problems = query.planner.plan(key).problems
-        joiner = query.planner.binder.joiner
-        conflict = joiner.conflicts.get(key) or joiner.doubts.get(key)
-        if conflict is not None and (column := next(filter(query.needs, conflict.fields), None)):
-            labels = query.label(conflict.first.key), query.label(conflict.second.key)
-            is_established = key not in joiner.doubts
-            outcome = "its fields match by name" if is_established else f"it counts as {labels[0]}"
-            reason = (
-                f"the format {form.name} ({key}) fits both {' and '.join(labels)}, in which {'.'.join(column)!r} has "
-                f"different meanings, so {outcome}"
-            )
-            hint = "let its sender make it with pbio.evolve from one of them"
-            if query.plan.wording.has_options:
-                with suppress(MorphError):  # The types are too complex for an entry.
-                    hint = suggest_for_conflict(key, conflict, query.missing_steps, query.label)
-            kind = DoubtKind.FORMAT_FITS_TWO_VERSIONS
-            yield Doubt(kind, reason, hint, ".".join(column), labels)
-        history = query.planner.history
-        is_established = any(isinstance(problem, CircleConflict) for problem in problems)
-        if is_established or any(map(history.meanings.find_changes, history.find_circles(key))):
-            label = query.label(key)
-            reason = f"{label}: {CIRCLE} (MORPH_TRANSFORMS_DISAGREE)"
-            hint = "evolve each format from the one before it, not from a bare type"
-            kind = DoubtKind.CIRCULAR_HISTORY
-            yield Doubt(kind, reason, hint, versions=(label,))
-        for problem in problems:
-            if problem.code == "MORPH_MISSING_BODY" and len(query.needed):
-                reason = f"no file describes the older format {problem.at}, so fields match by name ({problem.code})"
-                has_options = query.plan.wording.has_options
-                hint = (
-                    Remedy("give a file or a {formatStore} that has it", shell="give a file that has it")
-                    if has_options
-                    else "put it into the format store"
-                )
-                yield Doubt(DoubtKind.MISSING_ANCESTOR, reason, hint)
-
-
-def _find_implied_units(
-    plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema, in_doubt: Collection[Path]
-) -> Iterator[Doubt]:
+def _find_implied_units(plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema) -> Iterator[PbioError]:
     """The conversions to a unit that depends on the other columns or on the versions at hand."""
     columns = set(list_columns(needed))
     for conversion in find_implied_conversions(plan, formats):
-        if conversion.path not in in_doubt and is_among(conversion.path, columns):
+        if is_among(conversion.path, columns):
             column = ".".join(conversion.path)
             reason = (
                 f"the column {column!r} is converted from {conversion.found!r} to {conversion.wanted!r}, a unit that "
@@ -159,4 +119,4 @@ def _find_implied_units(
                 Remedy("name a version that has this unit with {readerFormat}"),
                 by=", or ",
             )
-            yield Doubt(DoubtKind.IMPLIED_UNIT, reason, hint, column)
+            yield refusal("PBIO_TWO_MEANINGS", reason, hint, column)

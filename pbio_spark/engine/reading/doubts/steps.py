@@ -20,21 +20,21 @@ from morph.evolution.entries import EntryRule, parse_rules
 from morph.planning.conflicts import find_differences
 from morph.transforms import Key, Route, Transform, TransformGraph, find_priors
 from morph.units import Path, overlaps, record_to_fields
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.refusal import refusal
 from pbio_spark.engine.reading.doubts.entries import UNKNOWN, route_to_changes
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.formats.transform_text import TransformText
 
 
-def find_step_doubts(query: ReadQuery) -> Iterator[Doubt]:
+def find_rival_programs(query: ReadQuery) -> Iterator[PbioError]:
     history = query.planner.history
     entries = [text for text in query.plan.wording.transforms if not text.target]
     stored = (hop for hop in history.graph.transforms if not hop.is_own and hop.target in history.labels)
     steps = [hop for hop in stored if history.labels[hop.source] != history.labels[hop.target]]
     if not (steps and entries) and not any(map(history.find_rivals, steps)):
         return
-    chosen = _find_chosen(query)
+    chosen = find_chosen(query)
     for form in query.formats:
         routes = history.find_routes(query.planner.binder.find_joined(form.id.hex()).key, named=chosen)
         for version, columns in query.list_bound(form).items():
@@ -46,7 +46,7 @@ def find_step_doubts(query: ReadQuery) -> Iterator[Doubt]:
                     yield from _find_unused(query, route, columns, entry)
 
 
-def _find_chosen(query: ReadQuery) -> set[Key]:
+def find_chosen(query: ReadQuery) -> set[Key]:
     """The formats by whose programs old records come up because the user has named one, and not only its version."""
     wording, chosen = query.plan.wording, query.request.reader.chosen
     if wording.type_names or not wording.has_types:
@@ -56,7 +56,7 @@ def _find_chosen(query: ReadQuery) -> set[Key]:
 
 def _find_two_programs(
     query: ReadQuery, route: Route, columns: Sequence[Path], chosen: Collection[Key]
-) -> Iterator[Doubt]:
+) -> Iterator[PbioError]:
     history = query.planner.history
     for place, hop in enumerate(route):
         if hop.is_own or (hop.is_derived and hop.target in chosen):
@@ -79,10 +79,10 @@ def _find_two_programs(
                 second.source,
                 _spell_step(query, second),
             )
-            yield Doubt(DoubtKind.TWO_PROGRAMS, reason, with_other_entries(query, hint), column, labels)
+            yield refusal("PBIO_TWO_PROGRAMS", reason, with_other_entries(query, hint), column, labels)
 
 
-def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry: TransformText) -> Iterator[Doubt]:
+def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry: TransformText) -> Iterator[PbioError]:
     graph = query.planner.history.graph
     if all(hop.is_own for hop in route):
         return
@@ -105,7 +105,7 @@ def _find_unused(query: ReadQuery, route: Route, columns: Sequence[Path], entry:
         )
         program = {"changes": changes, "upgrade": upgrade} if upgrade else {"changes": changes}
         hint = Remedy("an entry with `from` and `to` wins: give {transforms}={}", spell_entry(query, steps, program))
-        yield Doubt(DoubtKind.STORED_STEP_WINS, reason, with_other_entries(query, hint), column, labels)
+        yield refusal("PBIO_UNUSED_TRANSFORM", reason, with_other_entries(query, hint), column, labels)
 
 
 def _find_span(graph: TransformGraph, route: Route, rule: EntryRule) -> tuple[int, int] | None:

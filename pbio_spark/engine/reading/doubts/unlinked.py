@@ -15,14 +15,14 @@ from morph.history import History
 from morph.planning.reader import Pin
 from morph.transforms import Key
 from morph.units import Path, field_at, record_to_leaves, units_differ
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.refusal import refusal
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.planning.entry_hints import find_exact, with_entries
 
 
-def find_unlinked_columns(query: ReadQuery) -> Iterator[Doubt]:
-    """At most one doubt for each format that is read into a stored schema, or as a known version."""
+def find_unlinked_columns(query: ReadQuery) -> Iterator[PbioError]:
+    """At most one error for each format that is read into a stored schema, or as a known version."""
     history = query.planner.history
     if not (history.linked and query.plan.wording.has_options) or query.request.reader.channel is not None:
         return
@@ -41,8 +41,15 @@ def find_unlinked_columns(query: ReadQuery) -> Iterator[Doubt]:
                     f"no step leads from {query.label(key)} to the version of the column {column!r}, so its values "
                     f"pass by name, although the field has different meanings in {' and '.join(labels)}"
                 )
-                hint = with_entries("link the versions", steps, history, {}, has_entries=bool(query.request.transforms))
-                yield Doubt(DoubtKind.UNLINKED_MEANING, reason, hint, column, labels)
+                hint = with_entries(
+                    "link the versions",
+                    steps,
+                    history,
+                    {},
+                    query.request.ends,
+                    has_entries=bool(query.request.transforms),
+                )
+                yield refusal("PBIO_TWO_MEANINGS", reason, hint, column, labels)
                 break
 
 
@@ -53,7 +60,7 @@ def _list_unreached(query: ReadQuery, key: Key) -> list[Pin]:
     pins: Sequence[Pin] = reader.pins
     if isinstance(answer, Resolution) and (version := find_exact(history, reader, answer.wanted)):
         pins = [Pin(path, version.key, path) for path in record_to_leaves(version.shape)]
-    if not pins or key in binder.conflicts:  # A format that fits two versions has a doubt of its own.
+    if not pins or key in binder.conflicts:  # A format that fits two versions has an error of its own.
         return []
     family = history.find_family([binder.find_joined(key)])
     unreached = (pin for pin in pins if binder.find_joined(pin.key) not in family and query.needs(pin.column))

@@ -13,6 +13,7 @@ from ecode.support.remedies import Remedy
 from ecode.support.suggest import did_you_mean
 from ecode.types import Record
 from morph import Policy
+from morph.evolution.entry_ends import EntryEnds
 from morph.planning.reader import ReaderSpec
 from morph.policy import PAPER
 from morph.units import Path, record_to_fields
@@ -90,10 +91,17 @@ def bind_request(
         read=(*earlier, *read),
         table=_find_table_type(request) if columns is None and not targets else None,
         has_class_defaults=_has_class_defaults(request),
+        ends=find_entry_ends(request, (*earlier, *formats)),
     )
     if not has_program or targets or not formats or request.is_stream:
         return bound
     return _with_input_type(bound, formats, catalogue)
+
+
+def find_entry_ends(request: ReadRequest, formats: Sequence[Format]) -> EntryEnds:
+    """The order of the headers says which format is older, and then the order of some formats with records."""
+    headers = dict(request.headers)
+    return EntryEnds((*headers, *(form.id.hex() for form in formats)), headers)
 
 
 def _list_described(types: Sequence[Record], named: Iterable[Format], catalogue: Catalogue) -> list[Format]:
@@ -114,14 +122,27 @@ def _has_class_defaults(request: ReadRequest) -> bool:
 
 def bind_reader_types(request: ReadRequest, catalogue: Catalogue, formats: Sequence[Format]) -> list[ReaderType]:
     """The reader's own transforms order what stored ones leave unordered. Raises what `bind_request` raises."""
-    if not (request.transforms and any(map(is_end, request.reader_types))):
+    if not request.transforms:
         return find_reader_types(request.reader_types, catalogue, formats)
-    others = find_reader_types((type_ for type_ in request.reader_types if not is_end(type_)), catalogue, formats)
-    own = bind_transforms(request, catalogue, formats, [type_.record for type_ in others])
+    found = [_find_without_own_steps(type_, catalogue, formats) for type_ in request.reader_types]
+    if None not in found:
+        return list(filter(None, found))
+    own = bind_transforms(request, catalogue, formats, [type_.record for type_ in found if type_])
     linked = catalogue.with_formats((*catalogue.formats, *own.formats), own.transforms)
-    return [
-        find_reader_types([type_], linked if is_end(type_) else catalogue, formats)[0] for type_ in request.reader_types
-    ]
+    pairs = zip(found, request.reader_types, strict=True)
+    return [known or find_reader_types([type_], linked, formats)[0] for known, type_ in pairs]
+
+
+def _find_without_own_steps(
+    type_: Record | Format | ReaderType | str, catalogue: Catalogue, formats: Sequence[Format]
+) -> ReaderType | None:
+    """Return None for an end of the history, and for a number that no stored steps fix."""
+    try:
+        return None if is_end(type_) else find_reader_types([type_], catalogue, formats)[0]
+    except PbioError as error:
+        if error.code != "PBIO_UNSTABLE_NUMBER":
+            raise
+        return None
 
 
 def _find_wanted(

@@ -2,9 +2,9 @@
 
 1. Formats that do not fit the columns, in a lenient mode.
 2. Columns that nothing fills, and options that name nothing (`unfilled`).
-3. Doubts about names and meanings (`reading.doubts`).
+3. Names and meanings that the read would have to guess, and values that it would lose (`reading.doubts`).
 
-Each is a warning, once for a query, or an error if the reader's options say so. The plan does not change.
+A check raises an error, or warns once for a query where the reader's options allow that. The plan does not change.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from pbio_spark.engine.reading.planning.unfilled import Unfilled
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.versioning.catalogue import Catalogue
-from pbio_spark.versioning.names.doubts import find_name_doubts
+from pbio_spark.versioning.names.doubts import find_name_error
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -95,9 +95,8 @@ class PlanChecker:
             self._refuse_unreachable(awaited)
         formats = {form for _, form in stored}
         pairs = stored + [(plan, form) for plan, form in awaited if form not in formats]
-        counts = reads[0].summary.counts if reads else None
         self._unfilled.is_open = self._request.is_open or not reads
-        self._unfilled.check(pairs, [read.plan for read in reads], counts, has_all=not awaited)
+        self._unfilled.check(pairs, [read.plan for read in reads], has_all=not awaited)
 
     def _refuse_unreachable(self, awaited: Sequence[tuple[ReadPlan, Format]]) -> None:
         """Raise PBIO_REJECTED if neither a channel's type nor any other format of its space reaches a wanted type."""
@@ -115,11 +114,11 @@ class PlanChecker:
 
     def _report_doubts(self, summary: InputSummary, plan: ReadPlan, pushdown: Pushdown | None) -> None:
         request, catalogue = self._request, self._catalogue
-        report_doubts(plan, catalogue.warnings.values())
         if not request.is_stream or summary.channel is not None:  # A stream of files checks names when it fixes them.
             ends = (end for text in request.transforms for end in (text.source, text.target))
             for name in (*request.type_names, *ends):
-                report_doubts(plan, find_name_doubts(name, catalogue, summary.formats, summary.files, summary.channel))
+                if error := find_name_error(name, catalogue, summary.formats, summary.files, summary.channel):
+                    raise error
         check_meanings(plan, summary.formats, _find_needed(plan, pushdown), summary.files)
         report_doubts(plan, find_program_doubts(plan, summary.formats))
 

@@ -84,3 +84,10 @@ def listed(names: Iterable[str]) -> str:
     names = list(names)
     more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
     return f"there are: {', '.join(names[:NAMES_SHOWN])}{more}" if names else ""
+
+
+def has_field(record: Record, path: str) -> bool:
+    """Whether a record type has the field of a column, in any letter case."""
+    parent, _, name = path.rpartition(".")
+    struct = struct_at(record, parent)
+    return struct is not None and bool(struct.like(name))

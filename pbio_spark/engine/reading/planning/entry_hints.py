@@ -9,6 +9,7 @@ from functools import lru_cache
 from ecode.support.remedies import Remedies, Remedy, recall_hint
 from ecode.types import Record
 from morph import MorphError, Rejection
+from morph.evolution.entry_ends import BY_IDS, EntryEnds
 from morph.evolution.missing_steps import MissingStep, MissingSteps, measure_nearness
 from morph.evolution.suggest import entries_to_hint, spell_entries, suggest_entry
 from morph.history import History
@@ -39,7 +40,9 @@ def suggest_for_rejection(rejection: Rejection, planner: FormatPlanner, request:
     if is_own_type and isinstance(planner.plan(nearest).answer, Rejection):
         steps.append(MissingStep(nearest, wanted))
     types = dict(request.reader.types)
-    return with_entries(recall_hint(rejection), steps, history, types, has_entries=bool(request.transforms))
+    return with_entries(
+        recall_hint(rejection), steps, history, types, request.ends, has_entries=bool(request.transforms)
+    )
 
 
 def suggest_for_merge(hint: str, formats: Sequence[Format], catalogue: Catalogue, request: BoundRequest) -> str:
@@ -47,8 +50,8 @@ def suggest_for_merge(hint: str, formats: Sequence[Format], catalogue: Catalogue
     history = catalogue.history_of_routes((*request.described, *formats), request.transforms)
     keys = [form.id.hex() for form in formats]
     missing = MissingSteps(history, keys)
-    steps = dict.fromkeys(step for key in keys for step in missing.between(key, keys[0]))
-    hint = with_entries(hint, list(steps), history, {}, has_entries=bool(request.transforms))
+    steps = dict.fromkeys(request.ends.orient(step, history) for key in keys for step in missing.between(key, keys[0]))
+    hint = with_entries(hint, list(steps), history, {}, request.ends, has_entries=bool(request.transforms))
     with suppress(MorphError):  # `with_entries` has suggested none.
         if name := next((name for step in steps for name in _list_unconverted(step, history)), None):
             return Remedy("no copy converts {}, so write an expression in place of its null: {}", repr(name), hint)
@@ -62,19 +65,27 @@ def _list_unconverted(step: MissingStep, history: History) -> list[str]:
     return [name for name in map(".".join, record_to_fields(new)) if changes.get(name, name) is None]
 
 
-def suggest_for_conflict(key: Key, conflict: Conflict, missing: MissingSteps, label: Callable[[Key], str]) -> str:
+def suggest_for_conflict(
+    key: Key, conflict: Conflict, missing: MissingSteps, label: Callable[[Key], str], ends: EntryEnds
+) -> str:
     """The hint for a format that fits versions with different meanings. It offers the nearest first."""
     history = missing.history
     nearest = missing.between(key, conflict.first.key)[-1]
     remedies = []
     for target in dict.fromkeys((nearest.target, conflict.second.key, conflict.first.key)):
         entry = _suggest_entry(MissingStep(key, target), history.graph.known(target), history.graph.known(key))
-        remedies.append(Remedy("for {}, give {}", label(target), spell_entries({entry.step: entry.unrelated})))
+        remedies.append(Remedy("for {}, give {}", label(target), spell_entries({entry.step: entry.unrelated}, ends)))
     return Remedy("link it to the version whose meanings it has: {}", Remedies(*remedies, by="; or "))
 
 
 def with_entries(
-    hint: str, steps: Sequence[MissingStep], history: History, types: Mapping[Key, Record], *, has_entries: bool = False
+    hint: str,
+    steps: Sequence[MissingStep],
+    history: History,
+    types: Mapping[Key, Record],
+    ends: EntryEnds = BY_IDS,
+    *,
+    has_entries: bool = False,
 ) -> str:
     """Replace the first remedy of a hint, which asks for a transform in general words, by the entries of some steps.
 
@@ -82,12 +93,13 @@ def with_entries(
         types: the reader's own, at which a step may end.
     """
     known = history.graph.known
+    steps = [ends.orient(step, history) for step in steps]
     with suppress(MorphError):  # The types are too complex to compare.
         if entries := [_suggest_entry(s, types.get(s.target) or known(s.target), known(s.source)) for s in steps]:
-            source, target = (history.labels.get(key, key) for key in steps[0])
+            source, target = (ends.headers.get(key) or history.labels.get(key, key) for key in steps[0])
             purpose = f"add a transform from {source} to {target}" if len(steps) == 1 else "link the versions"
             others = hint.parts[1:] if isinstance(hint, Remedies) else ()
-            return Remedies(entries_to_hint(entries, purpose, has_entries=has_entries), *others, by="; or ")
+            return Remedies(entries_to_hint(entries, purpose, ends, has_entries=has_entries), *others, by="; or ")
     return hint
 
 

@@ -22,6 +22,7 @@ from morph.units import Path, field_at
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.refusal import refusal
 from pbio_spark.engine.reading.request import ReadRequest, StepDoubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.suspects import suspects_to_doubts
@@ -80,8 +81,8 @@ def bind_transforms(
     own = OwnTransforms(tuple(transforms.values()), tuple(named), doubts=tuple(doubts))
     if entries := [text for text in texts if not text.target]:
         own = _link(entries, own, catalogue, [*formats, *wanted])
-    if redefined:
-        _warn_of_unlinked(redefined, own, catalogue, formats)
+    if redefined and request.strict != "silent":
+        _refuse_unlinked(redefined, own, catalogue, formats)
     return own
 
 
@@ -90,20 +91,19 @@ def select_named(transforms: Iterable[Transform]) -> tuple[Transform, ...]:
     return tuple(step for step in transforms if not isinstance(step, ComposedTransform))
 
 
-def _warn_of_unlinked(
+def _refuse_unlinked(
     redefined: Mapping[Path, Format], own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
 ) -> None:
-    """Nothing says which meaning a redefined field has in a type that no entry names."""
+    """Raise PBIO_TWO_MEANINGS if nothing says which meaning a redefined field has in a type that no entry names."""
     history, _ = catalogue.history_of_names((*formats, *own.formats), own.transforms)
     for path, new in redefined.items():
         family = history.find_family([history.version_of(new.id.hex())])
         for form in (form for form in formats if form.name == new.name and field_at(form.record, path)):
             if history.version_of(form.id.hex()) not in family:
                 column, label = ".".join(path), history.labels[form.id.hex()]
-                catalogue.warnings[f"unlinked {new.name}"] = Doubt(
-                    DoubtKind.TYPE_WITHOUT_ENTRY,
-                    f"the option transforms changes the meaning of {column!r}, but has no entry for {label}, whose "
-                    "meaning is guessed from its fields",
+                raise refusal(
+                    "PBIO_TWO_MEANINGS",
+                    f"the option transforms changes the meaning of {column!r}, but has no entry for {label}",
                     f"add one that has the ID {form.id.hex()} as its `from` or `to`",
                     column,
                     (label,),

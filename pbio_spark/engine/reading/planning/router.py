@@ -31,13 +31,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
-from ecode.support.remedies import Remedy
 from ecode.types import Default, Record, Struct, references
 from morph import Key, Problem, Rejection, Transform
 from morph.chains.record_route import NamedProgram
 from morph.chains.unfit_decimals import default_unfit_decimals
 from morph.chains.unknown_names import default_unknown_names
-from morph.effects import Unwritten, effect_to_assignment
+from morph.effects import effect_to_assignment
 from morph.grafts import Donor, graft
 from morph.history import History
 from morph.planning.columns import field_to_kind
@@ -48,7 +47,6 @@ from morph.planning.planner import FormatPlanner
 from morph.planning.scoring import NO_PROBLEMS
 from morph.units import Path, field_at, path_to_column, record_to_fields, struct_at
 from pbio_spark.base.errors import PbioError
-from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.names import new_columns
 from pbio_spark.engine.reading.planning.reader_programs import ReaderPrograms, compile_reader_programs
@@ -119,8 +117,6 @@ class Router:
         if match is None:  # the reader wants a table, and names no type
             target = None
             warnings = [(problem.code, f"{format_.name} {format_.id.hex()}: {problem}") for problem in problems]
-            if not has_stored_schema:
-                warnings += [(None, text) for text in _warn_of_hidden(format_, plan)]
         else:
             target = match.wanted
             sender = match.with_versions(match.incoming)
@@ -184,16 +180,6 @@ def _name_step(hop: Transform, history: History) -> str:
     if hop.source not in history.labels or hop.target not in history.labels:
         return "entry of the option transforms"
     return f"transform {history.labels[hop.source]} -> {history.labels[hop.target]}{' (derived)' * hop.is_derived}"
-
-
-def _warn_of_hidden(format_: Format, plan: FormatPlan) -> Iterator[str]:
-    for path, source in plan.foreign.items():
-        if isinstance(source.effect, Unwritten):
-            hint = spell_hint(Remedy("name this version with {readerFormat}"))
-            yield (
-                f"{format_.name} {format_.id.hex()}: its field {'.'.join(path)!r} is not shown, since the column has "
-                f"the meaning of another version and no transform fills it; {hint}"
-            )
 
 
 def _find_defaults(plan: FormatPlan, wanted: Record | None) -> Iterator[tuple[str, Default]]:

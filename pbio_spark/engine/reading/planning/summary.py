@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from morph.units import Path, Units
@@ -18,7 +18,6 @@ class InputSummary:
         formats: those whose records are read.
         described: further formats that the input describes, which transforms and names may lead to.
         size: of all records together, in bytes, against which compiling is weighed.
-        counts: how many records each format has, by its ID; None if unknown.
         units: those that the columns had before, as a stream's offset records them; by default the planner's own.
         earlier: the formats that a stream has read, as its offset records them; the first ones give columns their form.
         kept: what `find_references` gave for a stream before these records.
@@ -31,7 +30,6 @@ class InputSummary:
     formats: Sequence[Format] = ()
     described: Iterable[Format] = ()
     size: int = 0
-    counts: Mapping[bytes, int] | None = None
     units: Units | None = None
     earlier: Sequence[Format] = ()
     channel: Format | None = None

@@ -1,0 +1,74 @@
+"""Refuses a read that would give null for a field which a record has.
+
+Say that `temp` has become an array, by the step `temp[0]`. That has no inverse, so a reader of the new version would
+get null for each old temperature. A field that a record lacks is another matter: its null is right.
+"""
+
+import logging
+from collections.abc import Iterator
+
+from ecode.support.escaping import valid_text
+from ecode.support.remedies import Remedies, Remedy
+from morph import Rejection
+from pbio_spark.base.refusal import refusal
+from pbio_spark.base.remedies import spell_hint
+from pbio_spark.engine.reading.doubts.query import ReadQuery
+from pbio_spark.engine.reading.planning.column_paths import has_field, is_below, schema_to_paths
+from pbio_spark.formats import Format
+from pbio_spark.versioning.columns.splits import list_names
+
+log = logging.getLogger("pbio_spark.source")
+
+
+def check_lost_values(query: ReadQuery) -> None:
+    """Raise PBIO_UNFILLED for the first format that loses a needed column, unless `onUnfilled` accepts that."""
+    plan = query.plan
+    if plan.wording.on_unfilled == "ignore":
+        return
+    for form in query.formats:
+        if not (lost := list(_list_lost(query, form))):
+            continue
+        label, key = query.label(form.id.hex()), form.id.hex()
+        columns = list_names("column", [tuple(path.split(".")) for path in lost])
+        reason = f"records of {label} ({key}) have {columns}, but lose the values on the way to the reader's version"
+        hint = _suggest(query, key)
+        if plan.wording.on_unfilled != "warn":
+            raise refusal("PBIO_UNFILLED", reason, hint, lost[0], (label,))
+        if reason not in plan.told:
+            plan.told.add(reason)
+            log.warning("%s", valid_text(f"{reason}; {spell_hint(hint)}"), extra={"code": "PBIO_UNFILLED"})
+
+
+def _list_lost(query: ReadQuery, form: Format) -> Iterator[str]:
+    """Yield the outermost needed columns that a format has as fields, and that nothing fills."""
+    converter = query.plan.converters[form.id]
+    if isinstance(converter, Rejection) or not converter.unfilled:
+        return
+    wanted = dict(query.request.reader.types).get(converter.target or "")
+    # A stored schema keeps a field that has changed its type or unit in a further column.
+    kept_elsewhere = _list_sources(query, form) if query.request.reader.pins else set()
+    for path in schema_to_paths(query.plan.selection.data_schema):
+        parent = path.rpartition(".")[0]
+        is_outermost = is_below(path, converter.unfilled) and not (parent and is_below(parent, converter.unfilled))
+        # With several wanted types, a record fills the columns of the one that it reaches.
+        is_wanted = wanted is None or has_field(wanted, path.partition(".")[0])
+        is_needed = query.needs_part(tuple(path.split(".")))
+        if is_outermost and is_wanted and is_needed and has_field(form.record, path) and path not in kept_elsewhere:
+            yield path
+
+
+def _list_sources(query: ReadQuery, form: Format) -> set[str]:
+    """List the fields of a format that fill some column, and the structures around them."""
+    sources = query.planner.plan(form.id.hex()).plan.sources.values()
+    fields = (field for source in sources for field in source.effect.sources)
+    return {".".join(field[: depth + 1]) for field in fields for depth in range(len(field))}
+
+
+def _suggest(query: ReadQuery, key: str) -> str:
+    return Remedies(
+        Remedy("read them as they are stored, with {readerFormat}={}", query.spell(key)),
+        Remedy("compute the values by an `upgrade`, in pbio.evolve or in an entry of {transforms}"),
+        Remedy("give a value with {defaults}"),
+        Remedy("accept the nulls with {onUnfilled}=ignore"),
+        by="; or ",
+    )

@@ -5,6 +5,8 @@
     channel    `Channel`: submit, subscribe
     reader_versions
                the version that a subscriber or its code gets
+    version_hints
+               how errors spell versions, and the handles that name them
     display    what a notebook shows of a channel and of a space
     live       events from sources straight to subscribers, over ZeroMQ
     upkeep     what may be removed, and what is damaged

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 
+from morph.units import record_to_leaves
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.types import AnyType, event_format, is_format_of, successor_format
 from pbio_spark.formats import Format
@@ -70,3 +71,9 @@ def find_redefined(
     """The fields that have another meaning in a channel's type than in its version with the ID `earlier`."""
     pair = stored_format(earlier, store), stored_format(info.format, store)
     return [".".join(path) for path in load_versions(info.lineage, store).list_redefined(*pair, None, certainty)]
+
+
+def list_lost(info: ChannelInfo, earlier: str, store: FormatStore) -> list[str]:
+    """The fields of the version with the ID `earlier` that a channel's type does not have under their names."""
+    before, now = (record_to_leaves(stored_format(key, store).record) for key in (earlier, info.format))
+    return [".".join(path) for path in before if path not in now]

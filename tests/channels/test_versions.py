@@ -49,7 +49,7 @@ def test_a_new_row_changes_no_other(space, live):
             for row in rows:
                 sender.send(row)
         events = [(event.values["temp"], event.sequence) for event in subscription.events()]
-    assert events == [(100, number) for number in (None, None, None, *range(6))]
+    assert events == [(pytest.approx(212), number) for number in (None, None, None, *range(6))]
 
 
 @pytest.mark.more
@@ -63,10 +63,8 @@ def test_two_handles_of_one_program_keep_their_versions(space):
         new.submit(pa.table({"temp": [100.0]}))
     with pytest.raises(pbio.PbioError, match="temp has different meanings"):
         again(space).channel("c").submit({"temp": 100.0})
-    assert (temps(old.subscribe(start="earliest")), temps(restart(space).subscribe(start="earliest"))) == (
-        [100] * 3,
-        [212] * 3,
-    )
+    assert temps(old.subscribe(start="earliest")) == [212] * 3
+    assert temps(new.subscribe(start="earliest")) == [100] * 3
 
 
 @pytest.mark.more
@@ -76,7 +74,7 @@ def test_keys_of_structures_tell_the_version(space):
     evolve(space, pbio.evolve(old, new, changes={"tyres.psi": "tyres.bar"}))
     for handle in (channel, space.channel("c")):
         handle.submit([{"tyres": [{}, {"psi": 2.0}]}, {"tyres": [{}, {"bar": 2.0}]}])
-    assert values(channel) == [{"tyres": [{"bar": None}, {"bar": 2.0}]}] * 4
+    assert values(space.channel("c")) == [{"tyres": [{"bar": None}, {"bar": 2.0}]}] * 4
 
 
 def test_an_old_row_of_an_unnamed_handle_gets_its_upgrade(space):
@@ -142,7 +140,10 @@ def test_added_fields_keep_the_space_open_to_earlier_releases(space):
 @pytest.mark.parametrize("is_filter", [True, False])
 def test_programs_below_replaced_code_keep_their_unit(space, is_filter):
     def code(unit):
-        return {"filter": "{ return input.temp > 0; }"} if is_filter else COPY | {"type": {"oven": {"temp": unit}}}
+        top = {"state": {"top_c" if unit == C else "top_f": 0.0}}  # other state says that the code is written anew
+        return top | (
+            {"filter": "{ return input.temp > 0; }"} if is_filter else COPY | {"type": {"oven": {"temp": unit}}}
+        )
 
     channel = restart(space)
     for name in ("middle", "leaf"):
@@ -190,7 +191,7 @@ def test_evolutions_without_a_program_are_steps(space):
     channel.submit({"y": 0.1})
     assert [event.values for event in old.events()] == values(high) == [{"x": 0.5}, {"x": pytest.approx(0.1)}]
     assert (
-        values(channel)
+        values(space.channel("c"))
         == pbio.read_arrow(space.root, channel="c").to_pylist()
         == [added | {"y": y} for y in (0.5, 0.1)]
     )
@@ -205,7 +206,7 @@ def test_a_channel_of_a_schema_evolves_from_that_schema(space):
     channel.submit(old)
     evolve(space, *[pbio.evolve(old.schema, new.schema, changes={"a": "c"})] * 2)
     restart(space, new.schema).submit(new)
-    assert values(channel) == new.to_pylist() * 2
+    assert values(space.channel("c")) == new.to_pylist() * 2
     assert [event.values for event in running.events()] == old.to_pylist() * 2
 
 
@@ -233,10 +234,11 @@ def test_a_step_without_a_way_back_as_in_the_morphing_paper(space, live, state):
     with channel.subscribe() as running:
         channel.submit(summary)
         evolve(space, pbio.evolve(old, new, "{ old.free = new.total - new.used; old.traffic = new.rx + new.tx; }"))
+        evolved = space.channel("c")
         with (
-            channel.subscribe() as strict,
-            channel.subscribe(on_reject="drop") as lenient,
-            channel.subscribe(modulator=idle) as eager,
+            evolved.subscribe() as strict,
+            evolved.subscribe(on_reject="drop") as lenient,
+            evolved.subscribe(modulator=idle) as eager,
         ):
             for row in (summary, details):
                 channel.submit(row)
@@ -282,10 +284,13 @@ def test_an_event_that_code_cannot_get_is_a_gap(space, live, code):
 
 
 @pytest.mark.more
-def test_a_filter_of_the_current_version_moves_its_subscriber(space):
+def test_a_filter_of_the_current_version_does_not_move_its_subscriber(space):
+    is_open = '{ return input.door == "open"; }'
     restart(space).subscribe(name="alarm").close()
     space.evolve_channel("c", NEW).submit({"temp": 100.0, "door": "open"})
-    assert temps(again(space).channel("c").subscribe(name="alarm", filter='{ return input.door == "open"; }')) == [100]
+    with pytest.raises(pbio.PbioError, match="PBIO_BAD_PROGRAM"):
+        again(space).channel("c").subscribe(name="alarm", filter=is_open)
+    assert temps(restart(space, NEW).subscribe(name="alarm", filter=is_open)) == [100]
 
 
 def test_an_expired_subscriber_returns_to_its_version(clock, space):
@@ -312,11 +317,12 @@ def test_a_recording_follows_steps_that_its_events_do_not_carry(space):
 
 def test_the_command_publishes_files_and_lines_in_their_versions(space, tmp_path, request):
     euros, cents = ({"sale": dict.fromkeys(names, "float64")} for names in ("p", "pa"))
-    channel, command = restart(space, euros), request.getfixturevalue("pbio")
+    command = request.getfixturevalue("pbio")
+    restart(space, euros)
     evolve(space, pbio.evolve(euros, cents, changes={"p": "p / 100"}))
     with pbio.open_writer(tmp_path / "old.ffs", euros) as writer:
         writer.write({"p": 2.5})
     (tmp_path / "both.jsonl").write_text('{"p": 250, "a": 1}\n{"p": 2.5}\n')
     for name in ("old.ffs", "both.jsonl"):
         command("space", "publish", space.root, "c", tmp_path / name)
-    assert [event["p"] for event in values(channel)] == [250] * 3
+    assert [event["p"] for event in values(space.channel("c"))] == [250] * 3

@@ -6,7 +6,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from tests.hints.following import Hint, evaluating, measured
+from tests.hints.following import Hint, evaluating
 
 PLAIN = pbio.parse_record({"r": {"x": "float64"}})
 MISSPELT = pbio.parse_record({"r": {"x": "float64", "xx": "*float64"}})
@@ -120,46 +120,26 @@ def test_the_hint_for_a_subscriber_delivers_the_right_events(hint, caplog):
 HIGH = "{ return input.x > 100; }"
 
 
-@pytest.mark.more
-def test_a_new_name_without_a_version_is_told_of_two_units_and_a_known_one_is_not(caplog):
-    psi, bar = measured("psi"), pbio.evolve(measured("psi"), measured("bar"), changes={})
-    open_channel(psi).space.evolve_channel("c", bar)
-    space = pbio.ChannelSpace.open("in", strict="all")
-
-    def alarm(handle):
-        channel = eval(f"space.{handle}", {"space": space})
-        with channel.subscribe(modulator=pbio.Modulator(filter=HIGH), name="alarm") as subscription:
-            open_channel(psi).submit({"x": 119})
-            return values_of(subscription)
-
-    assert Hint(alarm, r"subscribe on (.*?\)) for r@1", None, "channel('c')").follow(caplog) == pytest.approx([119])
-    with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS"):
-        space.channel("c").subscribe(name="desk")
-    open_channel(psi).subscribe(name="desk").close()
-    space.channel("c").subscribe(name="desk").close()
-
-
-def watch_high(text, strict=None, **options):
-    channel = pbio.ChannelSpace.open("in", strict=strict).channel("c")
+def watch_high(text, **options):
+    channel = pbio.ChannelSpace.open("in").channel("c")
     code = to_arguments(text) or {"modulator": pbio.Modulator(filter=HIGH)}
     with channel.subscribe(**{"start": "earliest", "name": "board"} | code | options) as subscription:
         return values_of(subscription)
 
 
-@pytest.mark.parametrize("strict", [True, "all"])
-def test_the_filter_in_the_hint_gets_the_stored_events_that_a_modulator_skips(caplog, strict):
+def test_the_filter_in_the_hint_gets_the_stored_events_that_a_modulator_skips(caplog):
     open_channel().submit([{"x": 50}, {"x": 110}])
-    assert Hint(partial(watch_high, strict=strict), r"(filter='.*') in place", None).follow(caplog) == [110]
+    assert Hint(watch_high, r"(filter='.*') in place", None).follow(caplog) == [110]
 
 
 def test_a_modulator_is_told_only_of_events_that_it_asks_for_and_skips(caplog):
     channel = open_channel()
-    assert watch_high("", "all") == []
+    assert watch_high("") == []
     channel.submit({"x": 110})
-    assert watch_high("", "all") == watch_high("", "all", name="sharing") == [110]
+    assert watch_high("") == watch_high("", name="sharing") == [110]
     other = "modulator=pbio.Modulator(filter='{ return input.x > 1; }')"
     for _ in range(2):
         with pytest.raises(pbio.PbioError, match="PBIO_EVENTS_GONE"):
-            watch_high(other, "all", name="new")
-    assert watch_high(other, "all", name="new", start="latest") == watch_high(other, "all", name="new") == []
+            watch_high(other, name="new")
+    assert watch_high(other, name="new", start="latest") == watch_high(other, name="new") == []
     assert caplog.messages == []

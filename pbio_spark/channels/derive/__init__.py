@@ -4,7 +4,7 @@
     modulator   `Modulator`, the part of a subscriber's handler that runs at the sources
     control     creating, changing and replacing derivations, each in one commit
     check       whether programs suit their channels, and what they require
-    doubts      code that reads a field in another meaning than its author may have had in mind
+    meanings    code that reads a field in another meaning than its author may have had in mind
     writes      programs that assign to a shared block
     step        one program compiled for one format: events -> events
     plain       an interpreted step: for services in Python, and to verify kernels

@@ -12,7 +12,7 @@ from typing import Any
 
 from ecode.support.suggest import did_you_mean
 from morph.suspects.find import check_text, check_units
-from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.doubts import Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.quantities import Duration, span_to_microseconds
 from pbio_spark.channels.commits.checked import Keep, check_name
@@ -20,7 +20,7 @@ from pbio_spark.channels.commits.commit import Change, Create, Drop, Replace, Sh
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, When, derivation_to_json
 from pbio_spark.channels.derive.check import Checked, check_derivation, is_write_refused
 from pbio_spark.channels.derive.deriver import Deriver
-from pbio_spark.channels.derive.doubts import doubt_kept_code, doubt_new_code, doubt_state, reads_redefined
+from pbio_spark.channels.derive.meanings import check_kept_code, check_new_code, check_state, list_misread
 from pbio_spark.channels.derive.modulator import Modulator, changed_block, values_to_block
 from pbio_spark.channels.derive.writes import has_lengths
 from pbio_spark.channels.log.derived import SharedBlock
@@ -33,6 +33,7 @@ from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.subscribers import ANONYMOUS, new_anonymous
 from pbio_spark.channels.presence.watch import watch, watch_parent
 from pbio_spark.channels.types import channel_format
+from pbio_spark.channels.version_hints import naming_seen_version
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.formats.suspects import suspects_to_doubts
@@ -117,45 +118,34 @@ class Control:
     ) -> tuple[ChannelInfo, Format, Checked]:
         """The version of a channel that code gets, and its `derivation`.
 
-        New code gets the current version if it suits only that; or if that merely has more fields, so that the space
-        stays open to release 1.1.0.
+        New code gets the current version if that merely has more fields, so that the space stays open to release 1.1.0.
         """
         now = self.history.state.channels.get(seen.id, seen) if is_new else seen
-        first, *others = [now] if self._only_adds(now, seen.format) else [seen, now]
-        try:
-            return first, *self.derivation(first, modulator, is_temporary=is_temporary, when=when)
-        except PbioError:
-            for other in others:
-                with suppress(PbioError):
-                    return other, *self.derivation(other, modulator, is_temporary=is_temporary, when=when)
-            raise
-
-    def report(self, doubt: Doubt | None) -> None:
-        """Warn of a doubt, if there is one; in a strict space, raise it."""
-        if doubt is not None:
-            report_doubt(doubt, self.strict, log=log)
+        parent = now if self._only_adds(now, seen.format) else seen
+        with naming_seen_version(parent, self.formats):
+            return parent, *self.derivation(parent, modulator, is_temporary=is_temporary, when=when)
 
     def check_given_code(self, modulator: Modulator, checked: Checked) -> None:
         """Report what is suspect in the programs that a call gives."""
         for what, program in checked.programs.items():
             suspects = (*check_text(what, getattr(modulator, what) or ""), *check_units(what, program))
             for doubt in suspects_to_doubts(suspects):
-                self.report(doubt)
+                report_doubt(doubt, self.strict, log=log)
 
     def check_kept_code(self, name: str, derived: ChannelInfo, named: str) -> None:
-        """Report code that a program of one version gives, and that is at the sources already in another."""
+        """Refuse code that a program of one version gives, and that is at the sources already in another."""
         code = self._derivation(derived)
         if (parent := self.history.channel(code.parent)) is not None:
-            self.report(doubt_kept_code(name, parent.as_of(derived.input), named, code, self.formats))
+            check_kept_code(name, parent.as_of(derived.input), named, code, self.formats)
 
     def check_own_code(self, name: str, derived: ChannelInfo, modulator: Modulator, named: str) -> None:
-        """Report a subscriber's new filter that would keep the old code's version, and not get the subscriber's."""
+        """Refuse a subscriber's new filter that would keep the old code's version, and not get the subscriber's."""
         if (parent := self.history.channel(self._derivation(derived).parent)) is None:
             return
         before = parent.as_of(derived.input)
         seen, _, checked = self.bind(before, modulator, is_temporary=True)
         if seen.format == before.format and checked.derivation.transform is None:
-            self.report(doubt_kept_code(name, seen, named, checked.derivation, self.formats))
+            check_kept_code(name, seen, named, checked.derivation, self.formats)
 
     def _only_adds(self, info: ChannelInfo, earlier: str) -> bool:
         pair = stored_format(earlier, self.formats), channel_format(info, self.formats)
@@ -173,7 +163,7 @@ class Control:
             known = self._derivation(info)
             parent = state.channels[known.parent].as_of(info.input if keeps_input else None)
         parent, own, made = self.bind(parent, modulator, is_temporary=known.is_temporary, when=known.when)
-        self.report(self._doubt_replacement(info, parent, made))
+        self._check_replacement(info, parent, made)
         self.check_given_code(modulator, made)
         self.formats.put(own)
 
@@ -190,15 +180,14 @@ class Control:
         assert version is not None
         return version
 
-    def _doubt_replacement(self, info: ChannelInfo, seen: ChannelInfo, made: Checked) -> Doubt | None:
-        """The doubt about new code that sees a later version of its parent than the old code."""
+    def _check_replacement(self, info: ChannelInfo, seen: ChannelInfo, made: Checked) -> None:
+        """Refuse new code that sees other meanings than the old code. Other state says that it was written anew."""
         if info.input is None or info.input == seen.format:
-            return None
+            return
         if not made.has_state:
-            return doubt_new_code(info.name, seen, info.input, made.derivation, self.formats)
-        if self._kept(stored_format(info.input, self.formats), info) != made.kept:
-            return None  # other state says that the code was written anew
-        return doubt_state(info.name, seen, info.input, (self._derivation(info), made.derivation), self.formats)
+            check_new_code(info.name, seen, info.input, made.derivation, self.formats)
+        elif self._kept(stored_format(info.input, self.formats), info) == made.kept:
+            check_state(info.name, seen, info.input, (self._derivation(info), made.derivation), self.formats)
 
     def _is_step(self, info: ChannelInfo, new: Format, state: State) -> bool:
         """Whether the code below a channel must go on seeing its version when the channel gets another type."""
@@ -308,6 +297,7 @@ class Control:
         expire_after: Duration,
         is_moving: bool = False,
         start: Position | None = None,
+        named: str | None = None,
     ) -> tuple[ChannelInfo, str, bool]:
         """A channel derived for one subscriber, or shared by several that want the same; the name that marks this
         subscriber as present; and whether that name is new.
@@ -316,9 +306,10 @@ class Control:
             subscriber: its name; None for one that is forgotten when it leaves.
             is_moving: whether it will leave its present code by itself.
             start: where in the parent it goes on if the code is new to it.
+            named: the ID of the version of the parent that its program names. Without one, kept code goes on unasked.
         """
         seen = parent.format
-        attached = self._find_attached(folder, parent, modulator, subscriber) if subscriber else None
+        attached = self.find_attached(folder, parent, modulator, subscriber, named) if subscriber else None
         name, parent = attached or ("", parent)
         parent, own, checked = self.bind(parent, modulator, is_new=not attached, is_temporary=True)
         derivation = checked.derivation
@@ -330,8 +321,9 @@ class Control:
         if is_shared and not self._can_share(folder, name, derivation, presence, start):
             name = _own_name(parent, own, derivation, presence, is_shared=False)
 
-        if (known := self.history.channel_named(name)) is not None:
-            self.check_kept_code(presence, known, seen if attached else parent.format)
+        meant = named if attached else parent.format
+        if meant is not None and (known := self.history.channel_named(name)) is not None:
+            self.check_kept_code(presence, known, meant)
         self.check_given_code(modulator, checked)
 
         def create(state: State) -> Create | None:
@@ -360,11 +352,12 @@ class Control:
                     )
                 return info.as_of(seen) if self._only_adds(info, seen) else info, presence, is_new
 
-    def _find_attached(
-        self, folder: Folder, parent: ChannelInfo, modulator: Modulator, subscriber: str
+    def find_attached(
+        self, folder: Folder, parent: ChannelInfo, modulator: Modulator, subscriber: str, named: str | None
     ) -> tuple[str, ChannelInfo] | None:
         """The name of a returning subscriber's channel that has its code, or began with it, and the parent as seen."""
-        named, parent, attached = parent.format, self.history.channel(parent.id) or parent, None
+        parent = self.history.channel(parent.id) or parent
+        attached = None
         children = {child.id: child for child in self.history.children(parent.id)}
         channels = {stored.channel for stored in subscribers.of_name(folder, subscriber, children)}
         for child in children.values():
@@ -375,7 +368,7 @@ class Control:
                     names = (_own_name(seen, own, given, subscriber, is_shared=flag) for flag in (True, False))
                     if child.name in names:
                         return child.name, seen
-                    means_same = not reads_redefined(seen, named, how, self.formats)
+                    means_same = named is None or not list_misread(seen, named, how, self.formats)
                     if given.parameters.values == how.parameters.values and means_same:
                         given = replace(given, parameters=how.parameters)  # those that it has set last
                     has_limits = (given.max_cost, given.max_traps) == (how.max_cost, how.max_traps)

@@ -135,7 +135,7 @@ class Preparer:
         """The version of a handle that is opened now."""
         if named or not info.earlier:
             self.meant[info.id] = named or info.format
-        return HandleVersion(named or info.format, bool(named), named in info.earlier, self.meant.get(info.id))
+        return HandleVersion(named or info.format, bool(named), self.meant.get(info.id))
 
     def row_versions(self, info: ChannelInfo, binding: HandleVersion | None = None) -> RowVersions:
         """What encodes the rows of a handle, until the channel evolves again."""

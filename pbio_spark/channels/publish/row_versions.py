@@ -56,16 +56,19 @@ class HandleVersion:
 
     Attributes:
         version: the one that it named, or else the channel's type at its opening.
-        is_superseded: whether the channel, or the parent of a filtered one, had another type by then.
         meant: the version that its program has used, which decides between two meanings.
         knows_earlier: whether its rows may be of earlier versions, although it names one.
     """
 
     version: str
     is_named: bool = False
-    is_superseded: bool = False
     meant: str | None = None
     knows_earlier: bool = False
+
+    @property
+    def named(self) -> str | None:
+        """The version that the handle names, if it names one."""
+        return self.version if self.is_named else None
 
 
 class RowVersions:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Unpack
 
 from pbio_spark.base.quantities import Duration
@@ -82,7 +81,7 @@ class EagerSubscription(Subscription):
         Returns:
             The version since which the new code makes the events.
 
-        Raises PBIO_BAD_PROGRAM, and doubts in a strict space. Other subscribers that have given equal code keep it.
+        Raises PBIO_BAD_PROGRAM, PBIO_TWO_MEANINGS and doubts. Other subscribers that have given equal code keep it.
         """
         consumer = self._consumer
         with self._feed.replacing_code():
@@ -98,14 +97,12 @@ class EagerSubscription(Subscription):
             else:
                 version = self._space._replace_own_code(last.channel.name, modulator)
                 last.demodulators.append((version, demodulator))
-            self._follow_code(before, self._space.channel(consumer.stages[-1].channel).info)
+            self._follow_code(self._space.channel(consumer.stages[-1].channel).info)
         return version
 
-    def _follow_code(self, before: ChannelInfo, now: ChannelInfo) -> None:
-        """The subscriber keeps its version, unless its new code has moved on to the current one."""
+    def _follow_code(self, now: ChannelInfo) -> None:
+        """The subscriber of a filter keeps its version, and that of a transform gets the new type."""
         consumer = self._consumer
-        if before.input and not now.input:
-            consumer.options = replace(consumer.options, version=None)
         read = as_read(now, consumer.options.version)
         consumer.follow_type(with_history(channel_format(read, consumer.formats), consumer.formats.get))
 
@@ -116,8 +113,9 @@ class EagerSubscription(Subscription):
         if parent is None or left is None:
             raise consumer.dropped_to_error()
         expiry = consumer.options.expire_after if self.name else PRESENCE
+        seen = parent.as_of(left.input)
         info, presence, _ = self._space.attach(
-            parent.as_of(left.input), modulator, consumer.presence, expiry, is_moving=True
+            seen, modulator, consumer.presence, expiry, is_moving=True, named=seen.format
         )
         first = consumer.history.last_version() + 1
         if all(stage.channel.id != info.id for stage in consumer.stages):

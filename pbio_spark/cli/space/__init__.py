@@ -332,10 +332,9 @@ def tail(
     Example:
       pbio space tail space readings -n 2 --filter '{ return input.n > 1; }'
     """
-    from pbio_spark.channels import pin_version
     from pbio_spark.engine.values.python_rows import time_to_text
 
-    channel, _ = pin_version(open_space(root).channel(name))
+    channel = open_space(root).channel(name)
     if channel.is_live:
         start, follow = "latest" if start == "earliest" else start, True
     subscription = channel.subscribe(start=relay.start_of(start), filter=filter_, fail_on_loss=not channel.is_live)

@@ -77,7 +77,7 @@ class ThinSender:
             )
         self.name = name or f"evpath {address[0]}:{address[1]} stone {stone}"
         self.sent = 0
-        self._channel, self._format = pin_version(channel, self.name, filter)
+        self._channel, self._format = pin_version(channel, self.name)
         self._address = address
         self._stone = stone
         self._start = start

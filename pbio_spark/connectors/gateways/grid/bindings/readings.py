@@ -161,7 +161,7 @@ def open_reading(
 
     Raises PbioError for a request that cannot be fulfilled.
     """
-    channel, version = pin_version(channel, name, wish.filter)
+    channel, version = pin_version(channel, name)
     record, settings = version.record, catalog.settings
     writer = catalog.writer(event, record, wish.fields)
     if wish.filter is not None:

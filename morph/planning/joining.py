@@ -20,6 +20,7 @@ from morph.comparison.convertible import shape
 from morph.errors import MorphError
 from morph.history import History
 from morph.matcher import Matcher
+from morph.planning.columns import fold, record_to_folded
 from morph.planning.partial_types import without_fields
 from morph.planning.reader import ReaderSpec
 from morph.policy import PAPER, Policy
@@ -79,7 +80,7 @@ class Joiner:
         graph = self._history.graph
         record = graph.known(key)
         nearest = self._list_nearest(record)
-        if not nearest and (converted := self._list_converted(record)):
+        if not nearest and (converted := self._list_converted(record)) and not self._is_any_wanted(converted):
             record = without_fields(record, converted)
             nearest = self._list_nearest(record)
         if not nearest:
@@ -102,6 +103,10 @@ class Joiner:
 
         namesakes = (version for version in self._joinable if version.name == record.name)
         return min(map(compare, namesakes), default=(0, 0, []))[-1]
+
+    def _is_any_wanted(self, paths: Iterable[Path]) -> bool:
+        """Whether a reader's type has one of some fields. MaxMatch then judges its unit."""
+        return any(fold(path) in record_to_folded(record) for path in paths for _, record in self._reader.types)
 
     def _list_nearest(self, record: Record) -> list[Version]:
         distances = {}

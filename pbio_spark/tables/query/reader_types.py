@@ -71,8 +71,7 @@ class ReaderTypes:
                             by="; or ",
                         ),
                         Remedy(
-                            "{readerFormat}={} changes to the new version, in which a column may have another unit "
-                            "than in the rows so far",
+                            "{readerFormat}={} changes to the new version, if its columns keep their meanings",
                             self.inferred[name].id.hex(),
                         ),
                         by=". ",

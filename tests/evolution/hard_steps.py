@@ -195,7 +195,8 @@ class HardHistory:
             if move.copies_back:
                 upgrade[new.name] = old.name
         new_type = self._to_type(fields)
-        self.formats.append(pbio.evolve(self.formats[-1], new_type, program, changes=changes, upgrade=upgrade or None))
+        step = {"changes": changes, "upgrade": upgrade or None}
+        self.formats.append(pbio.evolve(self.formats[-1], new_type, program, **step, strict=False))
         self.versions.append(fields)
         self.moves.append(moves)
 

@@ -123,7 +123,7 @@ class Run:
 
     def evolve(self):
         first = pbio.Format.of(self._make_record(0))
-        formats = [first, pbio.evolve(first, self._make_record(1), **self._declare())]
+        formats = [first, pbio.evolve(first, self._make_record(1), **self._declare(), strict=False)]
         if self.is_followed:
             formats.append(pbio.evolve(formats[1], self._make_record(1, "extra"), changes={"spare": "extra"}))
         return formats
@@ -206,7 +206,8 @@ class Run:
         if self._can_write_tables():
             tables = [pa.Table.from_pylist(rows[version], self._make_schema(version)) for version in (0, 1)]
             pbio.write(tables[0], path)
-            pbio.write(tables[1], path, mode="append", transforms=[{"to": "record@1", **self._declare()}])
+            step = {"to": "record@1", **self._declare()}
+            pbio.write(tables[1], path, mode="append", transforms=[step], strict=False)
             return {"older": "record@1", "newer": "record@2", "table": None}
         Path(path).mkdir()
         for version, format_ in enumerate(formats):

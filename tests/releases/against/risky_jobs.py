@@ -4,7 +4,7 @@ A sender stores one record, and a reader of another version reads it under `stri
 it does neither, it must give the sender's value, with nothing wrapped, cut or replaced. Only an order changes what
 is expected: a written cast, a `default` for names in a JSON type, or the option `defaults` for a float.
 
-The jobs use only the public names of release 1.6.0, since `compare` runs them on releases too.
+The jobs use only the public names of the last release, since `make test-against` runs them there too.
 """
 
 import random
@@ -61,9 +61,9 @@ class Job:
         """
         old = self.old_class or pbio.Format.of(self._make_type(self.old))
         if self.statement:
-            new = pbio.evolve(old, self._make_type(self.new), self._write_program())
+            new = pbio.evolve(old, self._make_type(self.new), self._write_program(), strict=False)
         else:
-            new = pbio.evolve(old, self._make_type(self.new), changes={})
+            new = pbio.evolve(old, self._make_type(self.new), changes={}, strict=False)
         sender, reader = (old, new) if self.is_reader_newer else (new, old)
         holder = {"x": self.sent}
         row = {"top": holder, "structure": {"part": holder}, "list": {"items": [holder]}}[self.place]

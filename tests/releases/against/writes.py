@@ -1,0 +1,191 @@
+"""Draws writes and copies: rows of one version go to a folder or a channel, which is then read back."""
+
+import pandas as pd
+import pyarrow as pa
+import pyarrow.compute as pc
+
+import pbio_spark as pbio
+from tests.releases.against.jobs import Job
+from tests.releases.against.outcomes import ERRORS
+from tests.releases.against.trips import FIRST, by_id, describe, draw_some, find_changes, store
+
+NEW_ID = 11
+MADE_ROWS = ("fresh frame", "fresh table")
+READ_ROWS = ("scan", "scan", "table", "table", "frame", "converted table", "wider table", "wider frame", "some columns")
+SOME_COLUMNS = ("id", "length", "load")
+READ_OPTIONS = ("readerFormat", "onUnfilled", "defaults", "fieldAliases")
+TARGETS = ("nothing", "files", "files", "files", "copy", "export")
+
+
+class Write(Job):
+    """A program makes its rows by itself.
+
+    Attributes:
+        version: that of the rows.
+        held: the versions of the rows that the target has.
+        target: those rows are a sender's `files`, a `copy` of a scan, an `export` through pandas, or in a `channel`.
+        naming, is_step: how the write names the version, and whether it does so as the `to` of a step.
+    """
+
+    version_options = ("version",)
+    options = ("writeFormat", "transforms", "formatName", "format", "nulls", *READ_OPTIONS)
+    kinds_of_rows = MADE_ROWS
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        choose = self.random.choice
+        self.version = choose(self.versions)
+        self.rows = choose(self.kinds_of_rows)
+        self.target = choose(TARGETS if self.rows == "scan" else (*TARGETS, "channel"))
+        self.held = self._draw_held()
+        self.naming = choose(("Format", "ID", "type", "number", "latest", *["nothing"] * 5))
+        self.is_step = self.rows.startswith("wider") and self.naming != "nothing" and self.target != "channel"
+        self.mode = "append" if self.target == "channel" else choose(("append",) * 5 + ("overwrite",))
+        self.nulls = choose((None, "mask"))
+
+    def _draw_held(self):
+        match self.target:
+            case "nothing":
+                return []
+            case "files":
+                return draw_some(self.random, self.versions)
+            case "channel":
+                return self.random.choice([one for one in self.versions if one.is_linked]).lineage
+        return [self.random.choice(self.versions)]
+
+    def prepare(self, folder):
+        target = folder / "target"
+        if self.target == "files":
+            store(target, self.held)
+        elif self.target == "channel":
+            space = pbio.ChannelSpace.create(target, concentrator="off")
+            for id_, version in enumerate(self.held, 1):
+                space.create_channel("trips", version.format, exist_ok=True).submit(version.show(id_))
+        elif self.held:
+            store(folder / "earlier", self.held)
+            scan = pbio.scan(folder / "earlier", readerFormat=self.held[0].format)
+            pbio.write(scan if self.target == "copy" else scan.to_pandas(), target)
+
+    def run(self, folder, **options):
+        """Of the options of a hint, those of reads go to the read, as does an entry of `transforms` with `from`."""
+        reading = {name: options.pop(name) for name in READ_OPTIONS if name in options}
+        if any("from" in entry for entry in options.get("transforms", ())):
+            reading["transforms"] = options.pop("transforms")
+        rows = self.make_rows(folder, reading)
+        target = folder / "target"
+        if self.target == "channel":
+            name = options.get("version") or options.get("format") or self.version.spell(self.naming)
+            pbio.ChannelSpace.open(target, concentrator="off").channel("trips").submit(rows, format=name)
+            return self._read_back(target, {"channel": "trips"})
+        pbio.write(rows, target, mode=self.mode, **self._choose_options(**options))
+        return self._read_back(target, {})
+
+    def _choose_options(self, version=None, **options):
+        """A hint's way to name the version replaces the program's. An ID that it lists replaces the name."""
+        if not options.keys() & {"writeFormat", "transforms"}:
+            name = self.version.spell(self.naming)
+            options |= {"transforms": [{"to": name, "changes": {}}]} if self.is_step else {"writeFormat": name}
+        if version and "transforms" in options:
+            options["transforms"] = [entry | {"to": version} for entry in options["transforms"]]
+        elif version:
+            options["writeFormat"] = version
+        return {"nulls": self.nulls} | options
+
+    def list_changes(self):
+        if self.rows != "some columns":
+            return super().list_changes()
+        pairs = ((one, find_changes(one, self.version)) for one in self.versions)
+        return [changes | dict.fromkeys((one.price, *one.extras)) for one, changes in pairs]
+
+    def list_own_remedies(self, hint):
+        """No hint can offer a version that the target has never had."""
+        is_unknown = not any(self.version in one.lineage for one in self.held)
+        return [{"writeFormat": self.version.format}] if is_unknown and "writeFormat" in hint else []
+
+    def make_rows(self, _folder, _options):
+        rows = [self.version.show(NEW_ID)]
+        return pd.DataFrame(rows) if self.rows == "fresh frame" else pa.Table.from_pylist(rows)
+
+    def _read_back(self, target, place):
+        """What was stored must be readable, so an error here is a wrong result and no refusal."""
+        kept = self.held if self.mode == "append" else []
+        reader = kept[0] if kept else self.version
+        try:
+            rows = _read_as(reader, target, place)
+            as_first = _read_as(FIRST, target, place)
+        except ERRORS as error:
+            return f"unreadable: {error.code}", False
+        columns = SOME_COLUMNS if self.rows == "some columns" else None
+        is_right = reader.accepts(rows, [*range(1, len(kept) + 1), NEW_ID], columns)
+        ids = {one.id.hex() for path in target.rglob("*.ffs") for one in pbio.read_formats(path)}
+        return [by_id(rows), by_id(as_first)], is_right, *sorted(ids)
+
+    def __str__(self):
+        naming = f"{'a step to ' * self.is_step}{self.naming}"
+        target = f"{self.target} {describe(self.held)}".strip()
+        return f"{self.mode} {self.rows} of {self.version} by {naming} to {target}, nulls={self.nulls}"
+
+
+def _read_as(version, target, place):
+    """Rows that have become a new type are called `record`."""
+    options = {"strict": False, "onUnfilled": "ignore", **place}
+    try:
+        return pbio.read_arrow(target, readerFormat=version.format, **options).to_pylist()
+    except pbio.PbioError as error:
+        if error.code != "PBIO_REJECTED":
+            raise
+    return pbio.read_arrow(target, readerFormat={"record": version.type["trip"]}, **options).to_pylist()
+
+
+class Copy(Write):
+    """A program reads its rows from a sender's file."""
+
+    kinds_of_rows = READ_ROWS
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.sender = self.random.choice(self._list_senders())
+        self.read_naming = self.random.choice(self._list_read_namings())
+
+    def _list_senders(self):
+        if self.rows == "converted table":
+            return [one for one in self.versions if one.type == self.version.type]
+        return [*self.versions, self.version, self.version]
+
+    def _list_read_namings(self):
+        """List those that surely give the rows' version."""
+        if self.sender != self.version:
+            return ["Format"]
+        if not (self.version.parent and self.version.is_linked):
+            return ["Format", "ID", "nothing"]
+        return ["Format", "ID", "number", "latest"]
+
+    def prepare(self, folder):
+        super().prepare(folder)
+        store(folder / "source", [self.sender], NEW_ID)
+
+    def make_rows(self, folder, options):
+        name = self.sender.format if self.rows == "converted table" else self.version.spell(self.read_naming)
+        scan = pbio.scan(folder / "source", **{"readerFormat": name} | options)
+        match self.rows:
+            case "converted table":
+                return self._convert(scan.to_arrow())
+            case "table":
+                return scan.to_arrow()
+            case "frame":
+                return scan.to_pandas()
+            case "wider table":
+                return scan.to_arrow().append_column("checked", pa.array([True]))
+            case "wider frame":
+                return scan.to_pandas().assign(checked=True)
+            case "some columns":
+                return scan.to_arrow().select(SOME_COLUMNS)
+        return scan
+
+    def _convert(self, table):
+        """The program converts the load by itself, and the column keeps the tag of the sender's version."""
+        load = pc.multiply(table["load"], self.version.scale / self.sender.scale)
+        return table.set_column(table.column_names.index("load"), table.field("load"), load)
+
+    def __str__(self):
+        return f"{super().__str__()}; sent as {self.sender}, read by {self.read_naming}"

@@ -144,7 +144,6 @@ def to_pbio(data: Column | str, schema: StructType | str, options: Mapping[str, 
         WriteMode.STORE, described=tuple(store or ()), takes_twins=False, keeps_formats=store is not None
     )
     placement = place_rows(resolve_write(parsed, arrow, target))
-    placement.warn("to_pbio")
     if store is None or not find_label(parsed):  # tasks store no formats, so the first one is the only one
         placement = Placement(
             placement.schema, placement.name, exact=placement.to_format(nulls_of(parsed), machine_of(parsed))

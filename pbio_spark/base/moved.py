@@ -50,7 +50,6 @@ MOVED = {
     "versioning.forks": "versioning.names.forks",
     "versioning.history": "versioning.known",
     "versioning.tags": "versioning.rows.tags",
-    "versioning.varying": "versioning.columns.varying",
     "versions": "base.stored_formats",
     "wire.hints": "wire.indexes",
 }

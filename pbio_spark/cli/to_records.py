@@ -43,7 +43,6 @@ def parquet_to_records(paths: Sequence[str], output: str, name: str | None) -> i
     import pyarrow.dataset as ds
 
     from pbio_spark.cli.parquet_files import ParquetInput, check_folders, list_partition_columns
-    from pbio_spark.formats.arrow.tags import mark_as_untouched
 
     def open_all() -> Iterator[ds.Dataset]:
         for fs, path in map(locate, map(for_reading, paths)):
@@ -58,7 +57,7 @@ def parquet_to_records(paths: Sequence[str], output: str, name: str | None) -> i
         stored = list(by_path.values())
         schema = pa.unify_schemas([*stored, *map(list_partition_columns, datasets)], promote_options="permissive")
         schema = pa.schema(field.with_nullable(True) for field in schema)  # some files may lack a column
-        schema = mark_as_untouched(_unify_meanings(schema, by_path))
+        schema = _unify_meanings(schema, by_path)
         check_folders(by_path, schema)
         partitioning = [name for name in schema.names if not any(name in own.names for own in stored)]
         with progress_bar() as bar:

@@ -44,8 +44,6 @@ from pbio_spark.storage.reconnect import reconnect
 from pbio_spark.tables.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.versioning.names.lookup import find_format
-from pbio_spark.versioning.names.numbers import LATEST
-from pbio_spark.versioning.rows.number_checks import doubt_latest
 from pbio_spark.versioning.rows.parents import find_parent
 
 log = logging.getLogger("pbio_spark.channels")
@@ -190,7 +188,7 @@ class ChannelPlanner:
             if not own or any(text.target in (form.name, form.id.hex()) for form in own):
                 return find_format(text.target, options_to_catalogue(options, own or store), own)
             known = options_to_catalogue(options, store).all_versions()
-            return find_parent(text, columns_to_record(fields, own[0].name), known, own, options.strict)
+            return find_parent(text, columns_to_record(fields, own[0].name), known, own)
 
         return tuple((find(text), text) for text in options.transforms)
 
@@ -202,11 +200,7 @@ class ChannelPlanner:
         doubt_number.cache_clear()  # the space may have new formats
         reported: set[Doubt] = set()
         for (name, chosen), info in product(names, self._infos):
-            if name.lower() == LATEST:
-                doubt = doubt_latest(chosen, self._schema)
-            else:
-                doubt = doubt_number(name, chosen, info.lineage, self._space.formats)
-            if doubt is not None:
+            if doubt := doubt_number(name, chosen, info.lineage, self._space.formats):
                 report_doubt(doubt, self._options.strict, place=f"channel {info.name}", reported=reported, log=log)
 
     def _make_task_writer(self, named: NamedVersions) -> TaskWriter:

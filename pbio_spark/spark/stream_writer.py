@@ -15,7 +15,6 @@ from pbio_spark.spark.adapter.metrics import format_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.compat import DataSourceStreamArrowWriter
 from pbio_spark.spark.errors import says_reason_first
-from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.write.sink import StagedBatch, commit_batch, discard_batch, plan_batch, stage_batch
 
@@ -46,7 +45,6 @@ class _Writer:
         query, number = map(context.getLocalProperty, ("sql.streaming.queryId", "streaming.sql.batchId"))
         assert query is not None
         assert number is not None
-        refuse_unless_restarted(self._job.placement.unless_restarted, self._path)
         batches = (receive_batch(batch, self._schema) for batch in iterator)
         staged = stage_batch(self._job, batches, query, int(number), context.partitionId(), context.taskAttemptId())
         files = staged.receipt.files
@@ -56,7 +54,6 @@ class _Writer:
     def commit(self, messages: Sequence[WriterCommitMessage | None], batch_id: int | None = None) -> None:
         if staged := [message for message in messages if isinstance(message, BatchMessage)]:
             commit_batch(self._path, staged, self._commit_options)
-            self._job.placement.warn(self._path)
 
     def abort(self, messages: Sequence[WriterCommitMessage | None], batch_id: int | None = None) -> None:
         """Spark also calls this after a commit that failed, whose files the next run may need."""

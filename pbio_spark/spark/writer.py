@@ -15,7 +15,6 @@ from pbio_spark.spark.adapter.metrics import format_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.overwrite_guard import files_read
-from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.tables.files.read_listing import ReadListing
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.write.job import RowOrigin, TaskOutput, WriteJob
@@ -51,7 +50,6 @@ class PbioWriter(DataSourceArrowWriter):
     def write(self, iterator: Iterator[pa.RecordBatch]) -> TaskMessage:
         context = TaskContext.get()
         assert context is not None
-        refuse_unless_restarted(self.job.placement.unless_restarted, self.job.path)
         batches = (receive_batch(batch, self._schema) for batch in iterator)
         files = self.job.write(batches, context.partitionId(), context.taskAttemptId())
         written = format_written((file.records for file in files), (file.size for file in files))

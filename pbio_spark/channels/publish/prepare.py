@@ -53,7 +53,7 @@ from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.versioning.inheritance import inherit_steps
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.lineage import ChannelVersions, load_versions
-from pbio_spark.versioning.names.forks import doubt_new_format
+from pbio_spark.versioning.names.forks import check_new_format
 from pbio_spark.versioning.names.spaces import doubt_number
 from pbio_spark.versioning.rows.copied_types import keep_copied_types
 
@@ -151,9 +151,9 @@ class Preparer:
         return self._writers.get(form) or self._writers.setdefault(form, RowWriter(form, strict=self._strict))
 
     def as_version(self, info: ChannelInfo, form: Format) -> Format:
-        """A given format; in place of a version's bare type, the version. Reports one that forks a history."""
+        """A given format; in place of a version's bare type, the version. Refuses one that forks a history."""
         if carries_transforms(form):
-            self.report(doubt_new_format(form, self._formats), info.name)
+            check_new_format(form, self._formats, f"channel {info.name}")
             return form
         if not info.earlier:
             return form
@@ -316,7 +316,7 @@ class Preparer:
         key = own, submission.format, schema_key(schema), columns, info.lineage, _binding_of(submission, info)
         if (written := self._written.get(key)) is None:
             form = self._choose_format(info, schema, submission)
-            self.report(doubt_new_format(form, self._formats), info.name)
+            check_new_format(form, self._formats, f"channel {info.name}")
             written = self._written[key] = form, _fields(schema, form, columns).names
         return written
 

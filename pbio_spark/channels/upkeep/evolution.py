@@ -41,7 +41,7 @@ from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore, MemoryStore, stored_format
 from pbio_spark.versioning.known import Certainty
 from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions
-from pbio_spark.versioning.names.spaces import doubt_evolution
+from pbio_spark.versioning.names.spaces import check_evolution
 from pbio_spark.versioning.schema_names import find_alias
 
 _OF_VALUES = ("PBIO_REJECTED", "PBIO_TRAP", "PBIO_VALUE_BEYOND_TYPE", "PBIO_UNEXPECTED_NULL", "PBIO_INCOMPATIBLE_TYPE")
@@ -127,7 +127,7 @@ class Evolution:
         if not info.is_live:
             self._check_events(versions, Position(max(info.first, self._checked[1])), Position(state.version + 1))
         self._checked = evolved.types, state.version + 1
-        self._report(doubt_evolution(load_versions(info.types, self._formats), versions, self._formats), info.name)
+        check_evolution(load_versions(info.types, self._formats), versions, self._formats, f"channel {info.name}")
 
     def _resolve(
         self, source: Format, target: Format, known: Iterable[Format], policy: Policy = PAPER

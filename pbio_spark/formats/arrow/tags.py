@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import json
 from base64 import b64decode, b64encode
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from enum import StrEnum, auto
 from typing import Final
@@ -23,7 +23,7 @@ import msgspec
 import pyarrow as pa
 
 from ecode.types import Record
-from morph.units import NO_UNITS, Path
+from morph.units import Path
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats.arrow.metadata import NOTE_KEYS, SPARK_KEY, metadata_to_notes, notes_to_metadata
 from pbio_spark.formats.arrow.schema import record_to_arrow
@@ -33,7 +33,7 @@ from pbio_spark.formats.format import Format
 TAG_KEY: Final = b"pbio.version"
 """It is no note, so no format stores it."""
 EVOLVED_KEY: Final = b"pbio.evolved"
-"""Marks each column of a history with steps, so that a write knows when it loses one."""
+"""Marks each column of a history with steps, whose versions a write must seek in all files of its target."""
 HISTORY_KEY: Final = b"pbio.history"
 """`SIZE:DATA`: the IDs and bodies of formats in MessagePack, compressed by zstd, in base64."""
 STORED_KEY: Final = b"pbio.stored"
@@ -43,15 +43,9 @@ FIELD_KEY: Final = b"pbio.field"
 PLAIN_KEY: Final = b"pbio.plain"
 """Marks a tag that does not decide how a copy is stored: that of a channel that was read without a number or ID."""
 MOVING_KEY: Final = b"pbio.moving"
-"""Marks a tag whose version the reader did not fix. After a restart, a stream may deliver an earlier version."""
+"""Occurs only in stored schemas, and marks a tag that may name a later version than its rows have."""
 CORRECTED_KEY: Final = b"pbio.corrected"
 """Marks a tag whose reader has replaced a stored step by an entry of `transforms`, which its history lacks."""
-FIXED_KEY: Final = b"pbio.fixed"
-"""Marks a tag whose version the reader has named by its number, ID or type."""
-VARYING_KEY: Final = b"pbio.varying"
-"""A JSON list of the columns of the read that need their history. Each column has it, since a job may keep any one."""
-UNITS_KEY: Final = b"pbio.units"
-"""A JSON object with the units of the read's columns, in each column that lacks the history, which has them too."""
 _TRUST_KEY: Final = b"pbio.trust"
 """Set inside a write, by the entry that knows where its rows come from."""
 MOST_CARRIED = 48 << 10
@@ -84,11 +78,10 @@ def with_tags(
     *,
     has_steps: bool = False,
     is_plain: bool = False,
-    is_moving: bool = False,
     is_corrected: bool = False,
 ) -> pa.Schema:
     """The history is in up to three columns, since a job may compute any of them anew."""
-    marks = {EVOLVED_KEY: has_steps, PLAIN_KEY: is_plain, MOVING_KEY: is_moving, CORRECTED_KEY: is_corrected}
+    marks = {EVOLVED_KEY: has_steps, PLAIN_KEY: is_plain, CORRECTED_KEY: is_corrected}
     shared = {key: "true" for key, is_set in marks.items() if is_set}
     names = [name for name in schema.names if name in tagged]
     if not names:
@@ -97,27 +90,7 @@ def with_tags(
     history = pack_formats(form for newest in dict.fromkeys(tagged.values()) for form in (newest, *newest.history))
     for name in (names[0], names[-1], names[len(names) // 2])[: MOST_CARRIED // len(history)]:
         metadata[name][HISTORY_KEY] = history
-    units = {column.name: unit for column in schema if (unit := metadata_to_notes(column).units)}
-    if units and len(names) * len(text := json.dumps(units)) <= MOST_CARRIED:
-        for keys in metadata.values():
-            if HISTORY_KEY not in keys:
-                keys[UNITS_KEY] = text
     return pa.schema((_with_metadata(column, metadata.get(column.name, {})) for column in schema), schema.metadata)
-
-
-def carries_steps(schema: pa.Schema) -> bool:
-    """Whether a column carries a history with steps. Otherwise a write cannot tell a whole record from a part."""
-    return had_steps(schema) and any(_read_metadata(column, HISTORY_KEY) for column in schema)
-
-
-def mark_varying(schema: pa.Schema, varying: Sequence[str] | None, *, is_fixed: bool) -> pa.Schema:
-    """Tagged columns with `VARYING_KEY` and `FIXED_KEY`. The list is left out if it is None or too long."""
-    marks = {FIXED_KEY: "true"} if is_fixed else {}
-    names = json.dumps(varying)
-    if varying is not None and len(schema) * len(names) <= MOST_CARRIED:
-        marks[VARYING_KEY] = names
-    columns = (_with_metadata(column, marks) if _read_tag(column) else column for column in schema)
-    return pa.schema(columns, schema.metadata)
 
 
 def _with_metadata(column: pa.Field, metadata: Mapping[bytes, str]) -> pa.Field:
@@ -144,13 +117,21 @@ def has_own_name(column: pa.Field) -> bool:
     return _read_metadata(column, FIELD_KEY) in ("", column.name)
 
 
+def has_plain_tag(column: pa.Field) -> bool:
+    return bool(_read_metadata(column, PLAIN_KEY))
+
+
+def has_moving_tag(column: pa.Field) -> bool:
+    return bool(_read_metadata(column, MOVING_KEY))
+
+
 def without_plain_tags(schema: pa.Schema) -> pa.Schema:
     """The columns with only those tags that decide how they are stored. Their notes stay."""
 
     def strip(column: pa.Field) -> pa.Field:
         return column.with_metadata(notes_to_metadata(metadata_to_notes(column)) or {})
 
-    columns = (strip(column) if _read_metadata(column, PLAIN_KEY) else column for column in schema)
+    columns = (strip(column) if has_plain_tag(column) else column for column in schema)
     return pa.schema(columns, schema.metadata)
 
 
@@ -186,34 +167,6 @@ def were_corrected(columns: Iterable[pa.Field]) -> bool:
 
 def had_steps(columns: Iterable[pa.Field]) -> bool:
     return any(_read_metadata(column, EVOLVED_KEY) for column in columns)
-
-
-def are_fixed(columns: Iterable[pa.Field]) -> bool:
-    """Whether the reader of each tagged column has named its version."""
-    return all(_read_metadata(column, FIXED_KEY) for column in columns if _read_tag(column))
-
-
-def need_history(schema: pa.Schema) -> bool:
-    """Whether a column has, or was read under, a name of `VARYING_KEY`. Tags without that key count for all names."""
-    names = {*schema.names, *(_read_metadata(column, FIELD_KEY) for column in schema)}
-    lists = {_read_metadata(column, VARYING_KEY) for column in schema if _read_metadata(column, EVOLVED_KEY)}
-    try:
-        return any(not names.isdisjoint(msgspec.json.decode(text, type=list[str])) for text in lists)
-    except msgspec.DecodeError:
-        return True
-
-
-def find_read_units(schema: pa.Schema) -> dict[Path, str]:
-    """The units of all columns of the reads that the tagged columns come from, also of those that a job has dropped."""
-    units: dict[Path, str] = {}
-    for text in dict.fromkeys(_read_metadata(column, UNITS_KEY) for column in schema):
-        with suppress(msgspec.DecodeError):
-            units |= {(name,): unit for name, unit in msgspec.json.decode(text, type=dict[str, str]).items()}
-    tags = set(map(_read_tag, schema))
-    for form in list_carried(schema):
-        if form.id in tags:
-            units.update(NO_UNITS.stated_by(form.record).wanted)
-    return units
 
 
 def list_carried(columns: Iterable[pa.Field]) -> list[Format]:

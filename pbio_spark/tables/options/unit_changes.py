@@ -127,7 +127,7 @@ def _list_steps(
     def find_end(name: str) -> LabelledStruct | Format:
         called = [one for one in structs if name == one.label or name in one.struct.names]
         called = [one for one in called if one.struct.format.is_called(names)] or called
-        return called[0] if len(called) == 1 else find_among(name, formats).format
+        return called[0] if len(called) == 1 else find_among(name, formats)
 
     for text in transforms:
         if text.source and text.target and text.format_name in ("", *(form.name for form in formats)):

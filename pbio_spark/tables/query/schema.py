@@ -24,7 +24,7 @@ from pbio_spark.engine.reading.plan import CORRUPT_TYPE
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.arrow.tags import carries_steps, mark_varying, with_tags
+from pbio_spark.formats.arrow.tags import with_tags
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import are_one_history, without_history
@@ -33,7 +33,6 @@ from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.tables.options.options import Options, declared_formats
 from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
 from pbio_spark.versioning.catalogue import Catalogue, append_histories
-from pbio_spark.versioning.columns.varying import list_varying
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.names.ends import is_end
 from pbio_spark.versioning.names.lookup import find_format
@@ -206,10 +205,8 @@ def tag_columns(
         return schema
     catalogue = options_to_catalogue(options, (*described, *formats))
     known = catalogue.all_versions() if options.reader_format else catalogue.met_versions()
-    is_fixed = False
     if options.reader_format:
         (wanted,) = _make_planner(options, catalogue).find_types(formats)
-        is_fixed = _names_version(options, wanted.record.name)
         version = known.history.find_version(wanted.record)
         form = wanted.format or (None if version is None else known.formats_of(version)[0])
         tagged = dict.fromkeys(schema.names, form) if form and form.id in known.by_id else {}
@@ -224,13 +221,8 @@ def tag_columns(
     carriers = {form: known.with_ancestors((*known.find_carriers(form), form)[0]) for form in set(tagged.values())}
     has_steps = known.has_steps and any(known.version_of(form) in known.history.linked for form in carriers)
     is_corrected = has_steps and _replaces_step(options.transforms, catalogue, formats, carriers.values())
-    is_moving = any(map(is_end, options.reader_format)) or (not options.reader_format and options.schema_inference)
     tags = {name: carriers[form] for name, form in tagged.items()}
-    schema = with_tags(
-        schema, tags, has_steps=has_steps, is_plain=is_plain, is_moving=is_moving, is_corrected=is_corrected
-    )
-    varying = list_varying(tags, known, is_fixed=is_fixed) if carries_steps(schema) else None
-    return mark_varying(schema, varying, is_fixed=is_fixed)
+    return with_tags(schema, tags, has_steps=has_steps, is_plain=is_plain, is_corrected=is_corrected)
 
 
 def _replaces_step(

@@ -173,7 +173,7 @@ class WriteJob:
         replacing = WriteMode.REPLACE_ALL if self._may_replace_all else WriteMode.REPLACE_SOME
         target = read_target(replacing if overwrite else WriteMode.APPEND, path, files, options, self.folders.rest)
         is_up_to_session = bool(self.folders.names) and (options.partition_overwrite_mode, replaced) == (None, None)
-        target = replace(target, may_stay=is_up_to_session, continues_stream=earlier is not None)
+        target = replace(target, may_stay=is_up_to_session)
         if (target.remaining or target.may_stay) and (list_tags(self.folders.rest) or find_label(options)):
             target = replace(target, origin=read_origin(files))
         self.placement = place_rows(resolve_write(options, self.folders.rest, target, gaps))
@@ -241,7 +241,6 @@ class WriteJob:
         fs, root = locate(self.path)
         with translated(root, fs):
             self._commit(fs, root, outputs)
-        self.placement.warn(self.path)
 
     def _commit(self, fs: AbstractFileSystem, root: str, outputs: Sequence[TaskOutput]) -> None:
         written = [file for output in outputs for file in output.files]

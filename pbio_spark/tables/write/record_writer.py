@@ -16,7 +16,6 @@ import pyarrow as pa
 
 from ecode.support.signals import deferring_signals
 from morph import units
-from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import parse_flag
 from pbio_spark.base.remedies import PYTHON, hints_for, only_options
@@ -42,7 +41,7 @@ from pbio_spark.tables.write.encoder import PlacedEncoder
 from pbio_spark.tables.write.own_reads import OwnReads
 from pbio_spark.tables.write.request import resolve_write
 from pbio_spark.tables.write.target import files_there, read_target
-from pbio_spark.versioning.names.forks import doubt_new_format
+from pbio_spark.versioning.names.forks import check_new_format
 from pbio_spark.versioning.rows.decision import place_rows
 from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 from pbio_spark.wire import FileWriter
@@ -127,8 +126,8 @@ def _open_writer(
     is_columns = isinstance(type_, pa.Schema)
     form = _columns_to_format(type_, parsed, path, append=append) if is_columns else _format_of(type_, parsed, given)
     if (store := store_of(parsed)) is not None:
-        if not is_columns and (doubt := doubt_new_format(form, store)):
-            report_doubt(doubt, parsed.strict, place=path)
+        if not is_columns:
+            check_new_format(form, store, path)
         store.put(form)
     formats = list(beside) if isinstance(beside, Iterable) else [beside]
     for one in formats:
@@ -174,7 +173,6 @@ def write_file(
     except BaseException:
         file.abandon()
         raise
-    placement.warn(path)
     return rows
 
 
@@ -364,7 +362,6 @@ def _columns_to_format(schema: pa.Schema, options: Options, path: str, *, append
         options = replace(options, format_name=(name,) if name else ())
         target = replace(target, mode=WriteMode.STORE, stored=())
     placement = place_rows(resolve_write(options, schema, target))
-    placement.warn(path)
     return placement.to_format(nulls_of(options), machine_of(options))
 
 

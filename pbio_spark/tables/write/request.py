@@ -20,7 +20,7 @@ from pbio_spark.tables.options.options import Options, machine_of, name_of, null
 from pbio_spark.tables.query.request import store_of
 from pbio_spark.tables.write.write_format import find_exact_format, find_label
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.rows.request import ExactFormat, WriteRequest
+from pbio_spark.versioning.rows.request import WriteRequest
 from pbio_spark.versioning.rows.target import NO_VERSIONS, WriteMode, WriteTarget
 
 
@@ -65,15 +65,15 @@ def _find_name_error(options: Options) -> PbioError | None:
     return None
 
 
-def _resolve_exact(options: Options, schema: pa.Schema, target: WriteTarget) -> ExactFormat:
+def _resolve_exact(options: Options, schema: pa.Schema, target: WriteTarget) -> Format:
     """Find the format of a file, an ID or a type. The history in plain tags is asked only if nothing else has it."""
     deciding = without_plain_tags(schema)
     try:
-        return ExactFormat(_find_exact(options, deciding, target))
+        return _find_exact(options, deciding, target)
     except PbioError as error:
         if error.code != "PBIO_UNKNOWN_FORMAT" or deciding.equals(schema, check_metadata=True):
             raise
-        return ExactFormat(_find_exact(options, schema, target), needs_plain_tags=True)
+        return _find_exact(options, schema, target)
 
 
 def _find_exact(options: Options, schema: pa.Schema, target: WriteTarget) -> Format:

@@ -104,11 +104,10 @@ def plan_batch(path: str, options: Options, schema: pa.Schema) -> WriteJob:
             with suppress(PbioError, MorphError):  # `to` may name a version of other files
                 job = WriteJob(path, options, schema, overwrite=False, origin=RowOrigin(files_there(last_file)))
                 if _shape(job) == last.shape:
-                    job.placement = replace(job.placement, doubt=None)  # the first such batch gave it
                     return job
     with translated(root, fs):
         end_writes(fs, list_stagings(root, list_marks(fs, root)))
-    return WriteJob(path, options, schema, overwrite=False, origin=RowOrigin(() if receipts else None))
+    return WriteJob(path, options, schema, overwrite=False)
 
 
 def stage_batch(

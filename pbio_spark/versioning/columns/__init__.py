@@ -2,5 +2,4 @@
 
 restart  the columns of a stream that would mean something else after a restart
 splits   a sender's values that leave a column for another field, without a step that says why
-varying  the columns of a read that differ between versions
 """

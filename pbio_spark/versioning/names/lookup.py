@@ -28,14 +28,12 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
 from ecode.support.remedies import Remedies, Remedy
 from morph import Key
 from morph.history import History
 from morph.twins import count_nullable, without_nulls
 from morph.versions import Version
-from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
@@ -64,13 +62,6 @@ from pbio_spark.versioning.names.record_types import (
 
 _HASHED_ID = re.compile("[0-9a-fA-F]{24}")
 _ANY_ID = re.compile("(?:[0-9a-fA-F]{2})+")
-
-
-class NamedFormat(NamedTuple):
-    """The format that a name means, and the doubt if other files could change that."""
-
-    format: Format
-    doubt: Doubt | None = None
 
 
 def find_format(name: str, catalogue: Catalogue, read: Iterable[Format] = (), wanted: Iterable[Format] = ()) -> Format:
@@ -104,10 +95,9 @@ def has_format(name: str, catalogue: Catalogue, read: Iterable[Format] = ()) -> 
         return False
 
 
-def find_among(name: str, formats: Iterable[Format], read: Iterable[Format] = ()) -> NamedFormat:
+def find_among(name: str, formats: Iterable[Format], read: Iterable[Format] = ()) -> Format:
     """Look a name up among just some formats and their histories. Raises what `find_format` raises."""
-    catalogue = Catalogue(formats)
-    return NamedFormat(find_format(name, catalogue, read))
+    return find_format(name, Catalogue(formats), read)
 
 
 def resolve_label[T](type_: T, store: FormatStore) -> T | Format:

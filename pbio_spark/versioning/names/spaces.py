@@ -29,7 +29,7 @@ from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.lineage import ChannelVersions, load_versions
 from pbio_spark.versioning.names.doubts import check_number, counts_from_root
-from pbio_spark.versioning.names.forks import doubt_fork
+from pbio_spark.versioning.names.forks import check_fork
 from pbio_spark.versioning.names.numbers import suggest_ids
 
 
@@ -75,8 +75,8 @@ def doubt_moved_root(name: str, lineage: tuple[str, ...], store: FormatStore) ->
     return Doubt(DoubtKind.ROOT_BEFORE_CHANNEL, reason, hint, versions=(name,))
 
 
-def doubt_evolution(before: ChannelVersions, after: ChannelVersions, store: FormatStore) -> Doubt | None:
-    """Return a doubt if a channel's next type would move or share a number, in its own history or in the space.
+def check_evolution(before: ChannelVersions, after: ChannelVersions, store: FormatStore, place: str) -> None:
+    """Raise PBIO_HISTORY_CHANGED if a channel's next type would move or share a number, in its history or the space.
 
     It moves numbers if it brings a version before `trip@1`. It shares one if it evolves from `trip@1`, while another
     `trip@2` exists already.
@@ -86,4 +86,5 @@ def doubt_evolution(before: ChannelVersions, after: ChannelVersions, store: Form
         after: the same, with the next type.
     """
     added = after.known.formats
-    return doubt_fork(before.known, added) or doubt_fork(before.known.adding(*store), added)
+    check_fork(before.known, added, place)
+    check_fork(before.known.adding(*store), added, place)

@@ -21,7 +21,7 @@ Here the folder is empty, so the history of the rows decides:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> second = evolve({"trip": {"km": "float64"}}, {"trip": {"m": "float64"}}, changes={"km": "m / 1000"})
->>> find_in_folder("trip@2", "trip", KnownVersions(), KnownVersions.of_format(second), ()).format == second
+>>> find_in_folder("trip@2", "trip", KnownVersions(), KnownVersions.of_format(second), ()) == second
 True
 
 If no source fixes the number, the label means what it would mean to a reader of the target.
@@ -38,13 +38,13 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.names.ends import is_end
-from pbio_spark.versioning.names.lookup import NamedFormat, find_among, find_format
+from pbio_spark.versioning.names.lookup import find_among, find_format
 from pbio_spark.versioning.names.numbers import find_fixed
 
 
 def find_in_folder(
     label: str, name: str, lasting: KnownVersions, with_brought: KnownVersions, stored: Sequence[Format]
-) -> NamedFormat:
+) -> Format:
     """Return the format that `name@N`, `latest` or `oldest` means in a write to a folder.
 
     Args:
@@ -53,15 +53,15 @@ def find_in_folder(
         with_brought: the same, and the versions that the rows bring.
         stored: the formats that have records in the folder.
 
-    Raises PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS, PBIO_NO_SCHEMA.
+    Raises PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS, PBIO_NO_SCHEMA, PBIO_UNSTABLE_NUMBER.
     """
     for known in (lasting, with_brought):
         namesakes = [form for form in known.formats if form.name == name]
         if is_end(label) and namesakes:
             with_records = [form for form in stored if form.name == name]
-            return NamedFormat(find_among(label, known.formats, with_records or namesakes).format)
+            return find_among(label, known.formats, with_records or namesakes)
         if (version := find_fixed(label, known.history)) is not None:
-            return NamedFormat(known.formats_of(version)[-1])
+            return known.formats_of(version)[-1]
     if not (with_brought.formats or is_end(label)):
         hint = Remedies(
             Remedy("give a file of {} or its format as {writeFormat}", label),
@@ -69,9 +69,8 @@ def find_in_folder(
             by=", or ",
         )
         raise PbioError("PBIO_UNKNOWN_FORMAT", f"neither the target nor the rows describe {label}", hint=hint)
-    # A number that nothing fixes comes with a doubt. For `latest` and `oldest` no format has the name by now, so the
-    # lookup gets none, and raises PBIO_NO_SCHEMA.
-    return find_among(label, (form for form in lasting.formats if form.name == name or not is_end(label)))
+    # For `latest` and `oldest` no format has the name by now, so the lookup gets none, and raises PBIO_NO_SCHEMA.
+    return find_among(label, [form for form in lasting.formats if form.name == name or not is_end(label)])
 
 
 def find_in_space(label: str, types: Sequence[Format], store: FormatStore, carried: Sequence[Format]) -> Format:
@@ -89,7 +88,7 @@ def find_in_space(label: str, types: Sequence[Format], store: FormatStore, carri
     if "@" in label:
         for known in map(KnownVersions, ([*store], types, [*types, *carried], carried)):
             if find_fixed(label, known.history) is not None:
-                return known.with_stored_ancestors(find_among(label, known.formats).format)
+                return known.with_stored_ancestors(find_among(label, known.formats))
     # No source fixes the number, so it means what it does to readers of the space. What the rows bring would shift
     # that, and so counts here only if an ID names it.
     is_carried_id = any(form.id.hex() == label for form in carried)

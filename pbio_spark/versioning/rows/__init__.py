@@ -1,39 +1,44 @@
-"""Decides which version some rows are written as. The rules open no file: all that they know is in their request.
+"""Decides which version some rows are written as. It opens no file: all that it knows is in its request.
 
-Two parts of a request are lazy, since few writes need them: the listing of the format store, and the formats of the
-files beyond a sample. The maker of the request supplies both, and a test may give plain values.
+The terms of this package:
 
-A write to a folder, a file or a store calls `place_rows` with a `WriteRequest`, and gets a `Placement`:
+    step         a stored program that converts a version to an older one, its *parent*
+    tag          the metadata by which a read notes the version of a column
+    plain tag    that of a channel that was read without a number or ID; a new folder does not get its history
+    plain type   only the names, types and units of some columns, without a step
+    extension    a version with further or wider fields; it takes no number, and its `stem` is the numbered version
+    copy         a folder of plain records whose files note their *origin*, the version that each column was read as
+    target       the folder, file or store that is written to
 
-request           the question: the columns, and what the options say
-target            what the folder, file or store holds
-decision          `place_rows`: runs the rules, heeds the tags, and picks the doubt
-rules             `apply_rules`: the manual's table "Which version a write stores"
-named             its first two rows: the writer names a version, or declares a step
-steps             the result of a declared step
-parents           the parent of a declared step, and whether the step was taken before
-fitting           its next rows: the tags or the fields decide
-brought_history   whether the chosen version may bring its history to the target
-plain_type        its last rows: nothing decides
-heeded_tags       what happens if the answer of the rules contradicts a tag
-copies            how later versions join the plain records that a copy has left
-candidates        compares the columns with versions
-casts             gives columns the types of their version
-placement         the answer, and the formats in which its rows are stored
+A write calls `place_rows` with a `WriteRequest`, and gets a `Placement`. That is one pass:
 
-These find the doubts of such a write:
+1. Gather the evidence.
 
-placement_doubts  which of the next three apply, if the writer names no version
-checks            the rows may be taken for another version
-disturbance       the write would change what the stored rows mean
-losses            the rows lose a history or a unit
-number_checks     a number such as `trip@2` may move
-tag_checks        a tag contradicts the version that is written
+    request          the columns, and what the options say
+    target           what the target holds
+    tags             the versions that the columns were read as
 
-Channels have their own rules, and share these parts:
+2. Choose.
 
-evidence          what rows say about their version
-choice            `choose_version`: the versions that this evidence leaves
-tags              whether the tags of columns conflict with a version
-copied_types      the types of the columns that a step only copies
+    decision         `place_rows`: the order of the pass
+    named            the writer names a version
+    steps            the writer declares a step
+    taken_steps      whether that step exists already
+    unnamed          the tags or the fields decide
+    candidates       compares the columns with versions
+
+3. Check. A check raises or returns, and never changes the choice.
+
+    meaning_checks   readers would take the new rows in another meaning
+    history_checks   the write would replace or renumber the target's history
+    copies           the rows contradict the origin of a copy
+
+4. Cast.
+
+    placement        the answer, and the formats in which its rows are stored
+    casts            gives columns the types of their version
+    copied_types     the types of the columns that a step only copies
+
+Channels have their own rules. They share `tags`, `copied_types`, and the choice among versions in `evidence` and
+`choice`.
 """

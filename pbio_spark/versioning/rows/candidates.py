@@ -1,8 +1,6 @@
 """`Candidates` compares the columns of a write with some versions, and makes them one of these versions.
 
-A *version* is a record type at one place in a history, such as `trip@2`. *Steps*, programs that convert a version to an
-older one, link the history. A *tag* is the metadata by which a read notes the version of a column. A write to a folder
-asks two questions here:
+A write to a folder asks two questions here:
 
 1. Which versions *fit*? Those of which the columns have all fields, by name, and which no unit or tag contradicts.
    If some have exactly the columns' names, only those fit.
@@ -30,11 +28,12 @@ is cast, and `fare` makes an extension.
 >>> place(n=pa.int32(), fare=pa.float64())
 ['trip@1'] trip@1 int64 double
 
-The other methods compare the columns with one version, for the checks that explain a doubtful write.
+The other methods compare the columns with one version, for the checks and their hints.
 """
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Collection, Iterable, KeysView, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -42,6 +41,7 @@ from typing import NamedTuple, TypeAlias
 
 import pyarrow as pa
 
+from ecode.support.remedies import Remedy
 from ecode.types import Record
 from morph.meanings.table import Certainty
 from morph.twins import count_nullable, without_nulls
@@ -177,13 +177,11 @@ class Candidates:
         """Return the columns that were read with another meaning than they have in a version."""
         return find_tag_conflict(self._evidence, self._choices, self._format_of(version))
 
-    def find_ambiguity(
-        self, versions: Iterable[Version], certainty: Certainty = Certainty.ESTABLISHED
-    ) -> Ambiguity | None:
+    def find_ambiguity(self, versions: Iterable[Version]) -> Ambiguity | None:
         """Return untagged columns on whose meaning some versions disagree. One that a unit rules out has no say."""
         formats = (self._format_of(version) for version in dict.fromkeys(versions))
         allowed = [form for form in formats if not self._evidence.has_other_unit(form.record)]
-        return find_ambiguity(self._evidence.untagged, self._choices, allowed, certainty)
+        return find_ambiguity(self._evidence.untagged, self._choices, allowed, Certainty.POSSIBLE)
 
     def has_types(self, version: Version) -> bool:
         """Return True if the fields of a version are columns of just the types that a read gives, and no wider."""
@@ -198,6 +196,16 @@ class Candidates:
         stated = dict(self._units.wanted)
         units = NO_UNITS.stated_by(version.shape).wanted
         return {(path, unit) for path, unit in units if path in self.paths and path not in stated}
+
+    def suggest(self, version: Version) -> str:
+        """Spell the option that makes the columns a version, or links columns of other names to it by a step."""
+        stem = version.stem
+        name = self.known.name(self._format_of(stem))
+        if self.has_names(stem):
+            return Remedy("{writeFormat}={}", name)
+        missing = [path for path in self.list_paths(stem) if path not in self.paths]
+        outermost = [".".join(path) for path in missing if path[:-1] not in missing]
+        return Remedy("{transforms}={}", json.dumps([{"to": name, "changes": dict.fromkeys(outermost)}]))
 
     # Making the columns a version
 

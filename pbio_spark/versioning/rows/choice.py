@@ -148,7 +148,7 @@ def nothing_contradicts(formats: Sequence[Format], question: _Question) -> Seque
     def is_contradicted(form: Format) -> bool:
         if question.rows.has_other_unit(form.record):
             return True
-        return find_tag_conflict(question.rows, question.versions, form, Certainty.SHOWN) is not None
+        return find_tag_conflict(question.rows, question.versions, form) is not None
 
     return [form for form in formats if not is_contradicted(form)]
 

@@ -1,18 +1,10 @@
 """Places the rows of a writer who says which version they are, and refuses rows that cannot be that version.
 
-A *step* is a program that converts a version to an older one, its *parent*. A *placement* is the answer: the version,
-the types to which the columns are cast, and any *doubt*, a warning that the option `strict` can make an error. A writer
-can speak in three ways:
+A writer can speak in three ways:
 
-    `writeFormat` is a file, an ID or a type    `place_exactly`     the rows get that format
-    `writeFormat` is a label such as `trip@2`   `place_by_label`    the columns are cast to that version
-    `transforms` declares a step                `place_by_steps`    the rows are the result of the step
-
-The `request` has three sets of versions:
-
-    `lasting_versions`   those of the target and of the format store, which later jobs know too
-    `given_versions`     these, and the formats in the options
-    `brought_versions`   those that the columns were read as, by the *tags* in their metadata, with their histories
+    `writeFormat` is a file, an ID or a type    the rows get that format
+    `writeFormat` is a label such as `trip@2`   the columns are cast to that version
+    `transforms` declares a step                the rows are the result of the step
 
 A label is sought among the lasting versions, and a parent among the given ones. The brought ones are added if that
 fails, and are then refused if their history would change the meanings or the numbers of the stored rows. If no given
@@ -25,9 +17,6 @@ For example, `trip@1` has the field `km`, and `trip@2` has `m`. Rows of `m` were
     `trip@1`         `trip@2`        `trip@2`, which the rows bring
     nothing          `latest`        `trip@2`, which the rows bring
     `trip@1`         `latest`        an error, even in an overwrite: `latest` is `trip@1`, which has no `m`
-
-Of the target, `stored` are the formats that have records, and `described` adds their ancestors. `remaining` is the same
-as `described`, but empty if the write replaces all files.
 """
 
 from __future__ import annotations
@@ -50,15 +39,30 @@ from pbio_spark.versioning.names.numbers import LATEST
 from pbio_spark.versioning.names.write_labels import find_in_folder
 from pbio_spark.versioning.rows.candidates import Candidates
 from pbio_spark.versioning.rows.casts import close_gaps
-from pbio_spark.versioning.rows.checks import ambiguity_to_doubt, doubt_possible_ambiguity
-from pbio_spark.versioning.rows.disturbance import find_disturbance, find_lost_end, suggest_step
+from pbio_spark.versioning.rows.history_checks import find_disturbance, suggest_joining
+from pbio_spark.versioning.rows.meaning_checks import two_meanings
 from pbio_spark.versioning.rows.placement import Placement, with_masks
 from pbio_spark.versioning.rows.request import WriteRequest
 from pbio_spark.versioning.rows.tags import NAME_ONE_VERSION
 from pbio_spark.versioning.rows.target import NO_VERSIONS, several_there
 
 
-def place_exactly(request: WriteRequest, form: Format) -> Placement:
+def place_named(request: WriteRequest) -> Placement:
+    """Return the placement that the writer asks for.
+
+    Raises:
+        PbioError: PBIO_UNKNOWN_FORMAT, PBIO_SEVERAL_FORMATS and PBIO_NO_SCHEMA for a version that is not found;
+            PBIO_CANNOT_MERGE, PBIO_UNKNOWN_COLUMN and PBIO_AMBIGUOUS_VERSION for columns that are not that version;
+            PBIO_BAD_OPTION; and what `place_steps` raises.
+    """
+    if request.label is not None:
+        return _place_by_label(request, request.label)
+    if request.exact is not None:
+        return _place_exactly(request, request.exact)
+    return _place_by_steps(request, request.record_name or _find_parent_name(request))
+
+
+def _place_exactly(request: WriteRequest, form: Format) -> Placement:
     """Place the rows in one format. With `nulls=mask`, they get its variant that has room for nulls."""
     schema = close_gaps(request.schema, request.gaps, [form.record])
     if request.nulls == "mask" and (nullable := with_masks(form.record)) != form.record:
@@ -67,7 +71,7 @@ def place_exactly(request: WriteRequest, form: Format) -> Placement:
     return Placement(schema, form.name, exact=form)
 
 
-def place_by_label(request: WriteRequest, label: str) -> Placement:
+def _place_by_label(request: WriteRequest, label: str) -> Placement:
     """Place the rows in the version `name@N`, `latest` or `oldest`. Unlike an append, this allows no further column.
 
     If the writer also declares steps, these place the rows, and the label must be the `name@N` of their result.
@@ -79,7 +83,7 @@ def place_by_label(request: WriteRequest, label: str) -> Placement:
     # `columns.known` has the lasting versions, and the brought ones under this record name.
     columns = request.compare_tagged(name, lasting)
     _check_record_name(request, name, columns.known)
-    form, doubt = find_in_folder(label, name, lasting, columns.known, request.target.stored)
+    form = find_in_folder(label, name, lasting, columns.known, request.target.stored)
     version = columns.known.locate(form)
     _check_columns(columns, version, label)
 
@@ -91,14 +95,10 @@ def place_by_label(request: WriteRequest, label: str) -> Placement:
         raise PbioError("PBIO_BAD_OPTION", reason, hint=Remedy("use {nulls}=mask"))
     if form.id not in lasting.by_id:
         _check_brought_history(request, placement, name, label)
-    if label.lower() != LATEST:
-        return replace(placement, doubt=doubt)
-
     # `latest` moves, so the job may have been written for another version that its columns fit.
-    rivals = [*columns.list_fitting(), version]
-    doubt = ambiguity_to_doubt(columns.find_ambiguity(rivals), columns)
-    # A change of meaning that is merely possible is a minor doubt, which counts only if the write has no other.
-    return replace(placement, doubt=doubt, minor_doubt=doubt_possible_ambiguity(columns, rivals))
+    if label.lower() == LATEST and (ambiguity := columns.find_ambiguity([*columns.list_fitting(), version])):
+        raise two_meanings(ambiguity, columns, request.target)
+    return placement
 
 
 def _find_labelled_name(request: WriteRequest, label: str) -> str:
@@ -115,7 +115,7 @@ def _find_labelled_name(request: WriteRequest, label: str) -> str:
         return name
     formats = request.target.described or request.given_versions.formats or request.brought_versions.formats
     given_name = request.require_name()
-    return find_among(label, formats, request.target.stored).format.name if given_name is None else given_name
+    return find_among(label, formats, request.target.stored).name if given_name is None else given_name
 
 
 def _check_record_name(request: WriteRequest, name: str, known: KnownVersions) -> None:
@@ -135,13 +135,8 @@ def _check_record_name(request: WriteRequest, name: str, known: KnownVersions) -
 
 
 def _check_columns(columns: Candidates, version: Version, label: str) -> None:
-    """Raise an error for a column that is no field of a version, or was read with another meaning than it has there.
-
-    Only an *established* change of meaning, the firmest kind, is an error: for example, `load` was read as a fraction,
-    and the version has it in percent. A less firm one is at most a doubt, which a later stage finds.
-    """
-    conflict = columns.find_tag_conflict(version)
-    if conflict is not None and conflict.is_established:
+    """Raise an error for a column that is no field of a version, or was read with another meaning than it has there."""
+    if conflict := columns.find_tag_conflict(version):
         reason = f"the column was read as {columns.known.label(conflict.first)}, and has another meaning in {label}"
         raise PbioError("PBIO_CANNOT_MERGE", reason, field=path_to_text(conflict.paths[0]), hint=NAME_ONE_VERSION)
     if further := columns.paths - columns.list_paths(version):
@@ -164,7 +159,7 @@ def _check_brought_history(request: WriteRequest, placement: Placement, name: st
     target = request.target
     if change := find_disturbance(request.to_format(placement), target):
         reason = f"the target does not have {missing}, and with its history {change}"
-        raise PbioError("PBIO_CANNOT_MERGE", reason, file=target.path, hint=suggest_step(name, target))
+        raise PbioError("PBIO_CANNOT_MERGE", reason, file=target.path, hint=suggest_joining(request, name))
 
 
 def _confirm_steps(request: WriteRequest, label: str, name: str) -> Placement:
@@ -178,11 +173,6 @@ def _confirm_steps(request: WriteRequest, label: str, name: str) -> Placement:
         reason = f"these columns and the option 'transforms' do not make the version {label} of writeFormat"
         raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
     return placement
-
-
-def place_by_steps(request: WriteRequest) -> Placement:
-    """Place the rows as the result of the steps in `transforms`. That may be a version that the target has already."""
-    return _place_by_steps(request, request.record_name or _find_parent_name(request))
 
 
 def _find_parent_name(request: WriteRequest) -> str:
@@ -214,10 +204,10 @@ def _place_by_steps(request: WriteRequest, name: str) -> Placement:
         # The parent is not among the given versions, but the rows may bring it.
         placement = place_steps(request, request.compare_untagged(name, _add_brought_parents(request, name)))
         _check_brought_history(request, placement, name, "the parent of the step")
-    # A strict write fails here if the expressions of a step are in doubt.
-    form = request.to_format(replace(placement, strict=request.strict))
-    # An end is lost if readers can resolve `latest` or `oldest` now, but cannot beside the new format.
-    return replace(placement, doubt=placement.doubt or find_lost_end(form, request.target))
+    request.to_format(
+        replace(placement, strict=request.strict)
+    )  # This reports the doubts about the steps' expressions.
+    return placement
 
 
 def _add_brought_parents(request: WriteRequest, name: str) -> KnownVersions:

@@ -1,35 +1,31 @@
-"""Finds the *parent* of a writer's step: the older format that the `to` of an entry of `transforms` means.
+"""Finds the parent of a writer's step: the older format that the `to` of an entry of `transforms` means.
 
-A *step* says how the fields of the parent follow from the columns that are written. A job that runs daily declares its
-step each time, but must add only one version. That is at risk, because its first write changes what two kinds of `to`
-mean: `latest` is then the job's own version, and a record name such as `trip` has two types.
+A job that runs daily declares its step each time, but must add only one version. So `to` cannot be `latest`, which is
+the job's own version after its first write. A record name such as `trip` then has two types, and keeps the parent that
+it had when the step was taken before. In all other cases, `to` is looked up like any name of a version.
 
-The rule: if the step was *taken before*, these two keep the parent that they had then. A step was taken before if a
-known format has the type of the columns, and a step that computes the same. Another spelling of a copy or of a linear
-formula is the same step. In all other cases, `to` is looked up like any name of a version.
-
-Here the first write has made `second`. A run with the same formula gets the old parent. A run with another formula
-declares a new step, which starts from the latest version:
+Here the first write has made `second`, and a later run spells the same formula in another way:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> first = Format.of({"trip": {"length": "float64"}})
 >>> second = evolve(first, first, changes={"length": "length / 1000"})
->>> def find(formula):
-...     step = TransformText(target="latest", changes={"length": formula})
-...     return find_parent(step, second.record, KnownVersions.of_format(second), (), strict=False)
->>> find("length * 0.001") == first, find("length / 100") == second
-(True, True)
+>>> step = TransformText(target="trip", changes={"length": "length * 0.001"})
+>>> find_parent(step, second.record, KnownVersions.of_format(second), ()) == first
+True
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import chain
 from typing import NamedTuple
 
+from ecode.support.remedies import Remedy
 from ecode.types import Record
 from morph.twins import count_nullable
 from morph.versions import Version
-from pbio_spark.base.doubts import Strict, report_doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.refusal import refusal
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.transform_text import TransformText
@@ -37,8 +33,8 @@ from pbio_spark.versioning.inheritance import inherit_steps
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.names.lookup import find_among
 from pbio_spark.versioning.names.numbers import LATEST
-from pbio_spark.versioning.rows.placement import extend
-from pbio_spark.versioning.rows.taken_steps import find_taken
+from pbio_spark.versioning.rows.placement import has_type
+from pbio_spark.versioning.rows.taken_steps import find_taken, list_results
 
 
 class _FormatRank(NamedTuple):
@@ -48,32 +44,23 @@ class _FormatRank(NamedTuple):
     nullable_count: int
 
 
-def find_parent(
-    step: TransformText, record: Record, known: KnownVersions, read: Sequence[Format], strict: Strict | None
-) -> Format:
+def find_parent(step: TransformText, record: Record, known: KnownVersions, read: Sequence[Format]) -> Format:
     """Return the parent of a step from columns of the type `record`, with its whole history.
 
     Args:
-        read: the formats whose history `latest` and `oldest` refer to. If it is empty, all formats count.
+        read: the formats whose history `oldest` refers to. If it is empty, all formats count.
 
-    Raises what `find_among` raises. If `to` is a number that only the order of the formats gives, and no chain of
-    steps, that is reported at once as a *doubt*: a warning that `strict` can make an error.
+    Raises PBIO_UNSTABLE_NUMBER for `latest`, and what `find_among` raises.
     """
-    is_to_latest = step.target.lower() == LATEST
-    earlier_parents = find_taken(step, record, known)
-    parent = next((prior for prior in earlier_parents if is_to_latest or prior.is_called([step.target])), None)
-    if parent is None:
-        parent, doubt = find_among(step.target, known.formats, read)
-        if doubt is not None:
-            report_doubt(doubt, strict)
+    if step.target.lower() == LATEST:
+        raise _step_to_latest(step, record, known, read)
+    earlier_parents = (prior for prior in find_taken(step, record, known) if prior.is_called([step.target]))
+    parent = next(earlier_parents, None) or find_among(step.target, known.formats, read)
     # A version has one format for each way to store nulls. The one that was found stays if the step has a program of
     # its own, or its `to` is a type in JSON or an ID. Otherwise `choose_format` picks one.
     needs_this_format = step.ecode is not None or step.is_spelled_out or step.target.lower() == parent.id.hex()
     if not needs_this_format:
         parent = choose_format(known.locate(parent), known)
-    # A carrier is a format of the parent's version that links it to an older one.
-    if is_to_latest and not known.find_carriers(parent):
-        parent = _link_latest(parent, known)
     if prior_ids(parent):
         return known.with_ancestors(parent)
     # The parent has no step itself. It gets those that another format of its own version carries, if there is one.
@@ -90,11 +77,18 @@ def choose_format(version: Version, known: KnownVersions) -> Format:
     return min(newest_first, key=lambda form: _FormatRank(not prior_ids(form), count_nullable(form.record)))
 
 
-def _link_latest(latest: Format, known: KnownVersions) -> Format:
-    """Link a parent without steps to the version whose fields it has, so that it does not begin a second history.
-
-    For example, `trip@2` has `m`, and records without steps have `m` and `tip`. They count as `latest` since they have
-    more fields. Their format gets a note that it extends `trip@2`, the version as which readers take them.
-    """
-    joined = known.find_joined(latest.id.hex())
-    return latest if joined is known.version_of(latest) else extend(latest, choose_format(joined, known))
+def _step_to_latest(step: TransformText, record: Record, known: KnownVersions, read: Sequence[Format]) -> PbioError:
+    """Return the error for a step to `latest`. Its hint names the parent that the step has had, or else the latest."""
+    same_changes = () if step.is_idle else (taken.parent for taken in list_results(step, known))
+    parent = next(chain(find_taken(step, record, known), same_changes), None)
+    is_new = parent is None
+    if parent is None:
+        latest = find_among(LATEST, known.formats, read)
+        parent = choose_format(known.find_joined(latest.id.hex()), known)
+    label = known.label(parent)
+    key = parent.id.hex()
+    hint = Remedy('in the option {transforms}, let "to" be "{}", which is {}', key, label)
+    if is_new and step.is_idle and has_type(record, parent.record):
+        hint = Remedy("the columns are those of {}, so give {writeFormat}={} in place of {transforms}", label, key)
+    reason = 'a written step cannot lead to "latest", which means another version after the first write'
+    return refusal("PBIO_UNSTABLE_NUMBER", reason, hint, versions=(label,))

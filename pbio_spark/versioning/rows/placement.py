@@ -1,9 +1,7 @@
 """A `Placement` says which version the rows of a write are, and makes the formats in which they are stored.
 
-A *format* is a record type with its layout in bytes. It may carry *steps*, programs that convert its records to an
-older format. A version has several formats: one for each machine, and for each way to store nulls. So the version is
-decided once, and `model` is one of its formats. `to_format` then makes the format that each writing process, a *task*,
-needs:
+A version has several formats: one for each machine, and for each way to store nulls. So the version is decided once,
+and `model` is one of its formats. `to_format` then makes the format that each writing process, a *task*, needs:
 
     the placement has               the format has
     `exact`                         nothing of its own: it is that very format
@@ -36,7 +34,6 @@ With a further column, the format extends that version. It gets no number of its
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
@@ -49,19 +46,18 @@ from morph.shapes import record_to_shape
 from morph.shortform.numbers import is_moment_and_number
 from morph.twins import with_null_elements, with_null_values
 from morph.units import Path, record_to_fields, struct_at
-from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.doubts import Strict
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls
+from pbio_spark.formats.history import base_id
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.versioning.inheritance import inherit_steps
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.origins import CopyOrigin
 from pbio_spark.versioning.rows.copied_types import keep_copied_types
-
-log = logging.getLogger("pbio_spark.source.write")
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,10 +72,6 @@ class Placement:
         relatives: the formats of the model's history.
         steps: the declared parents, each with the step that leads to it.
         exact: the format itself, if the writer gave its file, ID or type.
-        doubt: a warning about the meaning of the rows, which the option `strict` can make an error.
-        unless_restarted: a doubt that the tasks raise as an error, except in the later batches of a stream. It says
-            that the metadata of a column names another version, for which only a restart is an innocent cause.
-        minor_doubt: a weaker doubt, which is reported only if no other one is found.
         origin: the versions from which the rows were copied, which each file notes for later writes.
         strict: whether a doubt about the expressions of `steps` is an error.
     """
@@ -91,9 +83,6 @@ class Placement:
     relatives: tuple[Format, ...] = ()
     steps: tuple[tuple[Format, TransformText], ...] = ()
     exact: Format | None = None
-    doubt: Doubt | None = None
-    minor_doubt: Doubt | None = None
-    unless_restarted: Doubt | None = None
     origin: CopyOrigin | None = None
     strict: Strict | None = False
 
@@ -126,10 +115,9 @@ class Placement:
             return inherit_steps(form, self.model, known)
         return extend(form, known.with_ancestors(self.model))
 
-    def warn(self, place: str) -> None:
-        """Report the doubt of a write that has succeeded. A strict one has failed before it stored a row."""
-        if self.doubt is not None:
-            report_doubt(self.doubt, strict=False, place=place, log=log)
+    def is_plain(self, form: Format) -> bool:
+        """Return True if one of its formats is neither a version that was chosen nor an extension of it."""
+        return self.model is None or not (base_id(form) or is_same_type(self.model.record, form.record))
 
     def widen(self) -> Placement:
         """Return the placement in the columns' own type, which holds all their values; itself if it has that type."""

@@ -1,8 +1,5 @@
 """`WriteRequest` holds all that the version of a write depends on: its columns, its target, and its resolved options.
 
-A *format* is a record type with its layout in bytes. It may carry *steps*, programs that convert its records to an
-older format, which make it a version such as `trip@2`. A read *tags* each column with its version, in the metadata.
-
 The *format store* keeps formats apart from any file, for all jobs that name it. What a number means depends on the
 formats that count, so the sets of a write differ on purpose:
 
@@ -28,21 +25,23 @@ Here rows that were read as `trip@2` go to an empty folder, so only they know th
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import cached_property
-from typing import NamedTuple
 
 import pyarrow as pa
 
 from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.tags import list_carried, list_tags, without_plain_tags
+from pbio_spark.formats.arrow.tags import has_plain_tag, list_carried, list_tags, without_plain_tags
 from pbio_spark.formats.body.opt_info import Nulls
+from pbio_spark.formats.spellings import is_label
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.ends import is_end
+from pbio_spark.versioning.names.lookup import has_format
 from pbio_spark.versioning.renaming import rename_history
 from pbio_spark.versioning.rows.candidates import Candidates, EncodingCheck
 from pbio_spark.versioning.rows.placement import Placement
@@ -50,21 +49,9 @@ from pbio_spark.versioning.rows.tags import ColumnTags
 from pbio_spark.versioning.rows.target import NO_VERSIONS, WriteTarget
 
 
-class ExactFormat(NamedTuple):
-    """The format that `writeFormat` gives by a file, an ID or a type.
-
-    Attributes:
-        needs_plain_tags: whether the format was found only in the history of a plain tag. `WriteRequest.has_plain_tags`
-            explains those.
-    """
-
-    format: Format
-    needs_plain_tags: bool = False
-
-
 @dataclass(frozen=True)
 class WriteRequest:
-    """One write, before its version is known. A copy by `replace` begins without the cached sets.
+    """One write, before its version is known.
 
     Attributes:
         schema: the columns, with their units and tags.
@@ -77,7 +64,7 @@ class WriteRequest:
         name_error: the error if that option has several names. It is raised when a rule needs the name.
         nulls: the way in which nulls are stored.
         machine: the machine whose layout the records get.
-        strict: which doubts, the warnings about meanings, are errors.
+        strict: whether a doubt about the expressions of a step is an error.
         option_formats: the formats that came with the options, such as a result of `evolve` in `transforms`.
         store: the format store. Few writes need it, so the caller gives one that reads its formats at the first use,
             and only once.
@@ -88,7 +75,7 @@ class WriteRequest:
     target: WriteTarget
     check_encodable: EncodingCheck
     label: str | None = None
-    exact: ExactFormat | None = None
+    exact: Format | None = None
     steps: tuple[TransformText, ...] = ()
     name: str | None = None
     name_error: PbioError | None = None
@@ -115,7 +102,21 @@ class WriteRequest:
     @cached_property
     def record_name(self) -> str | None:
         """The record name that the writer gives, or else the one that the rows take from the target."""
-        return self.target.find_name(self.schema, self.steps) if self.name is None else self.require_name()
+        if self.name is not None:
+            return self.require_name()
+        return self._find_renamed() or self.target.find_name(self.deciding_schema, self.steps)
+
+    def _find_renamed(self) -> str | None:
+        """Return the record name of the tags if the target's steps rename records, and its rows mean something else.
+
+        Under any other name, the history of the rows could not continue that of the target.
+        """
+        target = self.target
+        if self.is_named or len({form.name for form in target.remaining}) < 2 or self.tags.version is None:
+            return None
+        is_same_history = any(form.id in self.tags.known.by_id for form in target.described)
+        conflicts = (self.tags.find_conflict(form, target.described) for form in target.stored)
+        return self.tags.version.name if is_same_history and all(conflicts) else None
 
     def to_format(self, placement: Placement) -> Format:
         """Return the format in which this write begins to store rows that have a placement."""
@@ -130,17 +131,22 @@ class WriteRequest:
 
     @cached_property
     def has_plain_tags(self) -> bool:
-        """True if a column comes from a channel that was read without a number or ID.
+        """True if a column comes from a channel that was read without a number or ID."""
+        return any(map(has_plain_tag, self.schema))
 
-        A channel is a stream of published records. Reading it as `node@2` gives ordinary tags, and a new folder gets
-        the history of that version. Reading it as `latest` gives *plain* tags: the new folder gets only the types of
-        the columns, and the tags serve to keep later writes from mixing two meanings.
-        """
-        return not without_plain_tags(self.schema).equals(self.schema, check_metadata=True)
+    @cached_property
+    def deciding_schema(self) -> pa.Schema:
+        """The columns with only those tags that may choose the version, and bring its history to the target."""
+        return without_plain_tags(self.schema) if self.has_plain_tags and not self._needs_plain_tags() else self.schema
 
-    def drop_plain_tags(self) -> WriteRequest:
-        """Return the request with only those tags that decide the version."""
-        return replace(self, schema=without_plain_tags(self.schema)) if self.has_plain_tags else self
+    def _needs_plain_tags(self) -> bool:
+        """Return True if only the tags have a version that the writer names, or tell the target's meanings apart."""
+        if self.is_named:
+            names = [self.label or "", *(step.target for step in self.steps)]
+            return any(is_label(name) and not is_end(name) and not has_format(name, self.catalogue) for name in names)
+        described = self.target.remaining
+        has_steps = self.target.remaining_versions.has_steps
+        return has_steps and any(self.tags.find_conflict(form, described) for form in described)
 
     # The sets of versions
 
@@ -162,8 +168,8 @@ class WriteRequest:
     @cached_property
     def brought_versions(self) -> KnownVersions:
         """The versions that the columns were read as, with their histories."""
-        tag_ids = dict.fromkeys(bytes.fromhex(key) for _, key in list_tags(self.schema))
-        carried = list_carried(self.schema)
+        tag_ids = dict.fromkeys(bytes.fromhex(key) for _, key in list_tags(self.deciding_schema))
+        carried = list_carried(self.deciding_schema)
         # Without a tag there is nothing to look up, and the store need not be listed.
         known = self.given_versions.adding(*carried) if tag_ids else NO_VERSIONS
         tagged = [known.with_ancestors(known.by_id[tag_id]) for tag_id in tag_ids if tag_id in known.by_id]
@@ -173,7 +179,7 @@ class WriteRequest:
 
     def compare_untagged(self, name: str, known: KnownVersions) -> Candidates:
         """Return the columns as records of a name among some versions. Only their names, types and units count."""
-        return Candidates(self.schema, name, known, self.check_encodable)
+        return Candidates(self.deciding_schema, name, known, self.check_encodable)
 
     def compare_tagged(self, name: str, known: KnownVersions) -> Candidates:
         """Return the columns as records of a name among some versions, and among those that they bring.
@@ -187,4 +193,4 @@ class WriteRequest:
         # too, or if the rows were read as `host`: `formats[0]` is the version of their first tag.
         keeps_names = name in brought_names and (brought_names <= known_names or brought.formats[0].name == name)
         by_tag = brought.by_id if keeps_names else rename_history(brought, name)
-        return Candidates(self.schema, name, known.adding(*by_tag.values()), self.check_encodable, by_tag)
+        return Candidates(self.deciding_schema, name, known.adding(*by_tag.values()), self.check_encodable, by_tag)

@@ -1,8 +1,7 @@
 """Finds the columns that a write would store in a version in which they mean something else.
 
-A read gives each column a *version tag*: metadata that names the version which it was read as. The columns also carry
-the history of their source, which is its formats and the *steps*, the stored programs that convert one version to
-another. Writes to folders and to channels ask here before they store such columns in their *target*.
+Beside their tags, columns carry the history of their source. Writes to folders and to channels ask here before they
+store such columns.
 
 The rule: if steps link a column's tag to the target's version, and they change the meaning of that field or its unit
 differs, the two conflict. If no steps link them, the histories are compared as if their records had one name, since a
@@ -17,9 +16,6 @@ Here percentages meet a target of fractions. The entry of `changes` computes the
 >>> tags = ColumnTags(with_tags(pa.schema({"load": pa.float64()}), {"load": percent}))
 >>> tags.find_conflict(fraction, [fraction]).reason
 "the column 'load' was read as node@2, and has another meaning in node@1"
-
-The caller decides what follows. It may convert the column, refuse the write, or report a `Doubt`, which is a warning
-that the option `strict` can turn into an error.
 """
 
 from __future__ import annotations
@@ -36,6 +32,8 @@ from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.refusal import refusal
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import Trust, find_trust, has_own_name, list_carried, list_tags
 from pbio_spark.versioning.known import KnownVersions
@@ -69,9 +67,8 @@ class TagConflict(NamedTuple):
         stored_as: The version of the target, as `name@N`.
         trust: The degree to which the column's values are known to be unchanged since the read: `UNTOUCHED`,
             `PRESUMED_UNTOUCHED`, `MAY_BE_CHANGED` or `MAY_BE_OUTDATED`.
-        is_certain: False if the column has no tag and only stands beside tagged ones, if the two histories share no
-            record name, or if the change of meaning is only possible. The default names `record` and `event` count as
-            one.
+        is_certain: False if the column has no tag and only stands beside tagged ones, or if the two histories share no
+            record name. The default names `record` and `event` count as one.
         change: The certainty that the field differs between the two versions: `POSSIBLE`, `SHOWN` or, the firmest,
             `ESTABLISHED`.
     """
@@ -95,6 +92,10 @@ class TagConflict(NamedTuple):
         if self.is_certain:
             return f"the column {self.column!r} was read as {self.read_as}, and has another meaning in {self.stored_as}"
         return f"the rows were read as {self.read_as}, and {self.column!r} may have another meaning in {self.stored_as}"
+
+    def to_error(self, hint: str, place: str | None = None) -> PbioError:
+        """Return PBIO_TAG_CONFLICT for this column."""
+        return refusal("PBIO_TAG_CONFLICT", self.reason, hint, self.column, (self.read_as, self.stored_as), place=place)
 
     def to_doubt(self, hint: str) -> Doubt:
         """Return the doubt about storing the column unconverted. Its kind depends on `change`, not on `is_certain`."""
@@ -195,10 +196,15 @@ class ColumnTags:
         """Return True if all tagged columns are known or presumed to hold the values that were read."""
         return all(find_trust(self._schema.field(name)).is_believed for (name,) in self.formats)
 
-    def is_related(self, form: Format, described: Iterable[Format]) -> bool:
-        """Return True if steps link each tag to the format `form`, given the other formats of its target."""
-        joined = self._join_histories(form, _know_target(described, form))
-        return joined.select_linked().keys() == joined.meanings.keys()
+    def find_earlier_meaning(self, paths: Sequence[Path]) -> Ambiguity | None:
+        """Return those of some fields that had another meaning in an ancestor of the version that they mean."""
+        for tag in dict.fromkeys(self.formats.values()):
+            of_tag = [path for path in paths if self.meanings.get(path[:1]) == tag]
+            ancestors = self.known.locate(tag).ancestors
+            for earlier in (form for form in self.known.formats if self.known.locate(form) in ancestors):
+                if redefined := self.known.list_redefined(tag, earlier, of_tag):
+                    return Ambiguity(tuple(redefined), earlier, tag)
+        return None
 
     def find_conflict(
         self, form: Format, described: Iterable[Format], columns: Collection[str] | None = None
@@ -220,7 +226,7 @@ class ColumnTags:
         tag = self.meanings[path[:1]]  # The tag in `conflict` may be a renamed copy.
         has_same_name = self._shares_name(of_target.select_relatives([form]))
         is_tagged = path[:1] in self.formats
-        is_certain = has_same_name and is_tagged and conflict.certainty > Certainty.POSSIBLE
+        is_certain = has_same_name and is_tagged
         # The target may lack the beginning of its own history, so the columns' history numbers `form` if it can.
         numbering = self.known if form.id in self.known.by_id else of_target
         trust = find_trust(self._schema.field(path[0]))

@@ -4,7 +4,7 @@ A *step* says how the fields of an older format, the *parent*, follow from those
 spells it as `changes` or as a program, and the result stores it as a program. Two steps are the same if their programs
 have the same *effects*, which say what each field of the parent gets. Copies and linear formulas are compared by factor
 and offset, so `m * 0.001` is `m / 1000`. If a program computes anything else, the two must have the same tokens. The
-parent that the writer names is not compared, since a name such as `latest` may have moved:
+parent that the writer names is not compared:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> first = Format.of({"trip": {"km": "float64"}})
@@ -37,7 +37,6 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.history import prior_ids
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.numbers import LATEST
 from pbio_spark.versioning.rows.copied_types import keep_copied_types
 from pbio_spark.versioning.rows.placement import has_type, with_units
 
@@ -88,12 +87,9 @@ def list_reached(
     """Yield the same stored steps as `list_results`, but only if the columns `record` have the units of the result.
 
     First come the results whose units the columns state. Then come those whose units they get from the parent: a `fare`
-    without a unit, which the step copies to a `fare` in dollars, is in dollars too. A step to `latest` that only
-    copies fields by name has no such results.
+    without a unit, which the step copies to a `fare` in dollars, is in dollars too.
     """
     yield from list_results(step, known, lambda version: not lacks_units(record, version) and is_wanted(version))
-    if step.is_idle and step.target.lower() == LATEST:
-        return  # This step has no changes and no fixed parent. It would match any such step, and take its units.
     for taken in list_results(step, known, lambda version: lacks_units(record, version) and is_wanted(version)):
         with_copied_units = with_units(record, list_copies(step, record, taken.parent.record))
         if not lacks_units(with_copied_units, taken.result):

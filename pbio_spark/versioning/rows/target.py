@@ -1,7 +1,7 @@
 """`WriteTarget` says what a folder, a file or a store holds before a write, and what of that will remain.
 
-A *format* is a record type with its layout in bytes. It may carry *steps*: programs that convert its records to an
-older format. A file therefore *describes* more formats than it has records of. Three sets differ on purpose:
+A file *describes* more formats than it has records of, since their steps lead to older ones. Three sets
+differ on purpose:
 
     `stored`       the formats that have records
     `described`    these, and the older formats to which their steps lead
@@ -73,7 +73,6 @@ class WriteTarget:
         keeps_formats: whether readers get the new format from the target. They do not from `to_pbio` without a store.
         may_stay: whether Spark's dynamic partition overwrite may yet limit an overwrite of all files to some
             partitions.
-        continues_stream: whether the rows are a batch of a stream, and a stream has written there before.
         origin: the versions from which the stored rows were copied, if the files note that and the write needs it.
         files: the formats of each file.
         list_all_described: set if only a sample of the files was read. It lists the formats of all files, which is
@@ -87,7 +86,6 @@ class WriteTarget:
     takes_twins: bool = True
     keeps_formats: bool = True
     may_stay: bool = False
-    continues_stream: bool = False
     origin: CopyOrigin | None = None
     files: FileHistories = NO_FILES
     list_all_described: Callable[[], Sequence[Format]] | None = None
@@ -110,6 +108,14 @@ class WriteTarget:
     def remaining_versions(self) -> KnownVersions:
         """The versions that readers may meet beside the new one."""
         return self.described_versions if self.remaining else NO_VERSIONS
+
+    def find_joined(self, form: Format) -> tuple[Format, tuple[Format, ...]]:
+        """Return a format of the version as which readers will take new rows of `form`, and all that they know."""
+        known = self.remaining_versions.adding(form)
+        joined = known.formats_of(known.find_joined(form.id.hex()))[0]
+        # Only its steps tie a format to its version, so one that carries them is preferred.
+        carriers = known.find_carriers(joined)
+        return carriers[0] if carriers else joined, known.formats
 
     def find_name(self, schema: pa.Schema, steps: Sequence[TransformText]) -> str | None:
         """Return the record name that new rows take from the stored ones, if the writer gives none.

@@ -115,7 +115,7 @@ def list_linked_names(transforms: Iterable[TransformText], formats: Iterable[For
     formats = tuple(formats)
     for text in transforms:
         with suppress(PbioError):  # `bind_transforms` reports it
-            yield {find_among(end, formats).format.name for end in (text.source, text.target)}
+            yield {find_among(end, formats).name for end in (text.source, text.target)}
 
 
 def _find_ends(

@@ -80,7 +80,7 @@ final class ForeignWrites {
         }
     }
 
-    /** Warns, or throws Python's error in a strict job. */
+    /** Throws Python's error for a column of another unit. */
     static void check(LogicalPlan statement) {
         ForeignWrites write = new ForeignWrites();
         try {
@@ -221,7 +221,7 @@ final class ForeignWrites {
             String stated = (String) units.get(origin.path);
             if (stated == null || stated.equals(origin.unit) || origin.checked.contains(keyOf(origin))) continue;
             ObjectNode column = columns.addObject().putPOJO("path", origin.path);
-            column.put("unit", origin.unit).put("stated", stated).put("strict", origin.strict);
+            column.put("unit", origin.unit).put("stated", stated);
         }
         if (columns.size() == 0) return;
         PythonSource.ask("pbio", Settings.forPython(new HashMap(), CaseInsensitiveStringMap.empty()), question);

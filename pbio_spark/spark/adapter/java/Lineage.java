@@ -20,7 +20,6 @@ import org.apache.spark.sql.catalyst.plans.logical.Union;
 import org.apache.spark.sql.execution.columnar.InMemoryRelation;
 import org.apache.spark.sql.types.DataType;
 import org.apache.spark.sql.types.StructType;
-import scala.Product;
 import scala.collection.Seq;
 
 /**
@@ -52,20 +51,16 @@ final class Lineage {
         final List path;
         final String unit;
 
-        /** The option `strict` of the read; may be null. */
-        final String strict;
-
-        /** The targets against which the field was checked, so that the batches of a stream warn once. */
+        /** The targets against which the field was checked, so that the batches of a stream ask once. */
         final Set checked;
 
-        Origin(List path, String unit, String strict, Set checked) {
+        Origin(List path, String unit, Set checked) {
             this.path = path;
             this.unit = unit;
-            this.strict = strict;
             this.checked = checked;
         }
 
-        Origin at(List other) { return new Origin(other, unit, strict, checked); }
+        Origin at(List other) { return new Origin(other, unit, checked); }
     }
 
     /** The set of origins of each column, by its ID. */
@@ -114,9 +109,9 @@ final class Lineage {
             return new ArrayList((Set) origins.getOrDefault(((NamedExpression) value).exprId(), new HashSet()));
         }
         List children = Plans.toList(((Expression) value).children());
-        if (isDecoder(value)) return findInType(((Expression) value).dataType(), null);
+        if (isDecoder(value)) return findInType(((Expression) value).dataType());
         if (value instanceof Cast && isDecoder(children.get(0)) && of(children.get(0)).isEmpty()) {
-            return findInType(((Expression) value).dataType(), null);  // before Spark 4.2, only the cast has metadata
+            return findInType(((Expression) value).dataType());  // before Spark 4.2, only the cast has metadata
         }
         if (value instanceof GetArrayItem) return of(children.get(0));
         if (value instanceof GetStructField) {
@@ -213,17 +208,15 @@ final class Lineage {
 
     /** The origins of a whole row of a scan. */
     private static List findInSource(LogicalPlan scan) {
-        RelayTable table = Plans.tableOf(scan);
-        Map ofQuery = (Map) Plans.argument((Product) Plans.relationOf(scan), "options");
-        return findInType(table.schema, (String) ofQuery.getOrDefault("strict", table.options.get("strict")));
+        return findInType(Plans.tableOf(scan).schema);
     }
 
-    private static List findInType(DataType type, String strict) {
+    private static List findInType(DataType type) {
         Map units = ColumnUnits.of(type);
         List found = new ArrayList();
         for (Object path : units.keySet()) {
             Set checked = Collections.synchronizedSet(new HashSet());
-            found.add(new Origin((List) path, (String) units.get(path), strict, checked));
+            found.add(new Origin((List) path, (String) units.get(path), checked));
         }
         return found;
     }

@@ -128,7 +128,7 @@ if TYPE_CHECKING:
     from pbio_spark.channels.versions import find_redefined as find_redefined
     from pbio_spark.formats.store import stored_format as stored_format
     from pbio_spark.versioning.lineage import WHOLE as WHOLE
-    from pbio_spark.versioning.names.spaces import doubt_moved_root as doubt_moved_root
-    from pbio_spark.versioning.names.spaces import doubt_number as doubt_number
+    from pbio_spark.versioning.names.spaces import check_on_channel as check_on_channel
+    from pbio_spark.versioning.names.spaces import check_root as check_root
 else:
     __all__, __getattr__, __dir__ = lazy_exports(__name__)

@@ -11,7 +11,6 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.store import FormatStore, stored_format
-from pbio_spark.versioning.known import Certainty
 from pbio_spark.versioning.lineage import load_versions
 from pbio_spark.versioning.names.write_labels import find_in_space
 from pbio_spark.versioning.schema_names import has_type
@@ -65,12 +64,10 @@ def describe_event(
     return load_versions(lineage, store).describe([form], has_steps=has_steps)
 
 
-def find_redefined(
-    info: ChannelInfo, earlier: str, store: FormatStore, certainty: Certainty = Certainty.POSSIBLE
-) -> list[str]:
+def find_redefined(info: ChannelInfo, earlier: str, store: FormatStore) -> list[str]:
     """The fields that have another meaning in a channel's type than in its version with the ID `earlier`."""
     pair = stored_format(earlier, store), stored_format(info.format, store)
-    return [".".join(path) for path in load_versions(info.lineage, store).list_redefined(*pair, None, certainty)]
+    return [".".join(path) for path in load_versions(info.lineage, store).list_redefined(*pair)]
 
 
 def list_lost(info: ChannelInfo, earlier: str, store: FormatStore) -> list[str]:

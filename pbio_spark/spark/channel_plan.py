@@ -6,7 +6,6 @@ time, and keep no meaning.
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -16,7 +15,7 @@ import pyarrow as pa
 from cachetools import LRUCache
 
 from morph import MorphError
-from pbio_spark.base.doubts import Doubt, HeldDoubt, hold_doubts, report_doubt
+from pbio_spark.base.doubts import HeldDoubt, hold_doubts
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import (
     ChannelInfo,
@@ -28,7 +27,7 @@ from pbio_spark.channels import (
     State,
     Submission,
     TaskWriter,
-    doubt_number,
+    check_on_channel,
     find_labelled,
     stored_format,
 )
@@ -45,8 +44,6 @@ from pbio_spark.tables.options.options import Options, machine_of, nulls_of, opt
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
 from pbio_spark.versioning.names.lookup import find_format
 from pbio_spark.versioning.rows.parents import find_parent
-
-log = logging.getLogger("pbio_spark.channels")
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,23 +66,17 @@ class NamedVersions:
 
 @dataclass(frozen=True, slots=True)
 class ChannelPlan:
-    """What the tasks of a write need. Its doubts are not reported yet, since the job may know them already.
-
-    Attributes:
-        naming_doubts: those about the versions that the options name now.
-        doubts: all others.
-    """
+    """What the tasks of a write need. Its doubts are not reported yet, since the job may know them already."""
 
     tasks: TaskWriter
     named: NamedVersions
-    naming_doubts: tuple[HeldDoubt, ...]
     doubts: tuple[HeldDoubt, ...]
 
 
 _KEPT = 16
 """How many of each a process caches: Spark makes a new writer for every micro-batch, and another for its commit."""
 _spaces: LRUCache[tuple[str, str], ChannelSpace] = LRUCache(_KEPT)
-_named: LRUCache[Hashable, tuple[NamedVersions, tuple[HeldDoubt, ...]]] = LRUCache(_KEPT)
+_named: LRUCache[Hashable, NamedVersions] = LRUCache(_KEPT)
 _task_writers: LRUCache[Hashable, tuple[TaskWriter, list[HeldDoubt]]] = LRUCache(_KEPT)
 _derivers: LRUCache[Hashable, Deriver] = LRUCache(_KEPT)
 
@@ -122,7 +113,7 @@ class ChannelPlanner:
     def names_now(self, named: NamedVersions) -> bool:
         """Return True if the options would still name these versions in a new job."""
         try:
-            return self._find_named()[0].list_ids() == named.list_ids()
+            return self._find_named().list_ids() == named.list_ids()
         except PbioError, MorphError:
             return False
 
@@ -138,17 +129,16 @@ class ChannelPlanner:
                 PBIO_BAD_OPTION for contradictory options; PBIO_UNKNOWN_FORMAT and what `evolve` raises for transforms.
         """
         known = None
-        naming_doubts: tuple[HeldDoubt, ...] = ()
         if named is None:
             known = self._known
-            named, naming_doubts = self._find_named()
+            named = self._find_named()
         key = self._key, known, named.list_ids(), frozenset(meant.items())
         tasks, earlier_doubts = _task_writers.get(key) or (self._make_task_writer(named), [])
         tasks.reuse(meant, had_doubts=bool(earlier_doubts))
         with hold_doubts() as doubts:
             _task_writers[key] = tasks, doubts
             tasks.warm(self._state, self._infos)
-        return ChannelPlan(tasks, named, naming_doubts, tuple(doubts))
+        return ChannelPlan(tasks, named, tuple(doubts))
 
     @cached_property
     def _known(self) -> Hashable:
@@ -158,14 +148,13 @@ class ChannelPlanner:
         formats = frozenset((*self._space.formats, *(store_of(self._options) or ())))
         return formats, frozenset(info.lineage for info in self._infos)
 
-    def _find_named(self) -> tuple[NamedVersions, tuple[HeldDoubt, ...]]:
+    def _find_named(self) -> NamedVersions:
         key = self._key, self._known
         if key not in _named:
-            with hold_doubts() as doubts:
-                transforms = self._find_parents() if self._options.transforms else ()
-                named = NamedVersions(self._find_version(), transforms)
-                self._doubt_names(named)
-            _named[key] = named, tuple(doubts)
+            transforms = self._find_parents() if self._options.transforms else ()
+            named = NamedVersions(self._find_version(), transforms)
+            self._check_names(named)
+            _named[key] = named
         return _named[key]
 
     def _find_version(self) -> Format | None:
@@ -192,16 +181,14 @@ class ChannelPlanner:
 
         return tuple((find(text), text) for text in options.transforms)
 
-    def _doubt_names(self, named: NamedVersions) -> None:
-        """Report each name that may mean another version than the job was written for."""
+    def _check_names(self, named: NamedVersions) -> None:
+        """Raise PBIO_UNSTABLE_NUMBER for a name that may mean another version than the job was written for."""
         names = [(text.target, parent) for parent, text in named.transforms]
         if named.version is not None:
             names = [(str(self._options.write_format), named.version)]
-        doubt_number.cache_clear()  # the space may have new formats
-        reported: set[Doubt] = set()
+        check_on_channel.cache_clear()  # the space may have new formats
         for (name, chosen), info in product(names, self._infos):
-            if doubt := doubt_number(name, chosen, info.lineage, self._space.formats):
-                report_doubt(doubt, self._options.strict, place=f"channel {info.name}", reported=reported, log=log)
+            check_on_channel(name, chosen, info.lineage, self._space.formats)
 
     def _make_task_writer(self, named: NamedVersions) -> TaskWriter:
         options = self._options

@@ -49,7 +49,6 @@ from pbio_spark.spark.compat import DataSourceStreamArrowWriter, commits_streams
 from pbio_spark.spark.errors import says_reason_first
 from pbio_spark.spark.job_notes import BATCHES, Job, JobNote, JobNotes, find_job
 from pbio_spark.spark.late_strict import raise_if_session_is_strict
-from pbio_spark.spark.restarts import refuse_unless_restarted
 from pbio_spark.storage.sharing import check_shared
 from pbio_spark.tables.options.options import Options
 
@@ -149,16 +148,13 @@ class _Writer:
         job = find_job(context)
         note = self._jobs.get(job, JobNote(job))
         plan = self._plan or self._plan_in_task(note)
-        # A running stream keeps what its options named at its start, whatever these names have come to mean.
-        doubts = plan.doubts if note.named else (*plan.naming_doubts, *plan.doubts)
-        raise_if_session_is_strict(self, doubts)
-        refuse_unless_restarted(plan.tasks.preparer.unless_restarted, self.root)
+        raise_if_session_is_strict(self, plan.doubts)
         batches = (receive_batch(batch, self.schema) for batch in iterator)
         packed = plan.tasks.write(batches, self._state, context.partitionId(), is_numbered=self._has_number)
         sizes = (file.bytes for part in packed for file in part.files)
         written = format_written((int(part.own.rows["count"].sum()) for part in packed), sizes)
         used = self._list_used(_list_channels(packed) if self._channel is None else [self._channel])
-        return TaskEvents(self._space, job, tuple(packed), plan.named, used, doubts, written)
+        return TaskEvents(self._space, job, tuple(packed), plan.named, used, plan.doubts, written)
 
     def _list_used(self, channels: Iterable[int]) -> dict[int, str]:
         """Return the type of each of some channels that has had no other."""
@@ -177,7 +173,7 @@ class _Writer:
         used = dict(note.used)
         for result in results:
             used.update(result.used)
-        note = replace(note, used=used, began=max(note.began, self._notes.began))
+        note = replace(note, used=used)
         if self._is_stream:
             note = replace(note, named=note.named or results[0].named, warned=note.warned.union(doubts))
         if note != before or not self._is_stream:

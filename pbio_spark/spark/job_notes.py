@@ -1,8 +1,7 @@
 """What a job has meant by the rows that it wrote to channels, so that it can go on after an evolution.
 
-A job is one run of a stream, `foreachBatch` included, or else a series of equal batch writes without a pause. Suppose
-that a job writes `temp` in °F, and the channel then moves to °C. That job goes on in °F. Any other job may mean either
-unit, and is asked which.
+A job is one run of a stream, `foreachBatch` included. Suppose that it writes `temp` in °F, and the channel then moves
+to °C. That job goes on in °F. Any other write may mean either unit, and is asked which. So a batch write has no note.
 
 Spark plans each write in whichever worker is idle, so no process can remember this. Each commit leaves a note in a
 folder that the driver's Python processes share, and that Spark removes with the application. Planning does not know for
@@ -10,7 +9,6 @@ which job it works. It sends the notes of all jobs with the same target and opti
 
     pbio-streams-DIGEST/QUERY.note    the note of the last run of a query that has a channel as its sink
     pbio-batches-DIGEST/QUERY.note    the same for `foreachBatch`
-    pbio-batches-DIGEST/batch.note    the note of batch writes
 """
 
 from __future__ import annotations
@@ -23,7 +21,6 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from time import time
 from typing import TYPE_CHECKING, NamedTuple
 
 from ecode.native.cache import write_whole
@@ -35,9 +32,6 @@ if TYPE_CHECKING:
 
     from pbio_spark.base.doubts import Doubt
     from pbio_spark.spark.channel_plan import NamedVersions
-
-_PAUSE = 70
-"""A batch write that begins so many seconds after the last one may be a new job, with a new meaning."""
 
 _OF_STREAMS, _OF_BATCHES = "pbio-streams-", "pbio-batches-"
 _SESSION_TAG = re.compile(r"spark-session-[0-9a-f-]{36}")
@@ -81,7 +75,6 @@ class JobNote:
         named: what the options of a stream's sink named at its first batch. A batch write names versions anew.
         warned: the doubts of which a stream's sink has warned.
         refusals: the derived channels of which the job has warned that they lack its events, each with the reason.
-        began: when the job's last write was planned.
     """
 
     job: Job
@@ -89,7 +82,6 @@ class JobNote:
     named: NamedVersions | None = None
     warned: frozenset[Doubt] = frozenset()
     refusals: frozenset[tuple[int, str]] = frozenset()
-    began: float = field(default=0.0, compare=False)
 
 
 class JobNotes:
@@ -102,25 +94,23 @@ class JobNotes:
         digest = hashlib.sha256(ascii((key, session)).encode()).hexdigest()[:32]
         name = (_OF_STREAMS if is_stream else _OF_BATCHES) + digest
         self._folder = None if local is None else local / name
-        self.began = time()
 
     def load(self) -> dict[Job, JobNote]:
-        """Return the notes, without that of batch writes if there has been a pause since."""
+        """Return the notes by their jobs."""
         notes = {}
         for path in self._list_files():
             with suppress(FileNotFoundError):
                 note: JobNote = pickle.loads(path.read_bytes())  # noqa: S301 - this application's own commits wrote it
-                if note.job != BATCHES or abs(self.began - note.began) <= _PAUSE:
-                    notes[note.job] = note
+                notes[note.job] = note
         return notes
 
     def save(self, note: JobNote) -> None:
         """Store a note in place of that of the query's last run. Raises what `translated` raises."""
-        if self._folder is None:
+        if self._folder is None or note.job == BATCHES:
             return
         with translated(str(self._folder)):
             if not self._folder.is_dir():
-                # Batch writes may have other options each time. A job whose note is gone is refused, at worst.
+                # `foreachBatch` may give other options each time. A job whose note is gone is refused, at worst.
                 with suppress(FileNotFoundError):  # another process is removing them
                     forget_oldest(self._folder.parent, _OF_BATCHES)
                 self._folder.mkdir(parents=True, exist_ok=True)

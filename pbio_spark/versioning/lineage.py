@@ -30,11 +30,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from functools import cache, cached_property, lru_cache
 
-from morph import Policy, Route
+from morph import MorphError, Policy, Route
 from morph.matcher import Matcher
-from morph.meanings.table import Certainty
+from morph.meanings.table import Equivalence
 from morph.resolution import Verdict
-from morph.units import NO_UNITS, Path, record_to_leaves
+from morph.units import NO_UNITS, Path, record_to_leaves, units_differ
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
@@ -149,13 +149,7 @@ class ChannelVersions:
             return True
         return bool(self.find_relative(form) or self._imply_join(form))
 
-    def list_redefined(
-        self,
-        first: Format,
-        second: Format,
-        paths: Collection[Path] | None = None,
-        certainty: Certainty = Certainty.POSSIBLE,
-    ) -> list[Path]:
+    def list_redefined(self, first: Format, second: Format, paths: Collection[Path] | None = None) -> list[Path]:
         """List the fields, of all or of some, that have one name and two meanings in two versions, such as two units.
 
         Subscribers get no value across a version that lacks a field, so such a gap changes its meaning too.
@@ -163,7 +157,7 @@ class ChannelVersions:
         if self.only_adds(*sorted((first, second), key=self.number)):
             return []
         compared = record_to_leaves(first.record) if paths is None else paths
-        return sorted(self.known.list_redefined(second, first, compared, certainty, counts_gaps=True))
+        return sorted(self.known.list_redefined(second, first, compared, counts_gaps=True))
 
     def only_adds(self, old: Format, new: Format) -> bool:
         """Return True if the evolutions from one version to a later one only add fields, which old events lack."""
@@ -196,8 +190,29 @@ class ChannelVersions:
         if not filled:
             return None
         earliest = filled[0]
-        alike = (other for other in reversed(filled) if not self.list_redefined(earliest, other, None, Certainty.SHOWN))
+        alike = (other for other in reversed(filled) if not self._is_converted(earliest, other))
         return imply_step(max(alike, key=lambda version: len(record_to_leaves(version.record))), root)
+
+    def _is_converted(self, old: Format, new: Format) -> bool:
+        """Return True if a field has two units in two versions, or steps that are shown to change all its values.
+
+        This decides how stored events are read. So steps that change only some values, or cannot be analysed, do not
+        count: they would move such events to another version than their readers have always got.
+        """
+        old_fields = record_to_leaves(old.record)
+        new_fields = record_to_leaves(new.record)
+        paths = self.list_redefined(old, new)
+        if any(units_differ(old_fields[path].notes.units, new_fields[path].notes.units) for path in paths):
+            return True
+        if not paths:
+            return False
+        history = self.known.history
+        route = history.find_routes(new.id.hex())[self.known.locate(old)]
+        try:
+            meanings = history.meanings.along(route)
+            return any(meanings.compare(path).equivalence is not Equivalence.SAME for path in paths)
+        except MorphError:
+            return False
 
     def _find_routes(self, form: Format) -> dict[Format, Route]:
         """Return the steps from a format to each version that they reach."""

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import io
-from collections.abc import Iterable, Iterator, Mapping, MutableMapping, Sequence
+from collections import deque
+from collections.abc import Iterable, Mapping, MutableMapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
@@ -18,8 +19,7 @@ from morph.evolution.edits import Insert, Move, Update, edit_script
 from morph.explain import FIELDS_SHOWN
 from morph.type_names import name_type
 from morph.units import field_at
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
@@ -30,14 +30,13 @@ from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.engine.reading.planning.trial_read import TrialRead, misfit_to_doubt
+from pbio_spark.engine.reading.planning.compile import with_checked_columns
 from pbio_spark.engine.reading.request import ReadRequest, Selection
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.history import oldest_first, with_history
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.known import Certainty
 from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions
 from pbio_spark.versioning.rows.choice import Ambiguity
 from pbio_spark.versioning.schema_names import find_alias
@@ -60,13 +59,12 @@ class Admission:
         Args:
             is_foreign: whether others encoded the events, so that their IDs and further fields are checked too.
                 Threads must not share such a one.
-            strict: whether a misfit (see `TrialRead`) is an error or a warning; by default it is neither.
+            strict: as for a subscriber. By default, a value that a step changes unasked is left to the subscribers.
         """
         self.formats = formats
         self._is_foreign = is_foreign
         self._strict = strict
-        self._reported: set[Doubt] = set()
-        self._plans: MutableMapping[tuple[tuple[str, ...], frozenset[Format]], list[TrialRead]]
+        self._plans: MutableMapping[tuple[tuple[str, ...], frozenset[Format]], list[ReadPlan]]
         self._plans = LRUCache(_FOREIGN_PLANS) if is_foreign else {}
         self._stored: set[Format] = set()
 
@@ -80,7 +78,7 @@ class Admission:
         found: list[pa.RecordBatch] = []
         if self._is_foreign or not all(self.is_safe(info, form) for form in forms):
             plans = self.plans(info, forms)
-            for converter in plans[0].plan.converters.values() if columns else ():
+            for converter in plans[0].converters.values() if columns else ():
                 if isinstance(converter, Rejection):
                     raise reject_events(converter)
             # A part never begins at offset 0, where a file has its magic.
@@ -89,27 +87,14 @@ class Admission:
             if self._is_foreign:
                 part = FilePart("", 1, len(data), 0, records=len(encoded.offsets) - 1)
 
-            def read(plan: ReadPlan) -> Iterator[pa.RecordBatch]:
-                found.clear()  # a trial may read twice
-                for batch in read_batches(plan, part, io.BytesIO(data)):
-                    if columns:
-                        found.append(pa.record_batch({name: column_of(batch, name) for name in columns}))
-                    yield batch
-
-            self._report(plans[0].find_misfit(read), info.name)
+            for batch in read_batches(plans[0], part, io.BytesIO(data)):
+                if columns:
+                    found.append(pa.record_batch({name: column_of(batch, name) for name in columns}))
             for whole in plans[1:]:
-                whole.find_misfit(lambda plan: read_batches(plan, part, io.BytesIO(data)))
+                deque(read_batches(whole, part, io.BytesIO(data)), maxlen=0)
         for form in forms:
             self.store(form)  # the channel's own too, which a copy of the space may have lost
         return found
-
-    def _report(self, misfit: PbioError | None, channel: str) -> None:
-        if misfit is not None and self._strict != "silent":
-            hint = "correct the value; or evolve the channel to a type that holds it"
-            doubt = misfit_to_doubt(
-                misfit, DoubtKind.EVENT_BEYOND_TYPE, "an event does not fit the channel's type", hint
-            )
-            report_doubt(doubt, self._strict, place=f"channel {channel}", reported=self._reported)
 
     def admit_evolved(self, events: Iterable[Prepared], channels: Mapping[int, ChannelInfo]) -> None:
         """Check those of some events that go to channels whose types have evolved. Raises what `admit` raises."""
@@ -132,7 +117,7 @@ class Admission:
             self.formats.put(form)
             self._stored.update((form, *form.history))
 
-    def plans(self, info: ChannelInfo, forms: Sequence[Format]) -> list[TrialRead]:
+    def plans(self, info: ChannelInfo, forms: Sequence[Format]) -> list[ReadPlan]:
         """The plan that reads events of some formats as the channel's type, then those that read them as a whole.
 
         Raises PBIO_REJECTED if a format does not reach that type; PBIO_BAD_ID, PBIO_FORMAT_CONFLICT.
@@ -148,13 +133,12 @@ class Admission:
         for form in forms:
             if form not in versions.formats:
                 self._check_format(info.name, versions, form)
-        plans = [TrialRead(plan_as(own, versions, forms, self.formats), forms)]
+        plans = [plan_as(own, versions, forms, self.formats, self._strict)]
         for form in foreign:
             if form.record != own.record:
                 with suppress(PbioError):  # it has no columns, so no reader reads it as a whole
                     whole = ReadRequest(Selection(record_to_arrow(form.record), ids=(form.id,)))
-                    plan = ReadPlanner.among(whole, forms, self.formats).plan(InputSummary([form]))
-                    plans.append(TrialRead(plan, ()))
+                    plans.append(ReadPlanner.among(whole, forms, self.formats).plan(InputSummary([form])))
         self._plans[key] = plans
         return plans
 
@@ -164,7 +148,7 @@ class Admission:
             filled = versions.find_filled(versions.find_root(form)) or versions.find_filled(form)
             version, *others = filled or versions.formats[-1:]
             for other in others:
-                if paths := versions.list_redefined(version, other, None, Certainty.ESTABLISHED):
+                if paths := versions.list_redefined(version, other):
                     raise ambiguity_to_error(channel, versions, Ambiguity(tuple(paths), version, other), _LINK)
         known = [form, version, *versions.describe([form])]
         wanted = find_alias(version, with_history(form, self.formats.get))
@@ -191,10 +175,20 @@ class Admission:
             )
 
 
-def plan_as(version: Format, versions: ChannelVersions, forms: Sequence[Format], store: FormatStore) -> ReadPlan:
-    """How the subscribers of a version read events of some formats, without those of which no value arrives."""
+def plan_as(
+    version: Format,
+    versions: ChannelVersions,
+    forms: Sequence[Format],
+    store: FormatStore,
+    strict: Strict | Literal["silent"] | None,
+) -> ReadPlan:
+    """How the subscribers of a version read events of some formats, without those of which no value arrives.
+
+    `strict` applies only to the checks of values. What a subscriber selects is its own matter.
+    """
     planner = ReadPlanner.among(ReadRequest.of_type(version, on_reject="drop"), (), store)
-    return planner.plan(InputSummary(forms, versions.describe(forms), channel=version))
+    plan = planner.plan(InputSummary(forms, versions.describe(forms), channel=version))
+    return with_checked_columns(replace(plan, strict=strict), forms)
 
 
 def ambiguity_to_error(channel: str, versions: ChannelVersions, ambiguity: Ambiguity, hint: str) -> PbioError:

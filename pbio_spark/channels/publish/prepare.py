@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -14,7 +13,7 @@ import pyarrow as pa
 
 from morph import MorphError
 from morph.shapes import record_to_shape
-from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.datafiles.prepared import Prepared, by_channel, split
@@ -24,7 +23,7 @@ from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.grouping import Find, column_of, group, in_runs, named_channels, names_of, one_group
 from pbio_spark.channels.publish.row_versions import HandleVersion, RowVersions
 from pbio_spark.channels.publish.submission import Columns, Submission, check_submission
-from pbio_spark.channels.publish.tagged import TagVerdict, doubt_conversion, heed_tags, judge_named, list_missing
+from pbio_spark.channels.publish.tagged import check_named, find_tagged_version, list_missing
 from pbio_spark.channels.types import channel_format
 from pbio_spark.channels.versions import find_labelled
 from pbio_spark.engine.columns import (
@@ -40,7 +39,7 @@ from pbio_spark.engine.columns import (
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.arrow.tags import Trust, had_steps, list_carried, list_tags
+from pbio_spark.formats.arrow.tags import had_steps, list_carried, list_tags
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.body.opt_info import Nulls, nulls_in
 from pbio_spark.formats.evolve import evolve, with_base
@@ -54,10 +53,8 @@ from pbio_spark.versioning.inheritance import inherit_steps
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.lineage import ChannelVersions, load_versions
 from pbio_spark.versioning.names.forks import check_new_format
-from pbio_spark.versioning.names.spaces import doubt_number
+from pbio_spark.versioning.names.spaces import check_on_channel
 from pbio_spark.versioning.rows.copied_types import keep_copied_types
-
-log = logging.getLogger("pbio_spark.channels")
 
 _MANY_ROWS = 1000
 """How many rows for each type are worth an encoder of its own: fewer cost less together with those of similar types."""
@@ -85,7 +82,6 @@ class Preparer:
         encoders: of the formats of events.
         unreadable, admission: the checks of encoded events.
         meant: by the ID of a channel, the version that this program last named, or that was its only one.
-        unless_restarted: a doubt that must be an error, unless the rows come from a stream that may have restarted.
     """
 
     def __init__(
@@ -107,7 +103,7 @@ class Preparer:
             nulls: how a format made from columns represents null; None: as in the channel's own format.
             null_value: what replaces a null that a format cannot represent, as for `format_to_encoder`.
             version: the one that all columns are, with its history; by default each channel chooses one.
-            strict: whether a doubt about the meaning of a column is an error.
+            strict: whether a doubt is an error.
         """
         self._formats = formats
         self._machine = machine
@@ -116,8 +112,6 @@ class Preparer:
         self._null_value = null_value
         self._version = version
         self._strict = strict
-        self._reported: set[Doubt] = set()
-        self.unless_restarted: Doubt | None = None
         self.encoders = Encoders()
         self.unreadable = UnreadableCheck(strict)
         self.admission = Admission(formats, strict=strict)
@@ -144,7 +138,7 @@ class Preparer:
         key = info.id, info.types, binding or self.bind(info)
         if key not in self._row_versions:
             versions = load_versions(info.types, self._formats)
-            self._row_versions[key] = RowVersions(info, versions, key[-1], self.writer_of, self.report)
+            self._row_versions[key] = RowVersions(info, versions, key[-1], self.writer_of)
         return self._row_versions[key]
 
     def writer_of(self, form: Format) -> RowWriter:
@@ -161,14 +155,16 @@ class Preparer:
         return version if version is not None and version.machine == form.machine else form
 
     def label_to_format(self, label: str, infos: Sequence[ChannelInfo], schema: object) -> Format:
-        """The format that `name@N` or an ID means for some channels. Reports a doubtful number.
+        """The format that `name@N` or an ID means for some channels.
 
-        The tags of an Arrow `schema` may describe a version that the space lacks. Raises PBIO_UNKNOWN_FORMAT.
+        The tags of an Arrow `schema` may describe a version that the space lacks.
+
+        Raises PBIO_UNKNOWN_FORMAT, PBIO_UNSTABLE_NUMBER.
         """
         carried = list_carried(schema) if isinstance(schema, pa.Schema) else []
         format_ = find_labelled(label, infos, self._formats, carried)
         for info in infos:
-            self.report(doubt_number(label, format_, info.lineage, self._formats), info.name)
+            check_on_channel(label, format_, info.lineage, self._formats)
         return format_
 
     def prepare(self, submission: Submission, find: Find) -> list[Prepared]:
@@ -325,25 +321,26 @@ class Preparer:
         own, versions = channel_format(info, self._formats), load_versions(info.lineage, self._formats)
         if submission.format is not None:
             form = self.as_version(info, submission.format)
-            self._heed(judge_named(schema, form, versions), info)
+            check_named(schema, form, versions, is_from_spark=False)
             return form
         if self._version is not None:
             fields = _fields(schema, self._version, submission.columns)
-            self._heed(judge_named(fields, self._version, versions), info)
+            check_named(fields, self._version, versions, is_from_spark=True)
             for name in list_missing(self._version, fields)[:1]:
                 reason = "the version of writeFormat has this field, and the rows have no column for it"
                 raise PbioError("PBIO_UNKNOWN_COLUMN", reason, field=path_to_text((name,)), hint="add the column")
             return self._write_as(self._version, fields, versions)
         fields = _fields(schema, own, submission.columns)
-        verdict = TagVerdict() if self._transforms else heed_tags(fields, own, versions)
-        self._heed(verdict, info)
-        if verdict.doubt is None and not self._transforms:
-            binding = _binding_of(submission, info)
-            expected = stored_format(binding.version, self._formats) if binding else versions.formats[-1]
-            self.report(doubt_conversion(fields, expected, versions), info.name)
-        if verdict.version is not None:
-            return self._write_as(verdict.version, _fields(schema, verdict.version, submission.columns), versions)
+        expected = self._list_expected(info, _binding_of(submission, info))
+        if not self._transforms and (tagged := find_tagged_version(fields, own, expected, versions)):
+            return self._write_as(tagged, _fields(schema, tagged, submission.columns), versions)
         return self._link(self._made_format(fields, own), own, info)
+
+    def _list_expected(self, info: ChannelInfo, binding: HandleVersion | None) -> list[Format]:
+        """The versions that a writer may mean: its handle's or the current one, and the one that it has used."""
+        binding = binding or HandleVersion(info.lineage[-1], meant=self.meant.get(info.id))
+        ids = dict.fromkeys((binding.version, binding.named or binding.meant or binding.version))
+        return [stored_format(format_id, self._formats) for format_id in ids]
 
     def _needs_history(self, info: ChannelInfo, schema: pa.Schema) -> bool:
         """Whether the format of some columns may depend on more than the shape of a channel's type."""
@@ -352,22 +349,9 @@ class Preparer:
         has_history = len(info.lineage) > 1 or carries_transforms(channel_format(info, self._formats))
         return has_history and bool(list_tags(schema))
 
-    def report(self, doubt: Doubt | None, channel: str) -> None:
-        """Warn of a doubt once, if there is one; in a strict job, raise it."""
-        if doubt is not None:
-            report_doubt(doubt, self._strict, place=f"channel {channel}", reported=self._reported, log=log)
-
     def forget_choices(self) -> None:
         """Forget which formats were chosen, so that their doubts arise again."""
-        self._written, self._row_versions, self._warm, self.unless_restarted = {}, {}, set(), None
-        self._reported.clear()
-
-    def _heed(self, verdict: TagVerdict, info: ChannelInfo) -> None:
-        if verdict.conflict is None or verdict.doubt is None:
-            return
-        self.report(verdict.doubt, info.name)
-        if verdict.conflict.trust is Trust.MAY_BE_OUTDATED and verdict.conflict.is_certain:
-            self.unless_restarted = verdict.doubt
+        self._written, self._warm = {}, set()
 
     def _write_as(self, version: Format, fields: pa.Schema, versions: ChannelVersions) -> Format:
         """The format in which some columns are a version. Unless the channel has adopted that, it holds nulls."""

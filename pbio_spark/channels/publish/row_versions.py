@@ -19,10 +19,8 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from ecode.support.remedies import Remedies, Remedy, recall_hint
+from ecode.support.remedies import Remedies, Remedy
 from morph.units import Path, record_to_fields
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.row_errors import at_row
 from pbio_spark.channels.log.state import ChannelInfo
@@ -33,9 +31,8 @@ from pbio_spark.engine.values.units import class_to_units
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.metadata import schema_key, schema_to_units
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.arrow.tags import Trust, find_common_tag, find_trust, without_plain_tags
+from pbio_spark.formats.arrow.tags import find_common_tag, has_moving_tag, without_plain_tags
 from pbio_spark.formats.arrow.written import columns_to_record
-from pbio_spark.versioning.known import Certainty
 from pbio_spark.versioning.lineage import ChannelVersions
 from pbio_spark.versioning.rows.choice import (
     Ambiguity,
@@ -84,17 +81,17 @@ class RowVersions:
         versions: ChannelVersions,
         binding: HandleVersion,
         writer_of: Callable[[Format], RowWriter],
-        report: Callable[[Doubt, str], None],
     ) -> None:
         by_id = {version.id.hex(): version for version in versions.formats}
         self.own = by_id.get(binding.version, versions.formats[-1])
         self._channel, self._versions, self._writer_of = info.name, versions, writer_of
-        self._report = report
         is_open = binding.knows_earlier or not binding.is_named
         earlier = versions.formats[: versions.number(self.own) - 1] if is_open else ()
         likely = (*(version for version in earlier if version.id.hex() not in info.skipped), self.own)
         self._preferred = Preferred(likely, by_id.get(binding.meant or ""), takes_fullest=True)
-        self._latest_first = VersionList(versions.formats[::-1], versions.list_redefined)
+        self._latest_first = VersionList(
+            versions.formats[::-1], lambda a, b, paths, *_: versions.list_redefined(a, b, paths)
+        )
         self._choose = lru_cache(maxsize=1024)(self._choose_for_keys)
         self._by_schema: dict[bytes, Format] = {}
 
@@ -178,23 +175,20 @@ class RowVersions:
         fitting = sorted(
             choice.fitting, key=lambda form: (form not in tagged, _count_other_types(schema, form), form != self.own)
         )
-        is_settled = self._means_own(rows, fitting)
-        if is_settled:
+        if self._means_own(rows, fitting):
             meant = self.own
         elif choice.ambiguity is None:
             meant = next(form for form in fitting if form in choice.versions)
         else:
             meant = self._decide_by_tags(schema, fitting, choice.ambiguity)
         for form in fitting:
-            if not (redefined := self._versions.list_redefined(meant, form, None, Certainty.ESTABLISHED)):
-                if not is_settled and choice.ambiguity is None:
-                    self._doubt_rivals(rows.untagged, (form, *choice.versions))
+            if not (redefined := self._versions.list_redefined(meant, form, None)):
                 return form
         hint = Remedies("give all columns of the version that you mean", self._suggest_name(form), by=", or ")
         raise ambiguity_to_error(self._channel, self._versions, Ambiguity(tuple(redefined), meant, form), hint)
 
     def _columns_to_evidence(self, schema: pa.Schema) -> RowEvidence:
-        """A tag counts here if the reader named the version, and the channel has it. `heed_tags` judges the others."""
+        """A tag counts here if the reader named the version, and the channel has it. `tagged` judges the others."""
         paths: dict[Path, None] = {
             (name,): None for form in self._versions.formats for name in form.record.structs[0].controls
         }
@@ -215,13 +209,13 @@ class RowVersions:
     def _decide_by_tags(self, schema: pa.Schema, fitting: Sequence[Format], ambiguity: Ambiguity) -> Format:
         """The version that the tags of the ambiguous columns leave. Raises PBIO_REJECTED."""
         tags, described = ColumnTags(schema), self._versions.known.formats
-        current = {path for path in tags.formats if find_trust(schema.field(path[0])) is not Trust.MAY_BE_OUTDATED}
+        current = {path for path in tags.formats if not has_moving_tag(schema.field(path[0]))}
         if all(path[:1] in current for path in ambiguity.paths) and tags.is_related(self.own, described):
             agreeing = [form for form in fitting if tags.find_conflict(form, described) is None]
             untagged = [path for path in self._paths if path[:1] not in current]
             if agreeing:
                 return self._decide(agreeing, untagged)
-            if tags.are_believed:  # they will be converted from their own version
+            if tags.are_untouched:  # they will be converted from their own version
                 return self._decide(fitting, untagged)
         raise self._refuse(ambiguity)
 
@@ -239,24 +233,10 @@ class RowVersions:
         choice = choose_version(RowEvidence(paths, units, is_partial=True), self._latest_first, self._preferred)
         if choice.ambiguity is not None or not choice.versions:
             return choice._replace(versions=choice.versions or (self.own,))
-        self._doubt_rivals(paths, choice.versions)
         best = choice.versions[0]
         complete = [form for form in dict.fromkeys((best, *choice.fitting)) if is_complete(paths, form)]
-        alike = tuple(
-            form for form in complete if not self._versions.list_redefined(best, form, paths, Certainty.SHOWN)
-        )
+        alike = tuple(form for form in complete if not self._versions.list_redefined(best, form, paths))
         return choice._replace(versions=alike or (best,))
-
-    def _doubt_rivals(self, paths: Collection[Path], versions: Sequence[Format]) -> None:
-        """Rows become the first of some versions, between which no change of meaning is established."""
-        if ambiguity := find_ambiguity(paths, self._latest_first, versions, Certainty.POSSIBLE):
-            error = self._refuse(ambiguity)
-            column = ".".join(ambiguity.paths[0])
-            outcome = f"They are stored as {self._versions.label(versions[0])}"
-            doubt = Doubt(
-                DoubtKind.EVENTS_MAY_FIT_TWO_VERSIONS, error.reason, recall_hint(error) or "", column, outcome=outcome
-            )
-            self._report(doubt, self._channel)
 
     def _decide(self, versions: Sequence[Format], paths: Collection[Path]) -> Format:
         """The first of some versions, if they agree in meaning. Raises PBIO_REJECTED."""

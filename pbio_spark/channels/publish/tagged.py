@@ -1,83 +1,74 @@
 """What a channel does with columns that were read as a version.
 
-Say that `load` was read as `node@2`, a percentage, and the channel counts fractions, as `node@1` does:
+Say that `load` was read as `node@2`, a percentage, and the writer's handle counts fractions, as `node@1` does:
 
-* If the values cannot have been touched, the events are published as `node@2`, and each reader converts them.
-* So are the columns of Spark, but with a doubt, since a function can return other values in the schema of its input.
-* An Arrow schema can outlive its values, so the program may have divided them by 100 already. They are stored as they
-  are, and that is a doubt.
-* If the writer names a version, that counts.
+* The events of an unchanged `scan` are published as `node@2`, and each reader converts them.
+* Any other columns are refused. A schema can outlive its values, so the job may have divided them by 100 already.
+* A version that the writer names counts. Only an Arrow table may contradict it, since its job cannot drop a tag by
+  computing a column anew, as one in Spark does.
 """
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Sequence
 
 import pyarrow as pa
 
-from ecode.support.remedies import Remedy
+from ecode.support.remedies import Remedies, Remedy
 from morph.units import record_to_leaves
-from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
+from pbio_spark.base.refusal import refusal
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.arrow.tags import Trust, were_corrected
-from pbio_spark.versioning.known import Certainty
+from pbio_spark.formats.arrow.tags import were_corrected
 from pbio_spark.versioning.lineage import ChannelVersions
-from pbio_spark.versioning.rows.tags import LOST_CORRECTION, NAME_ONE_VERSION, ColumnTags, TagConflict
+from pbio_spark.versioning.rows.tags import ColumnTags, TagConflict
 
 
-class TagVerdict(NamedTuple):
+def find_tagged_version(
+    columns: pa.Schema, chosen: Format, expected: Sequence[Format], versions: ChannelVersions
+) -> Format | None:
+    """The version in which tagged columns must be published; None if it is the one that the channel has chosen.
+
+    Args:
+        expected: the versions that the writer may have in mind. The tags must agree with one of them.
+
+    Raises PBIO_TAG_CONFLICT; PBIO_TWO_PROGRAMS if readers would convert a scan by a step that its read has replaced.
     """
-    Attributes:
-        version: the one in which the columns must be published; None if it is the one that the channel has chosen.
-        conflict: one that remains, with its `doubt`.
-    """
-
-    version: Format | None = None
-    conflict: TagConflict | None = None
-    doubt: Doubt | None = None
-
-
-def heed_tags(columns: pa.Schema, chosen: Format, versions: ChannelVersions) -> TagVerdict:
-    """For columns that a channel would take as one of its versions. Raises PBIO_TAG_CONFLICT."""
     tags = ColumnTags(columns)
-    if not tags.formats or set(tags.formats.values()) == {chosen}:
-        return TagVerdict()
-    conflict = tags.find_conflict(chosen, versions.known.formats)
-    if conflict is None or conflict.change is Certainty.POSSIBLE:
-        # A step may have renamed a field, which the columns then lack.
-        is_renamed = tags.are_believed and bool(list_missing(chosen, columns))
-        source = _find_source(tags, columns, chosen, versions) if is_renamed else None
-        if conflict is None or source is not None:
-            return TagVerdict(source)
-    hint = _suggest(tags, conflict, chosen, versions)
-    if not conflict.trust.is_believed or not conflict.is_certain:
-        return TagVerdict(None, conflict, conflict.to_doubt(hint))
-    source = _find_source(tags, columns, chosen, versions)
-    if source is None or not _is_converted(source, chosen, conflict, versions):
-        raise conflict.to_doubt(hint).to_error()
-    if were_corrected(columns):
-        raise LOST_CORRECTION.to_error()
-    return TagVerdict(source)
-
-
-def doubt_conversion(columns: pa.Schema, expected: Format, versions: ChannelVersions) -> Doubt | None:
-    """For columns that are published as their tags say, by a writer whose handle or channel has `expected`."""
-    tags = ColumnTags(columns)
-    conflict = None if tags.are_untouched else tags.find_conflict(expected, versions.known.formats)
-    if conflict is None or not conflict.is_certain:
+    if not tags.formats:
         return None
-    option = "format=" if conflict.trust is Trust.MAY_BE_CHANGED else "writeFormat="
-    return conflict.doubt_conversion(f"give {option}{conflict.tag.id.hex()}", f"{option}{expected.id.hex()}")
+    if not tags.are_untouched:
+        _check_tagged_columns(tags, expected, versions)
+    if set(tags.formats.values()) == {chosen}:
+        return None
+    conflict = tags.find_conflict(chosen, versions.known.formats)
+    if conflict is None:
+        # A step may have renamed a field, which the columns then lack.
+        return _find_source(tags, columns, chosen, versions) if list_missing(chosen, columns) else None
+    source = _find_source(tags, columns, chosen, versions) if tags.are_untouched else None
+    if source is None or not _is_converted(source, chosen, conflict, versions):
+        raise _refuse_conflict(conflict, chosen)
+    if were_corrected(columns):
+        reason = "the rows were read with transforms, but subscribers would convert them by the stored programs"
+        hint = "make the version again with evolve and the right changes, and give the result as format="
+        raise refusal("PBIO_TWO_PROGRAMS", reason, hint)
+    return source
 
 
-def judge_named(columns: pa.Schema, named: Format, versions: ChannelVersions) -> TagVerdict:
-    """For columns whose version the writer has named. That is a doubt only if their values cannot have changed."""
+def check_named(columns: pa.Schema, named: Format, versions: ChannelVersions, *, is_from_spark: bool) -> None:
+    """Raise PBIO_TAG_CONFLICT if the tags of a scan or of Spark's columns contradict the writer's version."""
     tags = ColumnTags(columns)
-    conflict = tags.find_conflict(named, versions.known.formats) if tags.formats and tags.are_believed else None
-    if conflict is None or not (conflict.is_certain or conflict.change is Certainty.POSSIBLE):
-        return TagVerdict()
-    return TagVerdict(None, conflict, conflict.to_doubt(NAME_ONE_VERSION))
+    if tags.formats and (is_from_spark or tags.are_untouched):
+        _check_tagged_columns(tags, [named], versions)
+
+
+def _check_tagged_columns(tags: ColumnTags, expected: Sequence[Format], versions: ChannelVersions) -> None:
+    """Raise PBIO_TAG_CONFLICT unless the columns that still have their tags agree with one of some versions."""
+    conflicts = [tags.find_conflict(version, versions.known.formats) for version in expected]
+    certain = [conflict for conflict in conflicts if conflict is not None and conflict.is_certain]
+    if len(certain) == len(expected):
+        raise _refuse_conflict(certain[0], expected[0])
 
 
 def list_missing(version: Format, columns: pa.Schema) -> list[str]:
@@ -98,7 +89,7 @@ def _find_source(tags: ColumnTags, columns: pa.Schema, chosen: Format, versions:
         return None
     leaves = record_to_leaves(source.record)
     computed = [path for path in leaves if path[0] in columns.names and path[:1] not in tags.formats]
-    return None if known.list_redefined(source, chosen, computed, Certainty.ESTABLISHED) else source
+    return None if known.list_redefined(source, chosen, computed) else source
 
 
 def _is_converted(source: Format, chosen: Format, conflict: TagConflict, versions: ChannelVersions) -> bool:
@@ -106,10 +97,17 @@ def _is_converted(source: Format, chosen: Format, conflict: TagConflict, version
     return bool(versions.as_readers_know(source).list_redefined(source, chosen, [conflict.path]))
 
 
-def _suggest(tags: ColumnTags, conflict: TagConflict, chosen: Format, versions: ChannelVersions) -> str:
-    return Remedy(
-        "name the version of the values with format=, in Spark with {writeFormat}: {} if they are as they "
-        "were read, or {} to store them unconverted",
-        tags.known.name(conflict.tag),
-        versions.name(chosen),
+def _refuse_conflict(conflict: TagConflict, target: Format) -> PbioError:
+    read_id, target_id = conflict.tag.id.hex(), target.id.hex()
+    dropping = f"withMetadata({conflict.path[0]!r}, {{'comment': ''}})"  # Spark 4.0 optimises empty metadata away.
+    hint = Remedies(
+        Remedy("if the values are as they were read, give format='{}', in Spark {writeFormat}={}", read_id, read_id),
+        Remedy(
+            "if the job has converted them, give format='{}', in Spark {} and {writeFormat}={}",
+            target_id,
+            dropping,
+            target_id,
+        ),
+        by="; or, ",
     )
+    return conflict.to_error(hint)

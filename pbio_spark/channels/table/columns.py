@@ -1,8 +1,8 @@
 """The version to which each column of some channels is bound.
 
 Each column shows the field of the earliest current type that has it. Say that `north` counts `load` in fractions, and
-`south` has evolved to percentages. A read of both gives fractions, so the events of `south` are converted. Once `north`
-has evolved too, the two types agree, and the read gives percentages.
+`south` has evolved to percentages. A read of both must say which it wants, unless a stream has bound the column before.
+Once `north` has evolved too, the two types agree, and a new read gives percentages.
 """
 
 from __future__ import annotations
@@ -16,9 +16,8 @@ import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
 from morph.units import NO_UNITS, Path, record_to_leaves, units_differ
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError, path_to_text
+from pbio_spark.base.refusal import refusal
 from pbio_spark.channels import ChannelInfo, channel_format, describe_event
 from pbio_spark.engine.reading.doubts.query import is_among, list_columns
 from pbio_spark.engine.reading.names import is_mentioned
@@ -28,7 +27,7 @@ from pbio_spark.formats.arrow.metadata import schema_to_units
 from pbio_spark.formats.arrow.tags import list_tags, with_tags
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.store import FormatStore
-from pbio_spark.versioning.known import Certainty, KnownVersions
+from pbio_spark.versioning.known import KnownVersions
 
 
 class ColumnConflict(NamedTuple):
@@ -120,16 +119,14 @@ class ChannelColumns:
         """Raise PBIO_CANNOT_MERGE if a query with code uses a field in conflict, in the code or as a column."""
         if code := _join_code(request):
             columns = set(list_columns(_find_needed(request)))
-            for path, version, other in conflicts:
-                if not self.known.list_redefined(version, other, [path], Certainty.ESTABLISHED):
-                    continue  # `find_doubt` has it
+            for path, version, _ in conflicts:
                 is_column = path[0] in request.selection.schema.names
                 may_be_read = request.transform is not None or is_among(path, columns)
                 if is_mentioned(code, path[-1]) or (is_column and may_be_read):
                     raise self._refuse_code(path, version)
 
-    def find_doubt(self, request: ReadRequest, conflicts: Iterable[ColumnConflict]) -> Doubt | None:
-        """The doubt about the first needed column in conflict whose meaning the reader's schema does not state."""
+    def check_columns(self, request: ReadRequest, conflicts: Iterable[ColumnConflict]) -> None:
+        """Raise PBIO_TWO_MEANINGS for a needed column in conflict whose meaning the reader's schema does not state."""
         schema = _find_needed(request)
         columns = set(list_columns(schema))
         for conflict in conflicts:
@@ -138,7 +135,7 @@ class ChannelColumns:
                 labels = self.known.label(conflict.bound), self.known.label(conflict.channel_type)
                 reason = (
                     f"the column {column!r} has one meaning in the channels of {labels[0]} and another in those of "
-                    f"{labels[1]}, and the read names neither. The earlier one counts, even if its channels are idle"
+                    f"{labels[1]}, and the read names neither"
                 )
                 hint = Remedy(
                     "for {}, give {readerFormat}={}; for {}, give {readerFormat}={}",
@@ -147,8 +144,7 @@ class ChannelColumns:
                     labels[1],
                     conflict.channel_type.id.hex(),
                 )
-                return Doubt(DoubtKind.CHANNELS_DIFFER, reason, hint, column, labels)
-        return None
+                raise refusal("PBIO_TWO_MEANINGS", reason, hint, column, labels)
 
     def _refuse_code(self, path: Path, version: Format) -> PbioError:
         reason = (

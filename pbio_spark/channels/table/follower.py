@@ -25,8 +25,8 @@ from pbio_spark.channels import (
 from pbio_spark.channels.table.kept_types import (
     KeptTypes,
     bound_to_json,
+    check_inferred,
     find_input_types,
-    find_outdated_tag,
     find_restart_doubts,
     keep_bound,
     keep_types,
@@ -130,8 +130,7 @@ class ChannelFollower(Follower):
         fixed = self._types.fix(kept.reader_formats, catalogue, lambda: self._types.look_up(catalogue, formats))
         self._fixed = {name: form.id.hex() for name, form in fixed.items()}
         for name, form in fixed.items():
-            if doubt := find_outdated_tag(form, self._types.inferred.get(name, form), catalogue):
-                report_doubt(doubt, self._options.strict, place=self._root)
+            check_inferred(form, self._types.inferred.get(name, form), catalogue)
         request = replace(self._request, reader_types=self._types.with_fixed(fixed))
         bound = {} if request.reader_types else keep_bound(log, kept, is_projection=request.is_projection)
         return ChannelTasks(log, self._options, request, bound)

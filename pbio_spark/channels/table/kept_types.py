@@ -12,10 +12,10 @@ import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
 from morph.units import Units, record_to_leaves
-from pbio_spark.base.checkpoint_hints import OF_ANOTHER_QUERY
-from pbio_spark.base.doubt_kinds import DoubtKind
+from pbio_spark.base.checkpoint_hints import OF_ANOTHER_QUERY, RENEW_TOGETHER
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.refusal import refusal
 from pbio_spark.base.stored_formats import CHANNEL_OFFSET, reading_offset
 from pbio_spark.channels import ChannelInfo, ChannelSpace, describe_event, find_redefined, stored_format
 from pbio_spark.channels.table.columns import ChannelColumns
@@ -29,7 +29,7 @@ from pbio_spark.tables.stored_schema.tracker import InputTypes
 from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.columns.restart import StreamMeanings, find_changes, json_to_paths
 from pbio_spark.versioning.implied import link_aliases
-from pbio_spark.versioning.known import Certainty, KnownVersions
+from pbio_spark.versioning.known import KnownVersions
 
 _PathAndValue: TypeAlias = Annotated[list[str], msgspec.Meta(min_length=1)]
 
@@ -96,15 +96,13 @@ def keep_types(log: ChannelLog, types: KeptTypes, *, is_projection: bool) -> boo
     has_returned = False
     for info in list(log.infos.values()):
         kept = types.as_read(info)
-        # With inferred columns, a change that is not established lets the stream go on, with a doubt.
-        certainty = Certainty.SHOWN if is_projection else Certainty.ESTABLISHED
-        if paths := find_redefined(info, kept.format, log.space.formats, certainty):
+        if paths := find_redefined(info, kept.format, log.space.formats):
             if not is_projection:
                 reason = (
                     f"the type of the channel {info.name!r} has evolved since this stream last ran, and gives a column "
                     "another unit or meaning"
                 )
-                raise _refuse_restart(reason, paths[0], kept.format, info.format)
+                raise _refuse_restart(reason, paths[0], kept.format)
             log.infos[info.id] = kept
             has_returned = True
     return has_returned
@@ -129,33 +127,35 @@ def keep_bound(log: ChannelLog, types: KeptTypes, *, is_projection: bool) -> dic
     if kept and not is_projection:
         columns = ChannelColumns(log.infos.values(), log.space.formats, set(kept.values()))
         inferred = StreamMeanings.of(bound=columns.bind())
-        changes = StreamMeanings.of(bound=kept).compare(inferred, columns.known.formats)
-        for change in (change for change in changes if change.is_established):
+        for change in StreamMeanings.of(bound=kept).compare(inferred, columns.known.formats):
             reason = "the channels of this stream now give a column another unit or meaning than when it last ran"
-            raise _refuse_restart(reason, change.path[0], change.old.id.hex(), change.new.id.hex())
+            raise _refuse_restart(reason, change.path[0], change.old.id.hex())
     return kept
 
 
-def _refuse_restart(reason: str, column: str, kept_id: str, inferred_id: str) -> PbioError:
+def _refuse_restart(reason: str, column: str, kept_id: str) -> PbioError:
     hint = Remedies(
         Remedy("keep the meaning with {readerFormat}={} or by giving the columns with {schema}", kept_id),
-        Remedy("change to the new one with {readerFormat}={}", inferred_id),
-        by="; or ",
+        f"to change it, {RENEW_TOGETHER}",
+        by="; or, ",
     )
     return PbioError("PBIO_CANNOT_MERGE", reason, field=column, hint=hint)
 
 
-def find_outdated_tag(kept: Format, inferred: Format, catalogue: Catalogue) -> Doubt | None:
-    """The doubt about columns that were inferred from a version with another meaning than the stream keeps."""
+def check_inferred(kept: Format, inferred: Format, catalogue: Catalogue) -> None:
+    """Raise PBIO_TAG_CONFLICT if the columns were inferred from a version with another meaning than the stream keeps.
+
+    Spark infers them without the checkpoint, so `latest` may have moved. Their tags would then belie their values.
+    """
     if inferred == kept:
-        return None
+        return
     formats = catalogue.list_all()
-    changes = StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), link_aliases(formats))
-    for change in sorted(changes, key=lambda change: not change.is_established):
-        kind = DoubtKind.OUTDATED_CHANNEL_TAG
-        name = KnownVersions.across_sources(formats).name(kept)
-        return change.doubt_tag(kind, Remedy("give {readerFormat}={}", name))
-    return None
+    for change in StreamMeanings.of([kept]).compare(StreamMeanings.of([inferred]), link_aliases(formats)):
+        column = ".".join(change.path)
+        before, now = change.labels
+        reason = f"the column {column!r} has the meaning of {before} in this stream, but readerFormat now names {now}"
+        hint = Remedy("give {readerFormat}={}", KnownVersions.across_sources(formats).name(kept))
+        raise refusal("PBIO_TAG_CONFLICT", reason, hint, column, change.labels)
 
 
 def find_restart_doubts(

@@ -6,13 +6,13 @@ import logging
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import product
 
 import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
-from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.channels import EVENT_TYPE, OF_BATCHES, EventRange, Position, doubt_moved_root
+from pbio_spark.channels import EVENT_TYPE, OF_BATCHES, EventRange, Position, check_root
 from pbio_spark.channels.table.columns import ChannelColumns
 from pbio_spark.channels.table.follower import ChannelFollower
 from pbio_spark.channels.table.kept_types import find_input_types
@@ -138,11 +138,10 @@ class ChannelTable:
         )
 
     def _check_numbers(self, log: ChannelLog, names: Sequence[str]) -> None:
-        """Report the one doubt about a number that the planner cannot see, since it needs a channel's lineage."""
+        """Refuse the unstable numbers that the planner cannot see, since that needs a channel's lineage."""
         lineages = dict.fromkeys(info.lineage for info in log.infos.values())
-        doubts = (doubt_moved_root(name, lineage, log.space.formats) for name in names for lineage in lineages)
-        if doubt := next(filter(None, doubts), None):
-            report_doubt(doubt, self._options.strict, place=self._root)
+        for name, lineage in product(names, lineages):
+            check_root(name, lineage, log.space.formats)
 
     def _find_events(self, log: ChannelLog, latest: Position) -> list[EventRange]:
         """The events between `startingOffsets` and `endingOffsets`. Raises PBIO_BAD_OPTION if they are exchanged."""

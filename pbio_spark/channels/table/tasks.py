@@ -14,7 +14,6 @@ import pyarrow as pa
 
 from morph import Rejection
 from morph.units import Path
-from pbio_spark.base.doubts import report_doubt
 from pbio_spark.channels import (
     DataFiles,
     EventRange,
@@ -172,8 +171,8 @@ class ChannelTasks:
         ]
         self.plans = dict(zip(sizes, self._planner.plan_together(summaries), strict=True))
         new_conflicts = [conflict for conflict in self._conflicts if conflict.path[0] not in bound_before]
-        if new_conflicts and (doubt := self._columns.find_doubt(self._request, new_conflicts)):
-            report_doubt(doubt, self._options.strict, place=self._log.space.root)
+        if new_conflicts:
+            self._columns.check_columns(self._request, new_conflicts)
 
     def _check_code(self, ranges: Sequence[EventRange]) -> None:
         """Refuse code that meets two meanings. A stream goes on until an event of another meaning comes."""

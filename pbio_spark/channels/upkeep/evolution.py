@@ -6,14 +6,14 @@ that come meanwhile are read in the step that commits, and later ones are checke
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections import deque
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from functools import cache, cached_property
 
 from ecode.support.remedies import Remedy
 from morph import PAPER, Policy, Rejection
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import Keep
 from pbio_spark.channels.commits.commit import Evolve
@@ -32,19 +32,25 @@ from pbio_spark.channels.types import AnyType, channel_format, successor_format
 from pbio_spark.channels.upkeep.value_checks import may_refuse_values
 from pbio_spark.channels.versions import find_version
 from pbio_spark.engine.columns import RecordRoute
+from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import ReadPlanner
 from pbio_spark.engine.reading.planning.column_paths import is_below
-from pbio_spark.engine.reading.planning.trial_read import TrialRead, misfit_to_doubt
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.store import FormatStore, MemoryStore, stored_format
-from pbio_spark.versioning.known import Certainty
 from pbio_spark.versioning.lineage import WHOLE, ChannelVersions, load_versions
 from pbio_spark.versioning.names.spaces import check_evolution
 from pbio_spark.versioning.schema_names import find_alias
 
-_OF_VALUES = ("PBIO_REJECTED", "PBIO_TRAP", "PBIO_VALUE_BEYOND_TYPE", "PBIO_UNEXPECTED_NULL", "PBIO_INCOMPATIBLE_TYPE")
+_OF_VALUES = (
+    "PBIO_REJECTED",
+    "PBIO_TRAP",
+    "PBIO_VALUE_BEYOND_TYPE",
+    "PBIO_UNEXPECTED_NULL",
+    "PBIO_INCOMPATIBLE_TYPE",
+    "PBIO_DOUBTFUL_CODE",
+)
 """The errors of events that are due to the new type, rather than to the space."""
 
 
@@ -62,10 +68,10 @@ class Evolution:
         formats: FormatStore,
         info: ChannelInfo,
         type_: AnyType | None,
-        report: Callable[[Doubt | None, str], None],
+        strict: Strict | None,
     ) -> None:
-        """`type_` is None if only `keep` changes. `report` gets a doubt and the name of the channel."""
-        self._report = report
+        """`type_` is None if only `keep` changes."""
+        self._strict = strict
         self._type, form = type_, None if type_ is None else successor_format(type_, info.types, formats)
         self._folder, self._history, self._formats, self._info, self._form = folder, history, formats, info, form
         self.version: str | None = None
@@ -157,10 +163,7 @@ class Evolution:
             reason = f"events of {name} would lose values: their fields are made from {some(lost)}, and not the reverse"
             upgrade = Remedy("evolve(..., upgrade={{field: expression}})", shell='"upgrade" in --transform')
             hint = Remedy("say how old events fill the new fields: {}, or None for null", upgrade)
-            if not _list_refuted(versions, new).issuperset(lost):
-                raise self._refusal(reason, hint)
-            outcome = "Subscribers of the new version get null there"
-            self._report(Doubt(DoubtKind.STEP_WITHOUT_INVERSE, reason, hint, outcome=outcome), self._info.name)
+            raise self._refusal(reason, hint)
 
     def _check_derivations(self, info: ChannelInfo, state: State, versions: ChannelVersions) -> None:
         """Code goes on seeing the version that it was written for; the new events must fill what it reads."""
@@ -187,43 +190,32 @@ class Evolution:
         files = DataFiles(self._folder, self._history, fail_on_loss=False)
 
         @cache
-        def trial_of(format_id: str) -> TrialRead | None:
+        def trial_of(format_id: str) -> ReadPlan | None:
             """The result is None if the events of the format need not be read."""
             self._trial.put(form := stored_format(format_id, self._formats))
             if versions.only_adds(*versions.formats[-2:]) and form in versions.formats:
                 return None
             if not versions.reaches_all(form):
                 raise PbioError("PBIO_REJECTED", "no transform leads there", hint="link the formats")
-            plan = plan_as(versions.formats[-1], versions, [form], self._trial)
+            plan = plan_as(versions.formats[-1], versions, [form], self._trial, self._strict)
             answer = plan.converters[form.id]
             if isinstance(answer, Rejection) and not any(
                 pair.comparison.mismatch_ratio == 1 for pair in answer.considered[:1]
             ):
                 raise reject_events(answer)  # it is not due to a step without a way back
-            trial = TrialRead(plan, [form])
-            return trial if trial.may_find_misfits or may_refuse_values(answer) else None
+            has_checks = any(plan.checked.values()) or any(plan.probes.values())
+            return plan if has_checks or may_refuse_values(answer) else None
 
-        def find_misfit(piece: EventRange) -> PbioError | None:
-            if (trial := trial_of(piece.group.format)) is None:
-                return None
-            events = FileRange.of([piece], {self._info.id: self._info.name})
-            return trial.find_misfit(lambda plan: files.read(plan, events))
-
-        doubt = None
         for piece in follower.pieces(LogOffset(start), end):
             follower.forget(piece.version)
             try:
-                misfit = find_misfit(piece)
+                if (plan := trial_of(piece.group.format)) is not None:
+                    events = FileRange.of([piece], {self._info.id: self._info.name})
+                    deque(files.read(plan, events), maxlen=0)
             except PbioError as error:
                 if error.code not in _OF_VALUES:
                     raise
                 raise self._unserved(piece, error) from error
-            if misfit is not None and doubt is None:
-                hint = "keep the field's type; or give an `upgrade` that replaces such values; or let the events expire"
-                doubt = misfit_to_doubt(
-                    misfit, DoubtKind.KEPT_EVENT_BEYOND_TYPE, "a kept event does not fit the new type", hint
-                )
-        self._report(doubt, self._info.name)
 
     def _unserved(self, piece: EventRange, error: PbioError) -> PbioError:
         first = Position(piece.version, piece.group.file, piece.first)
@@ -237,13 +229,6 @@ class Evolution:
     def _refusal(self, reason: str, hint: str) -> PbioError:
         reason = f"the channel {self._info.name!r} cannot evolve: {reason}"
         return PbioError("PBIO_CANNOT_EVOLVE", reason, file=self._folder.root, hint=hint)
-
-
-def _list_refuted(versions: ChannelVersions, form: Format) -> set[str]:
-    """The fields of a version that release 1.5.0 took for those of another, and so filled with wrong values."""
-    history = versions.known.history
-    changes = map(history.meanings.find_changes, history.find_routes(form.id.hex()).values())
-    return {".".join(path) for found in changes for path in found if found[path] is Certainty.SHOWN}
 
 
 def _list_empty(route: RecordRoute) -> set[str]:

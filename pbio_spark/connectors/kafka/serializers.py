@@ -26,7 +26,6 @@ from ecode.support.remedies import recall_hint
 from ecode.types import Record
 from morph import Rejection
 from morph.units import NO_UNITS
-from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_init_keywords
 from pbio_spark.base.quantities import Duration
@@ -49,7 +48,7 @@ from pbio_spark.formats.spellings import RecordType, is_label, is_spelling, type
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.storage.settings import with_storage_options
 from pbio_spark.versioning.names.lookup import resolve_label
-from pbio_spark.versioning.names.spaces import doubt_in_store
+from pbio_spark.versioning.names.spaces import check_in_store
 from pbio_spark.wire import DATA_ITEM, ITEM_HEAD, decode, encode
 from pbio_spark.wire.container import legible_id
 
@@ -258,8 +257,8 @@ def _check_type(type_: object) -> None:
 
 
 def _resolve(type_: RecordType, store: FormatStore) -> RecordType:
-    """The format that a number or ID means, or any other type as it is. Reports a doubtful number."""
+    """The format that a number or ID means, or any other type as it is. Raises PBIO_UNSTABLE_NUMBER."""
     resolved = resolve_label(type_, store)
-    if isinstance(type_, str) and isinstance(resolved, Format) and (doubt := doubt_in_store(type_, resolved, store)):
-        report_doubt(doubt, None)
+    if isinstance(type_, str) and isinstance(resolved, Format):
+        check_in_store(type_, resolved, store)
     return resolved

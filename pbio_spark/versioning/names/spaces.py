@@ -2,27 +2,29 @@
 
 A *channel* is a named stream of events, and its *lineage* is the list of the IDs of the types that it has had. Many
 channels lie in one folder, their *space*, and share its store of formats. A number counts from the oldest version in
-that store, so one channel can move the numbers of another. Each finding is a *doubt*: a warning that the option
-`strict` can make an error.
+that store, so one channel can move the numbers of another. Each finding is PBIO_UNSTABLE_NUMBER.
 
 For example, a channel is created with the type `{"trip": {"m": ...}}`, and its jobs call that `trip@1`. Then another
 channel stores a history in which this type follows an older `trip`. `trip@1` now means a version that the first channel
 never had:
 
+>>> from pbio_spark.base.errors import PbioError
 >>> from pbio_spark.formats.evolve import evolve
 >>> from pbio_spark.formats.store import MemoryStore
 >>> metres = Format.of({"trip": {"m": "float64"}})
 >>> store = MemoryStore([metres, evolve({"trip": {"km": "float64"}}, metres, changes={"km": "m / 1000"})])
->>> doubt_moved_root("trip@1", (metres.id.hex(),), store).reason
-"trip@1 counts from a version before the channel's first, which the space calls trip@2"
+>>> try:
+...     check_root("trip@1", (metres.id.hex(),), store)
+... except PbioError as error:
+...     print(error.reason)
+trip@1 counts from a version before the channel's first, which the space calls trip@2
 """
 
 from __future__ import annotations
 
 from functools import lru_cache
 
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.refusal import refusal
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.catalogue import Catalogue
@@ -33,46 +35,47 @@ from pbio_spark.versioning.names.forks import check_fork
 from pbio_spark.versioning.names.numbers import suggest_ids
 
 
-def doubt_in_store(name: str, chosen: Format, store: FormatStore) -> Doubt | None:
-    """Return a doubt if a job has got `chosen` from a store by a number that other formats could move.
+def check_in_store(name: str, chosen: Format, store: FormatStore) -> None:
+    """Refuse a number by which a job has got `chosen` from a store, if other formats could move it.
 
     That is so if the store has two types of that name, and no conversion between them fixes their order.
     """
-    return check_number(name, chosen, Catalogue.of_store(store))
+    if doubt := check_number(name, chosen, Catalogue.of_store(store)):
+        raise doubt.to_error()
 
 
 @lru_cache(maxsize=256)
-def doubt_number(name: str, chosen: Format, lineage: tuple[str, ...], store: FormatStore) -> Doubt | None:
-    """Return a doubt if a publisher or subscriber has got `chosen` by a number that is unsafe on its channel.
+def check_on_channel(name: str, chosen: Format, lineage: tuple[str, ...], store: FormatStore) -> None:
+    """Refuse a number by which a publisher or subscriber has got `chosen`, if it is unsafe on its channel.
 
     A number is unsafe if no chain of conversions gives it, if a read of the channel would get another version by it, or
-    if it counts from before the channel's first type. The answer is kept for each opening of a space, which has its own
-    `store`.
+    if it counts from before the channel's first type. A number that passes is not checked again for that opening of
+    the space, which has its own `store`.
 
     Args:
         lineage: the lineage of the channel; empty if the channel does not exist yet.
     """
     if not (lineage and counts_from_root(name)):
-        return doubt_in_store(name, chosen, store)
+        check_in_store(name, chosen, store)
+        return
     versions = load_versions(lineage, store)
     current = versions.formats[-1]
     as_read = Catalogue(versions.describe(), store)  # the formats that a reader of the channel knows
-    doubt = check_number(name, chosen, as_read, [current], channel=current)
-    return doubt or doubt_moved_root(name, lineage, store)
+    if doubt := check_number(name, chosen, as_read, [current], channel=current):
+        raise doubt.to_error()
+    check_root(name, lineage, store)
 
 
-def doubt_moved_root(name: str, lineage: tuple[str, ...], store: FormatStore) -> Doubt | None:
-    """Return a doubt if a number or `oldest` counts from a version that the space has before the channel's first."""
+def check_root(name: str, lineage: tuple[str, ...], store: FormatStore) -> None:
+    """Refuse a number or `oldest` that counts from a version which the space has before the channel's first."""
     if not counts_from_root(name):
-        return None
+        return
     versions = load_versions(lineage, store)
     root = versions.find_root(versions.formats[0])
     known = KnownVersions.in_store(store).adding(root)
-    if not any(older.name == root.name for older in known.locate(root).ancestors):
-        return None
-    reason = f"{name} counts from a version before the channel's first, which the space calls {known.label(root)}"
-    hint = suggest_ids(root.id.hex(), known.history)
-    return Doubt(DoubtKind.ROOT_BEFORE_CHANNEL, reason, hint, versions=(name,))
+    if any(older.name == root.name for older in known.locate(root).ancestors):
+        reason = f"{name} counts from a version before the channel's first, which the space calls {known.label(root)}"
+        raise refusal("PBIO_UNSTABLE_NUMBER", reason, suggest_ids(root.id.hex(), known.history), versions=(name,))
 
 
 def check_evolution(before: ChannelVersions, after: ChannelVersions, store: FormatStore, place: str) -> None:

@@ -147,10 +147,10 @@ class _GivenFormat:
     def _as_channel(self) -> Callable[[Item], Any] | None:
         """Reads an item as the channel's type; None if that cannot fail."""
         form, admission = self._format, self._admission
-        trial = None if admission.is_safe(self._info, form) else admission.plans(self._info, [form])[0]
+        plan = None if admission.is_safe(self._info, form) else admission.plans(self._info, [form])[0]
         admission.store(form)
-        if trial is None:
+        if plan is None:
             return None
-        converter = trial.plan.converters[form.id]
+        converter = plan.converters[form.id]
         assert not isinstance(converter, Rejection)  # planning raises for it
-        return with_row_check(trial.strict_plan, form.id, SingleConverter(converter, has_views=True).convert)
+        return with_row_check(plan, form.id, SingleConverter(converter, has_views=True).convert)

@@ -92,7 +92,7 @@ def _unify_meanings(columns: pa.Schema, files: Mapping[str, pa.Schema]) -> pa.Sc
         conflict = tags[second].find_difference(tags[first])
         if conflict is not None and conflict.is_certain:
             difference = f"means {conflict.stored_as} in {first}, and {conflict.read_as} in this file"
-            raise _cannot_merge(conflict.path, difference, second)
+            raise _cannot_merge(conflict.path, difference, second, conflict.tag.id.hex())
 
     def describe(column: pa.Field) -> pa.Field:
         stating = (path for path in paths if (column.name,) in tags[path].formats or (column.name,) in units[path])
@@ -102,11 +102,12 @@ def _unify_meanings(columns: pa.Schema, files: Mapping[str, pa.Schema]) -> pa.Sc
     return pa.schema(map(describe, columns))
 
 
-def _cannot_merge(field: Sequence[str], difference: str, file: str) -> PbioError:
-    hint = (
-        "export all files as one version, with --reader-format; or append them one by one, the oldest first, with "
-        'pbio.write(pyarrow.parquet.read_table(file), folder, mode="append"), or with Spark if it wrote them'
-    )
+def _cannot_merge(field: Sequence[str], difference: str, file: str, version: str | None = None) -> PbioError:
+    """Return the error for a file whose column differs from that of an earlier one. `version` is the ID in its tag."""
+    hint = "export all files as one version, with --reader-format; or convert the files of each meaning by themselves"
+    if version is not None:
+        append = f'pbio.write(pyarrow.parquet.read_table(file), folder, mode="append", writeFormat="{version}")'
+        hint += f"; or append each with its version, this one with {append}"
     return PbioError("PBIO_CANNOT_MERGE", f"the column {difference}", file=file, field=path_to_text(field), hint=hint)
 
 

@@ -34,7 +34,6 @@ from pbio_spark.channels import (
     wait_for_subscribers,
 )
 from pbio_spark.formats.arrow.metadata import schema_key
-from pbio_spark.formats.arrow.tags import mark_as_untouched
 from pbio_spark.spark.adapter.metrics import format_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.channel_plan import (
@@ -97,7 +96,7 @@ class _Writer:
                 hint='mode("append"); `keep` and vacuum remove old events',
             )
         self.root = root
-        self.schema = mark_as_untouched(schema, is_from_spark=True)
+        self.schema = schema
         self._options = options
         self._is_stream = stream is not None
         self._has_number = True

@@ -9,7 +9,6 @@ import pyarrow as pa
 from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
-from pbio_spark.formats.arrow.tags import mark_as_untouched
 from pbio_spark.spark.adapter.guards import refusal
 from pbio_spark.spark.adapter.metrics import format_written
 from pbio_spark.spark.arrow import receive_batch
@@ -37,7 +36,7 @@ class _Writer:
         self._path, self._schema = path, schema
         # The commit's only doubt is PBIO_OTHER_BATCH, the one of a sink that a strict source covers.
         self._commit_options = replace(options, strict=True) if has_strict_source else options
-        self._job = plan_batch(path, options, mark_as_untouched(schema, is_from_spark=True))
+        self._job = plan_batch(path, options, schema)
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> BatchMessage:
         context = TaskContext.get()

@@ -10,7 +10,6 @@ from pyspark import TaskContext
 from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
 
 from pbio_spark.engine.pushdown.predicates import Predicate
-from pbio_spark.formats.arrow.tags import mark_as_untouched
 from pbio_spark.spark.adapter.metrics import format_written
 from pbio_spark.spark.arrow import receive_batch
 from pbio_spark.spark.errors import says_reason_first
@@ -43,8 +42,8 @@ class PbioWriter(DataSourceArrowWriter):
         *,
         reads: Sequence[ReadListing] = (),
     ) -> None:
-        columns = mark_as_untouched(schema, is_from_spark=True)
-        self.job = WriteJob(path, options, columns, overwrite, replaced, origin=RowOrigin(reads=reads))
+        origin = RowOrigin(reads=reads, is_from_spark=True)
+        self.job = WriteJob(path, options, schema, overwrite, replaced, origin=origin)
         self._schema = schema
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> TaskMessage:

@@ -32,7 +32,6 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from morph.history import History
-from morph.meanings.table import Certainty as Certainty  # for the callers of `list_redefined`
 from morph.meanings.table import Equivalence
 from morph.planning.binding import Binder
 from morph.planning.reader import ReaderSpec
@@ -187,34 +186,24 @@ class KnownVersions:
     # What fields mean
 
     def list_redefined(
-        self,
-        first: Format,
-        second: Format,
-        paths: Iterable[Path],
-        certainty: Certainty = Certainty.POSSIBLE,
-        *,
-        counts_gaps: bool = False,
+        self, first: Format, second: Format, paths: Iterable[Path], *, counts_gaps: bool = False
     ) -> list[Path]:
         """List those of some fields that have one name and two meanings in two known formats.
 
-        Two different units show a change of meaning, and so does a step that computes the field. Between versions that
-        no steps link, only the units are compared.
+        Two different units show a change of meaning, and so does a step that computes the field, or that cannot be
+        analysed. Between versions that no steps link, only the units are compared.
 
         Args:
-            certainty: how firmly the steps must show a change: POSSIBLE includes steps that cannot be analysed,
-                SHOWN a near copy such as `x - 2e-12`, and ESTABLISHED only a plain change such as `x / 100`.
             counts_gaps: whether a field that was dropped and added again has another meaning, too.
         """
-        return self._list_redefined(self.locate(first), self.locate(second), paths, certainty, counts_gaps=counts_gaps)
+        return self._list_redefined(self.locate(first), self.locate(second), paths, counts_gaps=counts_gaps)
 
-    def find_redefined(
-        self, version: Version, other: Version, paths: Iterable[Path], certainty: Certainty = Certainty.POSSIBLE
-    ) -> Path | None:
+    def find_redefined(self, version: Version, other: Version, paths: Iterable[Path]) -> Path | None:
         """Return the first of some fields that has one name and two meanings in two versions."""
-        return next(iter(self._list_redefined(version, other, paths, certainty, counts_gaps=False)), None)
+        return next(iter(self._list_redefined(version, other, paths, counts_gaps=False)), None)
 
     def _list_redefined(
-        self, version: Version, other: Version, paths: Iterable[Path], certainty: Certainty, *, counts_gaps: bool
+        self, version: Version, other: Version, paths: Iterable[Path], *, counts_gaps: bool
     ) -> list[Path]:
         ours = record_to_leaves(version.shape)
         theirs = record_to_leaves(other.shape)
@@ -226,7 +215,5 @@ class KnownVersions:
         unchanged = (Equivalence.SAME,) if counts_gaps else (Equivalence.SAME, Equivalence.INTERRUPTED)
         changes = self.history.meanings.find_changes(self._routes[version].get(other, ()), shared, unchanged)
         return [
-            path
-            for path in shared
-            if changes.get(path, 0) >= certainty or units_differ(ours[path].notes.units, theirs[path].notes.units)
+            path for path in shared if path in changes or units_differ(ours[path].notes.units, theirs[path].notes.units)
         ]

@@ -1,5 +1,6 @@
 """Which version the rows of a write are, rule by rule."""
 
+import re
 from decimal import Decimal
 
 import pandas as pd
@@ -12,6 +13,7 @@ from pbio_spark.formats.arrow.tags import HISTORY_KEY, MOST_CARRIED
 from pbio_spark.formats.store import FolderStore
 from tests.evolution.test_tables import write
 from tests.evolution.test_writes import column, frame, labels, step
+from tests.hints.following import to_options
 from tests.spark.by_hand import stage
 
 EUROS = {"order": {"id": "int64", "price": "float64"}}
@@ -37,7 +39,19 @@ def compute(table, **columns):
 
 @pytest.fixture
 def warnings(caplog):
-    return lambda: [record.getMessage() for record in caplog.records if record.name.endswith(".write")]
+    return lambda: caplog.messages
+
+
+def refusal(call, *arguments, **options):
+    """The error of a write, which `strict` does not turn off."""
+    with pytest.raises(pbio.PbioError) as raised:
+        call(*arguments, strict=False, **options)
+    return raised.value
+
+
+def list_remedies(error):
+    """Each option that the hint of an error spells out."""
+    return [to_options(text) for text in re.findall(r'\w+="[\w@]+"|transforms=\[.*?\]', error.hint)]
 
 
 def make_orders(folder, **fields):
@@ -66,11 +80,15 @@ def sensors(tmp_path):
 # The writer says
 
 
-@pytest.mark.parametrize(("label", "euros"), [("order@1", 300), ("oldest", 300), ("order@2", 3), ("latest", 3)])
+@pytest.mark.parametrize(("label", "euros"), [("order@1", 300), ("oldest", 300), ("order@2", 3)])
 def test_columns_are_cast_to_the_named_version(orders, warnings, label, euros):
     append(orders, {"price": [300, None], "id": [3.0, 4.0]}, writeFormat=label)
     assert (column(orders, "price"), labels(orders)) == ([1.5, 2.5, euros, None], ["order@1", "order@2"])
-    assert len(warnings()) == (label == "latest")
+    assert not warnings()
+
+
+def test_latest_does_not_say_which_of_two_meanings_the_rows_have(orders):
+    assert refusal(append, orders, {"id": [3], "price": [3.0]}, writeFormat="latest").code == "PBIO_AMBIGUOUS_VERSION"
 
 
 @pytest.mark.more
@@ -105,7 +123,7 @@ def test_nested_numbers_are_cast(tmp_path):
 
 def test_another_meaning_or_unit_is_refused(orders, sensors):
     with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_CANNOT_MERGE.*price"):
-        append(orders, read(orders), writeFormat="order@1")
+        append(orders, read(orders, "order@2"), writeFormat="order@1")
     old = read(sensors, "oldest")
     with pytest.raises(pbio.PbioError, match="PBIO_INCOMPATIBLE_TYPE"):
         append(sensors, old.rename_columns(["id", "temp"]), writeFormat="s@2")
@@ -114,7 +132,7 @@ def test_another_meaning_or_unit_is_refused(orders, sensors):
 @pytest.mark.parametrize("name", ["new", "new.ffs"])
 def test_a_named_version_comes_from_the_store_or_the_rows(orders, tmp_path, name):
     (store := FolderStore(tmp_path / "store")).put(pbio.evolve(EUROS, EUROS, changes=TO_EUROS))
-    rows = read(orders)
+    rows = read(orders, "order@2")
     with pytest.raises(pbio.PbioError, match="PBIO_UNKNOWN_FORMAT"):
         pbio.write(rows.to_pandas(), tmp_path / name, writeFormat="order@2")
     pbio.write(rows.to_pandas(), tmp_path / name, writeFormat="order@2", formatStore=store.root)
@@ -142,8 +160,8 @@ def test_a_job_may_name_the_result_of_its_step(orders):
 
 
 @pytest.mark.more
-@pytest.mark.parametrize(("to", "name"), [("record@1", "price"), ("latest", "net")])
-def test_a_job_that_gains_columns_applies_its_change_once(tmp_path, caplog, warnings, to, name):
+@pytest.mark.parametrize("name", ["price", "net"])
+def test_a_job_that_gains_columns_applies_its_change_once(tmp_path, warnings, name):
     append(tmp_path, {"id": [1], "price": [110.0]})
     for more in (
         {},
@@ -154,29 +172,20 @@ def test_a_job_that_gains_columns_applies_its_change_once(tmp_path, caplog, warn
         {},
     ):
         append(
-            tmp_path, {"id": [2], name: [300.0], "tax": [30.0]} | more, transforms=step(to, {"price": f"{name} + tax"})
+            tmp_path,
+            {"id": [2], name: [300.0], "tax": [30.0]} | more,
+            transforms=step("record@1", {"price": f"{name} + tax"}),
         )
-    assert not warnings()
-    caplog.clear()
     assert column(tmp_path, "price") == [110] + [330] * 6
-    assert read(tmp_path, "record@2").column_names == ["id", name, "tax"]
+    assert read(tmp_path, "record@2", onUnfilled="ignore").column_names == ["id", name, "tax"]
     for version in (None, "latest"):
-        assert sorted(filter(None, column(tmp_path, "shop", version))) == ["a", "b", "c"]
-    assert "number" not in caplog.text
-
-
-def test_a_step_to_latest_that_can_apply_again_does_so_with_a_warning(tmp_path, warnings):
-    append(tmp_path, {"id": [1], "t": [1.0]})
-    for rows in ({"id": [2], "t": [2e3], "a": [0]}, {"id": [3], "t": [3e6], "a": [0], "b": [0]}):
-        assert not warnings()
-        append(tmp_path, rows, transforms=step("latest", {"t": "t / 1000"}))
-    assert column(tmp_path, "t") == [1, 2, 3]
-    assert ['"to" be record@1' in warning for warning in warnings()] == [True]
+        assert sorted(filter(None, column(tmp_path, "shop", version, columns=["id", "shop"]))) == ["a", "b", "c"]
+    assert not warnings()
 
 
 def test_an_old_job_says_which_version_it_extends(orders, warnings):
     append(orders, {"id": [3], "price": [3.5], "shop": ["a"]}, transforms=step("order@1", {}))
-    assert (column(orders, "price", "latest"), warnings()) == ([150, 250, 350], [])
+    assert (column(orders, "price", "order@2"), warnings()) == ([150, 250, 350], [])
 
 
 def test_an_old_job_without_units_extends_its_version(sensors, warnings):
@@ -220,9 +229,8 @@ def test_a_step_without_changes_keeps_units_and_integers(counted, warnings, mode
 
 
 def list_units(folder):
-    return {
-        field.name: unit.decode() for field in read(folder).schema if (unit := (field.metadata or {}).get(b"units"))
-    }
+    fields = pbio.scan(folder, readerFormat="s@2", onUnfilled="ignore").schema
+    return {field.name: unit.decode() for field in fields if (unit := (field.metadata or {}).get(b"units"))}
 
 
 @pytest.mark.more
@@ -240,28 +248,26 @@ def list_units(folder):
 @pytest.mark.parametrize("to", ["s@1", "s"])
 def test_a_step_keeps_the_units_of_what_it_copies(counted, warnings, changes, renames, units, to):
     cleaned = read(counted).to_pandas().rename(columns=renames).assign(hot=True)
-    for parent in (to, to, "latest" if changes else to):
-        append(counted, cleaned, transforms=step(parent, changes))
+    for _ in range(2):
+        append(counted, cleaned, transforms=step(to, changes))
         assert (labels(counted), list_units(counted)) == (["s@1", "s@2"], units)
-        assert read(counted).schema.field("n").type == pa.int32()
-    assert ['"latest" now means s@1' in warning for warning in warnings()] == [True] * bool(changes and "t" in cleaned)
+        assert read(counted, "s@2", columns=["n"]).schema.field("n").type == pa.int32()
+    assert not warnings()
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("to", ["s@1", "latest"])
-def test_an_extension_of_a_step_keeps_its_units(counted, to):
+def test_an_extension_of_a_step_keeps_its_units(counted):
     cleaned = read(counted).to_pandas().rename(columns={"t": "temp"})
     append(counted, cleaned, transforms=step("s@1", {"t": "temp"}))
     for _ in range(2):
-        append(counted, cleaned.assign(hot=True), transforms=step(to, {"t": "temp"}))
-        assert (len(labels(counted)), list_units(counted)) == (3, {"temp": "degC"})
+        append(counted, cleaned.assign(hot=True), transforms=step("s@1", {"t": "temp"}))
+        assert (len(labels(counted)), read(counted).field("temp").metadata[b"units"]) == (3, b"degC")
     assert column(counted, "t") == [20] * 4 + [30] * 4
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("to", ["record@1", "latest"])
 @pytest.mark.parametrize("days", [("n", "", "n"), ("age", "", "age"), ("", "n", "age", ""), ("n", "age", "", "n")])
-def test_gaps_that_come_and_go_make_no_further_version(tmp_path, warnings, to, days):
+def test_gaps_that_come_and_go_make_no_further_version(tmp_path, warnings, days):
     """pandas makes floats of integers with a gap, in structures too."""
     tables = [
         pa.table(
@@ -275,7 +281,7 @@ def test_gaps_that_come_and_go_make_no_further_version(tmp_path, warnings, to, d
     ]
     append(tmp_path, tables[0])
     for table in tables[1:]:
-        append(tmp_path, table.to_pandas().rename(columns={"n": "lag"}), transforms=step(to, {"n": "lag"}))
+        append(tmp_path, table.to_pandas().rename(columns={"n": "lag"}), transforms=step("record@1", {"n": "lag"}))
     whole = pa.concat_tables(tables)
     for version, name in (("record@1", "n"), ("record@2", "lag"), ("latest", "lag")):
         assert read(tmp_path, version).sort_by("id").to_pylist() == whole.rename_columns({"n": name}).to_pylist()
@@ -283,20 +289,17 @@ def test_gaps_that_come_and_go_make_no_further_version(tmp_path, warnings, to, d
 
 
 @pytest.mark.more
-@pytest.mark.parametrize(("to", "count", "repeats"), [("s@1", 8, False), ("latest", 8.0, False), ("latest", 8, True)])
-def test_a_step_does_not_repeat_silently_after_a_gap(counted, warnings, to, count, repeats):
-    for day, counts in ((3, [7, None]), (4, [count])):
-        append(counted, pd.DataFrame({"id": day, "n": counts, "t": 2000.0}), transforms=step(to, {"t": "t / 1000"}))
-    assert column(counted, "t") == [20, 30, 2, 2, 0.002 if repeats else 2]
-    expected = [False, repeats] if to == "latest" else []  # `latest` is a doubt in any case
-    assert ['let "to" be s@1 to apply them once' in warning for warning in warnings()] == expected
+def test_a_step_does_not_repeat_after_a_gap(counted):
+    for day, counts in ((3, [7, None]), (4, [8])):
+        append(counted, pd.DataFrame({"id": day, "n": counts, "t": 2000.0}), transforms=step("s@1", {"t": "t / 1000"}))
+    assert column(counted, "t") == [20, 30, 2, 2, 2]
 
 
 def test_a_step_does_not_cast_cents_to_the_decimals_of_another_job(tmp_path):
     write(tmp_path / "1.ffs", EUROS, {"id": 1, "price": 1.5})
-    for number, price in ((2, Decimal("2.50")), (3, 350)):
-        append(tmp_path, {"id": [number], "price": [price]}, transforms=step("order@1", TO_EUROS))
-    assert column(tmp_path, "price") == [1.5, 2.5, 3.5]
+    append(tmp_path, {"id": [2], "price": [Decimal("2.50")]}, transforms=step("order@1", TO_EUROS))
+    error = refusal(append, tmp_path, {"id": [3], "price": [350]}, transforms=step("order@1", TO_EUROS))
+    assert (error.code, column(tmp_path, "price")) == ("PBIO_HISTORY_CHANGED", [1.5, 2.5])
 
 
 def test_a_column_that_fills_two_units_gains_neither(tmp_path):
@@ -319,13 +322,13 @@ def test_parts_of_columns_keep_their_units_through_a_rename(tmp_path):
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("changes", [{}, {"n": "n + 1"}])
+@pytest.mark.parametrize("changes", [{}, {"n": "round(n) + 1"}])
 def test_a_job_keeps_its_stored_version_without_units(counted, changes):
     bare = pbio.evolve(COUNTED, {"s": {"id": "int64", "n": "float64", "t": "float64", "hot": "bool"}}, changes=changes)
     cleaned = read(counted).to_pandas().assign(hot=True)
     write(counted / "2.ffs", bare, {"id": 3, "n": 1.0, "t": 40.0, "hot": True})
     append(counted, cleaned, transforms=step("s@1", changes))
-    assert (labels(counted), column(counted, "t", "latest")) == (["s@1", "s@2"], [20, 20, 30, 30, 40])
+    assert (labels(counted), column(counted, "t", "s@2")) == (["s@1", "s@2"], [20, 20, 30, 30, 40])
 
 
 @pytest.mark.more
@@ -343,20 +346,22 @@ def test_a_frame_reaches_a_new_folder_by_a_file_of_its_version(counted, tmp_path
 
 
 def test_a_version_of_another_name_does_not_split_a_folder(orders, tmp_path):
-    append(tmp_path / "table", read(orders))
+    append(tmp_path / "table", read(orders, "order@2"))
     with pytest.raises(pbio.PbioError, match="PBIO_SEVERAL_FORMATS"):
-        append(tmp_path / "table", read(orders), writeFormat="order@2")
-    append(tmp_path / "table", read(orders), writeFormat="record@2")
+        append(tmp_path / "table", read(orders, "order@2"), writeFormat="order@2")
+    append(tmp_path / "table", read(orders, "order@2"), writeFormat="record@2")
     assert column(tmp_path / "table", "price") == [1.5, 1.5, 2.5, 2.5]
 
 
 # The rows say
 
 
-def test_a_computed_column_does_not_fall_back_to_an_older_version_in_silence(tmp_path, warnings):
-    rows = read(make_orders(tmp_path, gear="int32")).drop_columns("gear")
-    append(tmp_path, compute(rows, price=[150.0, 250.0]))
-    assert ["'price' has one meaning" in warning for warning in warnings()] == [True]
+def test_a_computed_column_does_not_fall_back_to_an_older_version(tmp_path):
+    rows = compute(read(make_orders(tmp_path, gear="int32"), "order@2").drop_columns("gear"), price=[150.0, 250.0])
+    error = refusal(append, tmp_path, rows)
+    assert (error.code, error.field) == ("PBIO_AMBIGUOUS_VERSION", "$.price")
+    append(tmp_path, rows, **list_remedies(error)[1])
+    assert column(tmp_path, "price") == [1.5, 1.5, 2.5, 2.5]
 
 
 def test_jobs_go_on_after_the_record_is_renamed(tmp_path, warnings):
@@ -374,13 +379,24 @@ def test_jobs_go_on_after_the_record_is_renamed(tmp_path, warnings):
 
 @pytest.mark.more
 @pytest.mark.parametrize("name", [None, "order", "copy"])
-def test_a_daily_copy_follows_the_sender(tmp_path, warnings, name):
-    landing = make_orders(tmp_path / "landing", gear="int32")
-    for file in ("1.ffs", "2.ffs", "1.ffs", "2.ffs"):
-        append(tmp_path / "table", read(landing / file), formatName=name)
-    assert column(tmp_path / "table", "price", None) == [1.5, 1.5, 2.5, 2.5]
-    assert labels(tmp_path / "table") == [f"{name or 'record'}@{n}" for n in (1, 2)]
-    assert ["Its values are converted" in warning for warning in warnings()] == [True, True]
+def test_a_daily_copy_follows_the_sender_only_as_a_scan(tmp_path, warnings, name):
+    landing, table = make_orders(tmp_path / "landing", gear="int32"), tmp_path / "table"
+    append(table, read(landing / "1.ffs"), formatName=name)
+    assert refusal(append, table, read(landing / "2.ffs", "order@2"), formatName=name).code == "PBIO_TAG_CONFLICT"
+    for number in (2, 1, 2):
+        append(table, pbio.scan(landing / f"{number}.ffs", readerFormat=f"order@{number}"), formatName=name)
+    assert column(table, "price") == [1.5, 1.5, 2.5, 2.5]
+    assert (labels(table), warnings()) == ([f"{name or 'record'}@{n}" for n in (1, 2)], [])
+
+
+@pytest.mark.parametrize(("remedy", "price"), [(0, 150.0), (1, 1.5)], ids=["as read", "converted"])
+def test_a_table_of_another_meaning_than_the_stored_rows_names_its_version(orders, remedy, price):
+    (orders / "1.ffs").unlink()
+    rows = pa.Table.from_pylist([{"id": 1, "price": 1.5}], read(orders, "order@1").schema)
+    error = refusal(append, orders, rows)
+    assert (error.code, error.field) == ("PBIO_TAG_CONFLICT", "$.price")
+    append(orders, rows, **list_remedies(error)[remedy])
+    assert column(orders, "price", "order@2") == [price, 250]
 
 
 def test_the_history_comes_from_a_channel(tmp_path):
@@ -391,33 +407,31 @@ def test_the_history_comes_from_a_channel(tmp_path):
 
 
 def test_the_history_passes_through_parquet(orders, tmp_path):
-    pq.write_table(read(orders), tmp_path / "a.parquet")
+    pq.write_table(read(orders, "order@2"), tmp_path / "a.parquet")
     append(tmp_path / "table", pq.read_table(tmp_path / "a.parquet"))
     assert column(tmp_path / "table", "price") == [1.5, 2.5]
 
 
 @pytest.mark.parametrize("fields", [{}, {"gear": "int32"}])
 def test_a_history_gives_bare_copies_no_other_meaning(tmp_path, warnings, fields):
-    rows, table = read(make_orders(tmp_path / "orders", **fields) / "2.ffs"), tmp_path / "table"
+    rows, table = read(make_orders(tmp_path / "orders", **fields) / "2.ffs", "order@2"), tmp_path / "table"
     append(table, rows.to_pandas(), formatName="order")
-    append(table, rows)
-    with pytest.raises(pbio.PbioError, match="PBIO_CANNOT_MERGE"):
-        append(table, rows, writeFormat="order@2")
-    append(table, rows, transforms=step("latest", {}))
-    assert [column(table, "price", version) for version in (None, "latest", "oldest", "order@1")] == [[250] * 3] * 4
-    assert len(warnings()) == 1
+    assert refusal(append, table, rows).code == "PBIO_HISTORY_CHANGED"
+    assert refusal(append, table, rows, writeFormat="order@2").code == "PBIO_CANNOT_MERGE"
+    append(table, rows.to_pandas())
+    assert [column(table, "price", version) for version in (None, "latest", "oldest", "order@1")] == [[250] * 2] * 4
+    assert not warnings()
 
 
-def test_integer_cents_from_euros_are_the_second_version(tmp_path):
+def test_the_type_of_a_computed_column_does_not_say_which_meaning_it_has(tmp_path):
     orders = make_orders(tmp_path, price="int64")
-    append(orders, compute(read(orders, "oldest"), price=[150, 250]))
-    assert column(orders, "price") == [1.5, 1.5, 2.5, 2.5]
+    assert refusal(append, orders, compute(read(orders, "oldest"), price=[150, 250])).code == "PBIO_AMBIGUOUS_VERSION"
 
 
 def test_a_computed_column_gains_no_unit_that_the_target_lacks(sensors, tmp_path, warnings):
     append(tmp_path / "kelvin", compute(read(sensors), temp=[373.15, 293.15]))
     assert b"units" not in read(tmp_path / "kelvin").field("temp").metadata
-    assert ["degC" in warning for warning in warnings()] == [True]
+    assert not warnings()
 
 
 @pytest.mark.more
@@ -431,15 +445,15 @@ def test_a_schema_does_not_grow_with_columns_times_versions(tmp_path, warnings):
     sizes = [len(field.metadata[HISTORY_KEY]) for field in rows.schema if HISTORY_KEY in field.metadata]
     assert (len(sizes), sum(sizes) < MOST_CARRIED) == (3, True)
     append(tmp_path / "some", rows.select(["c1", "new1"]))
-    assert ["without the history" in warning for warning in warnings()] == [True]
+    assert (read(tmp_path / "some").to_pylist(), warnings()) == ([{"c1": 1, "new1": 1}], [])
 
 
 @pytest.mark.parametrize("text", ["", "x", "-1:AAAA", "9" * 30 + ":AAAA", "5:KLUv/SAFKQAAaGVsbG8="])
 def test_a_damaged_history_is_a_lost_one(orders, tmp_path, warnings, text):
-    rows = read(orders)
+    rows = read(orders, "order@2")
     damaged = pa.schema(field.with_metadata(field.metadata | {HISTORY_KEY: text}) for field in rows.schema)
     append(tmp_path / "table", pa.table(rows.columns, schema=damaged))
-    assert (column(tmp_path / "table", "price"), len(warnings())) == ([150, 250], 1)
+    assert (column(tmp_path / "table", "price"), warnings()) == ([150, 250], [])
 
 
 @pytest.mark.more
@@ -478,31 +492,33 @@ def test_an_extension_takes_no_number_and_makes_no_branch(tmp_path, caplog):
     append(tmp_path, {"id": [3], "price": [3.5], "shop": [7]})
     assert (column(tmp_path, "shop", "latest"), column(tmp_path, "price", "order@1")) == ([None, 7], [1.5, 3.5])
     make_orders(tmp_path, shop="int64")  # the same type as the extension
-    assert column(tmp_path, "price", "latest") == column(tmp_path, "price", "order@2") == [150, 250, 350]
-    assert all("is null for" in message or "[PBIO_TWO_MEANINGS]" in message for message in caplog.messages)
+    assert column(tmp_path, "price", "order@2") == [150, 250, 350]
+    assert not caplog.messages
 
 
 def test_a_sender_may_evolve_from_the_type_of_an_extension(tmp_path):
     write(tmp_path / "1.ffs", EUROS, {"id": 1, "price": 1.5})
     append(tmp_path, {"id": [2], "price": [2.5], "shop": [7]})
     wider = {"order": EUROS["order"] | {"shop": "int64"}}
-    write(tmp_path / "3.ffs", pbio.evolve(wider, wider, changes=TO_EUROS), {"id": 3, "price": 350.0, "shop": 8})
-    assert column(tmp_path, "price", "latest") == [150, 250, 350]
+    cents = pbio.evolve(wider, wider, changes=TO_EUROS)
+    write(tmp_path / "3.ffs", cents, {"id": 3, "price": 350.0, "shop": 8})
+    assert column(tmp_path, "price", cents) == [150, 250, 350]
 
 
 @pytest.mark.parametrize("fields", [{"price": "int64"}, {"currency": "int32"}])
 def test_an_old_job_in_euros_adds_a_column(tmp_path, fields):
-    append(make_orders(tmp_path, **fields), {"id": [3], "price": [3.5], "shop": ["a"]})
-    assert column(tmp_path, "price", None) == column(tmp_path, "price") == [1.5, 2.5, 3.5]
-    assert read(tmp_path).column_names == [*{"id": 0, "price": 0} | fields]
+    options = {"transforms": step("order@1", {})} if "price" in fields else {}  # The names do not tell the version.
+    append(make_orders(tmp_path, **fields), {"id": [3], "price": [3.5], "shop": ["a"]}, **options)
+    assert column(tmp_path, "price") == [1.5, 2.5, 3.5]
+    assert read(tmp_path, "order@2", onUnfilled="ignore").column_names == [*{"id": 0, "price": 0} | fields]
 
 
 def test_the_first_version_is_written_after_its_files_have_expired(tmp_path):
     old, new = ({"s": {"id": "int64", "t": unit}} for unit in (FAHRENHEIT, CELSIUS))
     third = pbio.evolve(pbio.evolve(old, new, changes={}), {"s": new["s"] | {"n": "int8"}}, changes={})
     write(tmp_path / "3.ffs", third, {"id": 1, "t": 100.0, "n": 0})
-    append(tmp_path, read(tmp_path, "oldest"))
-    assert column(tmp_path, "t", "latest") == [100, 100]
+    append(tmp_path, pbio.scan(tmp_path, readerFormat="oldest"))
+    assert column(tmp_path, "t", third) == [100, 100]
 
 
 def test_an_append_widens(tmp_path):
@@ -535,44 +551,65 @@ def test_only_gaps_of_pandas_are_narrowed(tmp_path, values, type_):
 
 
 @pytest.mark.parametrize("more", [{}, {"shop": ["a"]}])
-def test_two_meanings_get_one_warning_each_day(orders, warnings, more):
-    for days in (1, 2):
-        append(orders, {"id": [3], "price": [3.5]} | more)
-        assert ["order@1 and another in order@2" in warning for warning in warnings()] == [True] * days
-    assert column(orders, "price", None) == [1.5, 2.5, 3.5, 3.5]
+@pytest.mark.parametrize(("remedy", "euros"), [(0, 350), (1, 3.5)])
+def test_rows_of_two_meanings_are_refused_until_they_name_one(orders, more, remedy, euros):
+    rows = {"id": [3], "price": [350.0]} | more
+    error = refusal(append, orders, rows)
+    assert (error.code, column(orders, "price")) == ("PBIO_AMBIGUOUS_VERSION", [1.5, 2.5])
+    append(orders, rows, **list_remedies(error)[remedy])
+    assert column(orders, "price") == [1.5, 2.5, euros]
 
 
-def test_a_restarted_stream_keeps_its_version_while_its_columns_stay(orders, tmp_path, warnings):
-    cents = frame(orders / "2.ffs")
-    stage(tmp_path / "table", 0, cents)()
+def test_a_change_that_is_only_suspected_makes_two_meanings(tmp_path):
+    write(tmp_path / "1.ffs", pbio.evolve(EUROS, EUROS, changes={"price": "price - 2e-12"}), {"id": 1, "price": 1.5})
+    assert refusal(append, tmp_path, {"id": [2], "price": [2.5]}).code == "PBIO_AMBIGUOUS_VERSION"
+
+
+def test_a_restarted_stream_whose_tags_name_a_new_meaning_goes_on_by_the_hint(orders, tmp_path):
+    cents, table = frame(orders / "2.ffs", readerFormat="order@2"), tmp_path / "table"
+    stage(table, 0, cents)()
     third = pbio.evolve(pbio.read_formats(orders / "2.ffs")[0], EUROS, changes=TO_EUROS)
     write(orders / "3.ffs", third, {"id": 3, "price": 0.0})
-    for number in (1, 2):
-        stage(tmp_path / "table", number, pa.record_batch(cents.columns, schema=frame(orders / "3.ffs").schema))()
-    assert (column(tmp_path / "table", "price"), len(warnings())) == ([2.5] * 3, 1)
+    retagged = pa.record_batch(cents.columns, schema=frame(orders / "3.ffs", readerFormat="order@3").schema)
+    with pytest.raises(pbio.PbioError, match="PBIO_TAG_CONFLICT") as raised:
+        stage(table, 1, retagged)
+    untagged = pa.record_batch(cents.to_pydict())
+    stage(table, 1, untagged, writeFormat=re.findall(r"writeFormat=(\w+)", raised.value.hint)[-1])()
+    assert column(table, "price") == [2.5] * 2
 
 
-def test_a_stream_warns_once(orders, warnings):
-    for number in range(3):
-        stage(orders, number, pa.record_batch({"id": [3], "price": [3.5]}))()
-    assert len(warnings()) == 1
+def test_a_stream_of_two_meanings_is_refused_at_each_start(orders):
+    for _ in range(2):
+        with pytest.raises(pbio.PbioError, match="PBIO_AMBIGUOUS_VERSION"):
+            stage(orders, 0, pa.record_batch({"id": [3], "price": [3.5]}))
 
 
 @pytest.mark.parametrize("file", ["", "2.ffs"])
-def test_an_overwrite_says_how_to_keep_the_history(sensors, warnings, file):
+def test_an_overwrite_says_how_to_keep_the_history(sensors, file):
     rows = read(sensors).to_pandas()
-    pbio.write(rows, sensors / file, mode="overwrite", writeFormat="s@2")
-    assert (column(sensors / file, "t"), warnings()) == ([212, 68], [])
-    pbio.write(rows, sensors / file, mode="overwrite")
-    assert ['writeFormat="s@2"' in warning for warning in warnings()] == [True]
+    error = refusal(pbio.write, rows, sensors / file, mode="overwrite")
+    assert error.code == "PBIO_HISTORY_LOST"
+    pbio.write(rows, sensors / file, mode="overwrite", **list_remedies(error)[0])
+    assert column(sensors / file, "t") == [212, 68]
 
 
-def test_a_write_warns_if_latest_no_longer_resolves(tmp_path, warnings):
+def test_appends_may_each_add_another_column(tmp_path, warnings):
     for more in ({}, {"a": [1]}, {"b": [1]}):
         append(tmp_path, {"id": [1]} | more)
-    assert ["latest no longer resolves" in warning for warning in warnings()] == [True]
+    assert (read(tmp_path, None).shape, warnings()) == ((3, 3), [])
+    with pytest.raises(pbio.PbioError, match="PBIO_SEVERAL_FORMATS"):
+        read(tmp_path)
     append(tmp_path, {"id": [1], "a": [1], "b": [1]})
     assert read(tmp_path).shape == (4, 3)
+
+
+@pytest.mark.parametrize(("remedy", "value"), [(0, 2.0), (1, 2.5)])
+def test_floats_that_could_round_the_stored_integers_are_refused(tmp_path, remedy, value):
+    append(tmp_path, {"id": [1], "n": [1]})
+    error = refusal(append, tmp_path, {"id": [2], "n": [value]})
+    assert (error.code, error.field) == ("PBIO_HISTORY_CHANGED", "$.n")
+    append(tmp_path, {"id": [2], "n": [value]}, **list_remedies(error)[remedy])
+    assert column(tmp_path, "n", None) == [1, value]
 
 
 # What is already stored
@@ -594,7 +631,7 @@ def test_a_history_goes_on_after_an_unlinked_type(sensors, fields):
     store(sensors, fields)
     assert read(sensors).column_names == ["id", *fields]
     assert (column(sensors, "temp", "latest"), column(sensors, "t")) == ([100, 20, 10], [212, 68, 50])
-    append(sensors, {"id": [20], "tenths": [50.0], "site": [1]}, transforms=step("latest", {"temp": "tenths / 10"}))
+    append(sensors, {"id": [20], "tenths": [50.0], "site": [1]}, transforms=step("s@2", {"temp": "tenths / 10"}))
     assert (column(sensors, "tenths", "s@3"), column(sensors, "t")) == ([1000, 200, 100, 50], [212, 68, 50, 41])
 
 

@@ -2,13 +2,14 @@
 
 import json
 import os
+import re
 import shutil
+from functools import partial
 
 import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from morph import MorphError
 from pbio_spark.channels import ChannelSpace, Submission
 from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.store import FolderStore
@@ -17,6 +18,7 @@ from pbio_spark.tables.files.indexing import SAMPLED
 from pbio_spark.tables.write.job import WriteJob
 from tests.command import pbio as command
 from tests.evolution.test_tables import write
+from tests.hints.following import to_options
 from tests.spark import by_hand
 from tests.spark.by_hand import save, stage
 from tests.spark.local import source
@@ -81,7 +83,7 @@ def trips(tmp_path, v2):
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("to", ["latest", "trip@2", V2, None], ids=["word", "number", "type", "id"])
+@pytest.mark.parametrize("to", ["trip@2", V2, None], ids=["number", "type", "id"])
 def test_a_daily_job_adds_one_version_with_the_whole_history(trips, v2, to):
     for day, mm in ((3, 3000.0), (4, None), (5, 5000.0)):
         save(trips, row(day, mm=mm), transforms=step(to or v2.id.hex(), TO_V2))
@@ -91,29 +93,51 @@ def test_a_daily_job_adds_one_version_with_the_whole_history(trips, v2, to):
     assert {tuple(labels(path)) for path in (trips, *trips.glob("*.ffs"))} == {("trip@1", "trip@2", "trip@3")}
 
 
-@pytest.mark.parametrize("to", ["latest", "trip"])
+@pytest.mark.parametrize("to", ["trip@1", "trip"])
 def test_a_job_keeps_its_version_after_a_later_one_has_come(trips, to):
-    save(trips, row(3, mm=3000.0), transforms=step("latest", TO_V2))
+    save(trips, row(3, mm=3000.0), transforms=step("trip@2", TO_V2))
     save(trips, row(4, cm=400.0), transforms=step(to, {"m": "0.01 * cm"}))
     assert (column(trips, "m"), len(labels(trips))) == ([1, 2, 3, 4], 3)
 
 
 def test_computed_changes_are_recognised_and_keep_nulls(trips):
     for day, back in ((3, 200.0), (4, None), (5, 400.0)):
-        save(trips, row(day, out=100.0, back=back), transforms=step("latest", {"cm": "out + back"}))
+        save(trips, row(day, out=100.0, back=back), transforms=step("trip@2", {"cm": "out + back"}))
     assert (column(trips, "m"), len(labels(trips))) == ([1, 2, 3, None, 5], 3)
 
 
-@pytest.mark.parametrize("changes", [{"m": "cm / 10"}, {"cm": "cm * 2"}])
-def test_latest_is_no_parent_of_its_own_type(trips, changes):
-    with pytest.raises(MorphError, match=r"(?s)MORPH_BAD_CHANGES.*trip@2.*trip@1"):
-        save(trips, row(3, cm=30.0), transforms=step("latest", changes))
+def follow_to_latest(write_rows, changes):
+    """Write with a step to `latest`, and then with the parent that the refusal names."""
+    with pytest.raises(pbio.PbioError, match="PBIO_UNSTABLE_NUMBER") as raised:
+        write_rows(transforms=step("latest", changes), strict="false")
+    write_rows(transforms=step(re.search(r'"to" be "(\w+)"', raised.value.hint)[1], changes))
+
+
+def test_a_step_to_latest_is_refused_with_the_parent_that_it_has_had(trips):
+    for rows in (row(3, mm=3000.0), row(4, mm=4000.0), row(5, mm=5000.0, tip=1.0)):
+        follow_to_latest(partial(save, trips, rows), TO_V2)
+    assert column(trips, "mm", "trip@3") == [1000, 2000, 3000, 4000, 5000]
+
+
+def test_a_stream_with_a_step_to_latest_goes_on_from_its_checkpoint_by_the_hint(trips):
+    stage(trips, 0, row(3, mm=3000.0), transforms=step("trip@2", TO_V2))()
+    for number in (0, 1):
+        follow_to_latest(lambda n=number, **options: stage(trips, n, row(n + 3, mm=n * 1e3 + 3e3), **options)(), TO_V2)
+    assert (column(trips, "m"), len(labels(trips))) == ([1, 2, 3, 4], 3)
+
+
+def test_a_step_to_latest_without_changes_is_refused_with_the_version_of_its_columns(trips):
+    with pytest.raises(pbio.PbioError, match="PBIO_UNSTABLE_NUMBER") as raised:
+        save(trips, row(3, cm=300.0), transforms=step("latest", {}))
+    save(trips, row(3, cm=300.0), writeFormat=re.search(r"writeFormat=(\w+)", raised.value.hint)[1])
+    assert (column(trips, "m"), len(labels(trips))) == ([1, 2, 3], 2)
 
 
 def test_a_correction_names_the_parent_and_later_appends_take_it(trips):
     save(trips, row(3, cm=30.0), transforms=step("trip@1", {"m": "cm / 10"}))
     save(trips, row(4, cm=40.0))
-    assert (column(trips, "m"), len(labels(trips))) == ([1, 2, 3, 4], 2)
+    written = [column(path, "m") for path in trips.glob("part-*.ffs")]
+    assert (sorted(written), len(labels(trips))) == ([[3], [4]], 2)
 
 
 def test_an_empty_folder_has_no_latest(tmp_path):
@@ -121,9 +145,9 @@ def test_an_empty_folder_has_no_latest(tmp_path):
         save(tmp_path, row(1, cm=1.0), transforms=step("latest", TO_V1))
 
 
-def test_latest_is_of_the_name_that_is_written(trips):
+def test_a_parent_is_of_the_name_that_is_written(trips):
     write(trips / "3.ffs", FIX, {"id": 9, "lat": 0.0, "lon": 0.0})
-    save(trips, row(3, mm=3000.0), transforms=step("latest", TO_V2), formatName="trip")
+    save(trips, row(3, mm=3000.0), transforms=step("trip@2", TO_V2), formatName="trip")
     assert column(trips, "m", formatName="trip") == [1, 2, 3]
 
 
@@ -139,13 +163,13 @@ def test_a_twin_passes_the_history_on(trips):
     save(trips, row(3, cm=None))
     expire(trips)
     (twin,) = trips.glob("*.ffs")
-    save(trips, row(4, mm=4000.0), transforms=step("latest", TO_V2))
+    save(trips, row(4, mm=4000.0), transforms=step("trip@2", TO_V2))
     twin.unlink()
     assert column(trips, "m") == [4]
 
 
 @pytest.mark.parametrize(
-    ("rows", "options"), [(row(3, mm=3000.0), {"transforms": step("latest", TO_V2)}), (row(3, cm=300.0), {})]
+    ("rows", "options"), [(row(3, mm=3000.0), {"transforms": step("trip@2", TO_V2)}), (row(3, cm=300.0), {})]
 )
 def test_a_version_is_found_in_one_file_of_many(trips, rows, options):
     old = [shutil.copy(trips / "1.ffs", trips / f"old{number}.ffs") for number in range(3 * SAMPLED)]
@@ -155,11 +179,10 @@ def test_a_version_is_found_in_one_file_of_many(trips, rows, options):
     assert column(next(trips.glob("part-*.ffs")), "m") == [3]
 
 
-@pytest.mark.parametrize(("rows", "changes", "count"), [(row(3, mm=3000.0), TO_V2, 3), (row(3, cm=300.0), {}, 2)])
-def test_an_overwrite_inherits_through_to(trips, rows, changes, count):
+def test_an_overwrite_inherits_through_to(trips):
     for _ in range(2):
-        save(trips, rows, overwrite=True, transforms=step("latest", changes))
-    assert (column(trips, "m"), labels(trips)) == ([3], [f"trip@{n + 1}" for n in range(count)])
+        save(trips, row(3, mm=3000.0), overwrite=True, transforms=step("trip@2", TO_V2))
+    assert (column(trips, "m"), labels(trips)) == ([3], ["trip@1", "trip@2", "trip@3"])
 
 
 def test_a_compaction_writes_the_format_that_it_read(trips, v2):
@@ -179,11 +202,14 @@ def test_the_history_reaches_a_target_without_the_version(trips, v2, tmp_path):
     assert pbio.read_formats(tmp_path / "new") == [v2, *v2.history]
 
 
-def test_some_of_the_columns_are_another_type(trips, v2, caplog):
-    save(trips, frame(trips, readerFormat="latest").select(["cm"]), overwrite=True)
-    assert labels(trips) == ["record@1"]
-    assert "[PBIO_HISTORY_LOST]" in caplog.text
-    assert "trip@2" in caplog.text
+@pytest.mark.parametrize(("remedy", "versions"), [(0, ["trip@1", "trip@2", "trip@3"]), (1, ["trip@1"])])
+def test_some_of_the_columns_replace_a_history_only_by_a_remedy_of_the_hint(trips, remedy, versions):
+    rows = pbio.read_arrow(trips, readerFormat="trip@2").select(["cm"])
+    with pytest.raises(pbio.PbioError, match="PBIO_HISTORY_LOST") as raised:
+        pbio.write(rows, trips, mode="overwrite", strict=False)
+    options = to_options(raised.value.hint.split("; or, ")[remedy].partition(" give ")[2])
+    pbio.write(rows, trips, mode="overwrite", **options)
+    assert (labels(trips), pbio.read_arrow(trips)["cm"].to_pylist()) == (versions, [100, 200])
 
 
 def test_each_column_of_a_history_claims_its_version(trips, v2):
@@ -193,28 +219,18 @@ def test_each_column_of_a_history_claims_its_version(trips, v2):
     assert claims(trips, readerFormat="oldest") == {v2.history[0].id.hex().encode()}
 
 
-@pytest.mark.parametrize("more", [{}, {"note": "float64"}])
-def test_columns_of_several_versions_are_not_stored_with_another_meaning(tmp_path, caplog, more):
-    gross = {"sale": {"id": "int64", "price": "float64", **more}}
-    changes = {"price": "price + tax", **dict.fromkeys(more)}
-    net = pbio.evolve(gross, {"sale": {"id": "int64", "price": "float64", "tax": "float64"}}, changes=changes)
-    write(tmp_path / "1.ffs", gross, {"id": 1, "price": 5.0, **dict.fromkeys(more, 0.0)})
+@pytest.mark.parametrize(("mode", "code"), [("append", "PBIO_CANNOT_MERGE"), ("overwrite", "PBIO_TAG_CONFLICT")])
+def test_columns_of_several_versions_are_not_stored_with_another_meaning(tmp_path, mode, code):
+    gross = {"sale": {"id": "int64", "price": "float64"}}
+    net = pbio.evolve(gross, {"sale": gross["sale"] | {"tax": "float64"}}, changes={"price": "price + tax"})
     write(tmp_path / "2.ffs", net, {"id": 2, "price": 10.0, "tax": 2.0})
-    rows = frame(tmp_path)
-    caplog.clear()  # the read names no version
-    if more:  # their type is as near to either version, so its fields match by name
-        save(tmp_path, rows)
-        assert pbio.read_arrow(tmp_path).sort_by("id")["price"].to_pylist() == [5, 5, 12, 12]
-    else:
-        with pytest.raises(pbio.PbioError, match=r"PBIO_CANNOT_MERGE.*meaning in sale@1"):
-            save(tmp_path, rows)
-        save(tmp_path, row(3, price=1, tax=1), transforms=step("latest", {}))
-        assert [message.split()[0] for message in caplog.messages] == ["[PBIO_UNSTABLE_NUMBER]"]
-        save(tmp_path, row(4, price=1, tax=1))
-        assert "'price' is written as sale@2" in caplog.text
-    save(tmp_path, rows, overwrite=True, formatName="sale")
-    assert ("come again" in caplog.text) != bool(more)
-    assert column(tmp_path, "price") == [5, 12]
+    tax = pbio.read_arrow(tmp_path, readerFormat=net)
+    rows = pbio.read_arrow(tmp_path, readerFormat=gross).append_column(tax.field("tax"), tax["tax"])
+    with pytest.raises(pbio.PbioError, match=code) as raised:
+        pbio.write(rows, tmp_path, mode=mode, formatName="sale", strict=False)
+    version = re.search(r'readerFormat="(.*?)"', raised.value.hint)[1]
+    pbio.write(pbio.read_arrow(tmp_path, readerFormat=version), tmp_path, mode=mode)
+    assert set(column(tmp_path, "price")) == {12}
 
 
 def test_a_table_of_renamed_columns_can_be_written_back(trips):
@@ -242,7 +258,7 @@ def test_a_compaction_keeps_types_that_columns_do_not_show(tmp_path):
 @pytest.mark.parametrize("lon", ["lon", "lon + id - id"], ids=["copied", "computed"])
 def test_a_claim_tells_versions_of_one_type_apart_also_after_a_null(tmp_path, lon):
     write(tmp_path / "3.ffs", swap(lon), {"id": 1, "lat": 47.0, "lon": 8.0})
-    schema = frame(tmp_path).schema
+    schema = frame(tmp_path, readerFormat="fix@3").schema
     for id_, value in ((2, 9.0), (3, None), (4, None)):
         save(tmp_path, pa.RecordBatch.from_arrays(row(id_, lat=48.0, lon=value).columns, schema=schema))
     assert all(VERSIONED_NOTES in pbio.read_formats(path)[0].body for path in tmp_path.glob("*.ffs"))
@@ -273,9 +289,9 @@ def test_a_second_step_fills_a_structure_whose_name_the_first_may_use(tmp_path):
 @pytest.mark.parametrize(
     ("name", "scale", "options"),
     [
-        ("mm", 1000.0, {"transforms": step("latest", TO_V2)}),
+        ("mm", 1000.0, {"transforms": step("trip@2", TO_V2)}),
         ("cm", 100.0, {}),
-        ("mm", 1000.0, {"transforms": step("trip@1", {"m": "mm / 1000 + id - id"})}),
+        ("mm", 1000.0, {"transforms": step("trip@2", {"cm": "mm / 10 + id - id"})}),
     ],
 )
 def test_a_stream_looks_at_the_folder_once(trips, monkeypatch, name, scale, options):
@@ -287,8 +303,8 @@ def test_a_stream_looks_at_the_folder_once(trips, monkeypatch, name, scale, opti
 
 def test_a_stream_does_not_take_the_version_of_another(tmp_path):
     write(tmp_path / "3.ffs", swap(), {"id": 1, "lat": 47.0, "lon": 8.0})
-    claiming = frame(tmp_path)
-    stage(tmp_path, 0, row(2, lat=9.0, lon=48.0), query="other")()
+    claiming = frame(tmp_path, readerFormat="fix@3")
+    stage(tmp_path, 0, row(2, lat=9.0, lon=48.0), query="other", writeFormat=json.dumps(FIX))()
     stage(tmp_path, 0, claiming)()
     assert column(tmp_path, "lat") == [8, 8, 9]
 
@@ -302,7 +318,7 @@ def test_a_folder_recognises_a_replayed_batch_with_another_id(trips):
 def test_a_store_gets_one_version(tmp_path, v2):
     store, rows = FolderStore(tmp_path / "store"), row(3, mm=3000.0)
     store.put(v2)
-    options = {"formatStore": store.root, "formatName": "trip", "transforms": step("latest", TO_V2)}
+    options = {"formatStore": store.root, "formatName": "trip", "transforms": step("trip@2", TO_V2)}
     for name in "ab":
         with pbio.open_writer(tmp_path / name, rows.schema, **options) as writer:
             writer.write(rows)
@@ -311,7 +327,7 @@ def test_a_store_gets_one_version(tmp_path, v2):
 
 def test_one_file_is_a_target_too(trips):
     path, rows = trips / "2.ffs", row(3, mm=3000.0)
-    with pbio.open_writer(path, rows.schema, append=True, transforms=step("latest", TO_V2)) as writer:
+    with pbio.open_writer(path, rows.schema, append=True, transforms=step("trip@2", TO_V2)) as writer:
         writer.write(rows)
     table = pbio.read_arrow(path, readerFormat="latest")
     with pbio.open_writer(path, table.schema) as writer:
@@ -342,10 +358,10 @@ def space(tmp_path):
     return space
 
 
-def test_latest_is_of_the_channel_and_adds_one_version(space):
+def test_a_step_to_latest_is_refused_with_the_parent_of_the_channel(space):
     for day in (1, 2):
-        options = {"channel": "trips", "producer": f"day {day}", "transforms": step("latest", TO_V1)}
-        by_hand.write(space, row(day, cm=100.0 * day), **options)
+        publish = partial(by_hand.write, space, row(day, cm=100.0 * day), channel="trips", producer=f"day {day}")
+        follow_to_latest(publish, TO_V1)
     assert (column(space.root, "m", channel="trips"), len(list(space.formats))) == ([1, 2], 3)
 
 
@@ -371,6 +387,6 @@ def test_a_daily_job_recognises_the_unchecked_program_of_an_earlier_release(tmp_
     old, new = (pa.schema([pa.field(name, "int32", nullable=False)]) for name in ("ms", "s"))
     with pbio.open_writer(tmp_path / "a.ffs", pbio.evolve(old, new, "{ old.ms = new.s * 1000; }")) as writer:
         writer.write({"s": 1})
-    step = '[{"to": "latest", "changes": {"ms": "s * 1000"}}]'
+    step = '[{"to": "record@1", "changes": {"ms": "s * 1000"}}]'
     save(tmp_path, pa.RecordBatch.from_pylist([{"s": 2}], new), transforms=step)
     assert sorted(pbio.read_arrow(tmp_path, readerFormat="oldest")["ms"].to_pylist()) == [1000, 2000]

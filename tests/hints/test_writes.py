@@ -71,7 +71,7 @@ def write(text, columns=None, **options):
 
 def append_metres(text, **more):
     """The lengths of the folder in kilometres, after a row of 5000."""
-    pbio.write(pa.table({"x": [5000.0], **more}), "in", mode="append", strict="all", **to_options(text))
+    pbio.write(pa.table({"x": [5000.0], **more}), "in", mode="append", **to_options(text))
     return sorted(read(readerFormat="r@1")["x"])
 
 
@@ -128,13 +128,8 @@ def add_column(text):
     options = to_options(text)
     for name in options.keys() - {"formatName"}:
         options[name] = eval(options[name], {"FORMAT": pbio.evolve(KM, measured("m"), changes={})})
-    pbio.write(pa.table({"x": [5000.0], "y": [1]}), "in", strict="all", **options)
+    pbio.write(pa.table({"x": [5000.0], "y": [1]}), "in", **options)
     return read(readerFormat=KM)["x"]
-
-
-def linked_with_new_field():
-    put(KM, {"x": 1})
-    put(pbio.evolve(KM, {"r": measured("m")["r"] | {"y": "int64"}}, changes={}), {"x": 2000, "y": 0}, path="in/2.ffs")
 
 
 def linked_by_scale():
@@ -143,16 +138,21 @@ def linked_by_scale():
     put(later, {"x": 200, "y": 0}, path="in/2.ffs")
 
 
-def rewrite(text):
-    options = to_options(text)
-    rows = pbio.read_arrow("in", readerFormat=options.pop("readerFormat", None))
-    pbio.write(rows, "in", mode="append", strict=True, **options)
+def overwrite_metres(text):
+    pbio.write(pa.table({"x": [5000.0]}), "in", mode="overwrite", **to_options(text))
+    return read(readerFormat="r@1")["x"]
+
+
+def append_hundredths(text):
+    pbio.write(pa.table({"x": [500.0], "y": [0]}), "in", mode="append", **to_options(text))
     return sorted(read(readerFormat="r@1")["x"])
 
 
-def append_renamed(text):
-    pbio.write(pa.table({"y": [5000.0]}), "in", mode="append", strict=True, **to_options(text))
-    return sorted(read(readerFormat="oldest")["x"])
+def append_later_version(version):
+    """The stored rows have no origin, so they may be of either version."""
+    put(pbio.evolve(PLAIN, PLAIN, changes={"x": "x / 100.0"}), {"x": 500}, path="2.ffs")
+    pbio.write(pbio.scan("2.ffs", readerFormat=version), "in", mode="append")
+    return sorted(read()["x"])
 
 
 def append_third_version(text):
@@ -164,7 +164,7 @@ def append_third_version(text):
 
 
 def backfill(format_):
-    pbio.write(pa.table({"x": [5.0]}), "in", mode="append", writeFormat=format_, strict="all")
+    pbio.write(pa.table({"x": [5.0]}), "in", mode="append", writeFormat=format_)
     return sorted(read(readerFormat="oldest")["x"])
 
 
@@ -257,7 +257,7 @@ OPTIONS = [
     Hint(
         partial(write, mode="append"), r"NAME@N, (\w+)", {"x": [1, 5]}, "writeFormat=none.ffs", r"writeFormat=\1", plain
     ),
-    Hint(partial(write, mode="overwrite", strict=True), r'give (writeFormat="[\w@]+")', {"x": [5]}, given=linked),
+    Hint(overwrite_metres, r'give (writeFormat="[\w@]+")', [5], given=linked),
     Hint(
         partial(write, columns={"x": [None, "ab"]}, mode="overwrite", writeFormat="r@1"),
         r'use (nulls="\w+")',
@@ -269,21 +269,8 @@ OPTIONS = [
     Hint(
         add_column, r'(formatName="\w+" and transforms=.*)FORMAT(.*\]), where', [5], "writeFormat=FORMAT", r"\1FORMAT\2"
     ),
-    Hint(
-        rewrite,
-        r"link them.* with (\S+), and give (.*)",
-        [1, 1, 2, 2],
-        remedy=r"\1 and \2",
-        given=linked_with_new_field,
-    ),
-    Hint(rewrite, r'such as with (readerFormat="\w+")', [1, 1, 2, 2], given=linked_by_scale),
-    Hint(
-        append_renamed,
-        r"(transforms=.*\{)\.\.\.(.*\])",
-        [1, 5],
-        remedy=r'\1"x": "y / 1000.0"\2',
-        given=partial(put, {"record": PLAIN["r"]}, {"x": 1}),
-    ),
+    Hint(append_hundredths, r"confirm the version with (\S+)", [1, 2, 5], given=linked_by_scale),
+    Hint(append_later_version, r'readerFormat="(.*?)"', [1, 5], "r@2", given=plain),
     Hint(
         backfill,
         r"as the ID (\w+)",

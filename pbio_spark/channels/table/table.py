@@ -84,7 +84,10 @@ class ChannelTable:
         self._types = replace(self._types, inferred=self._types.look_up(catalogue, formats))
         if options.reader_format:
             is_plain = not any(map(is_label, options.reader_format))
-            columns = tag_columns(infer_schema(formats, options), formats, options, (), is_plain=is_plain)
+            # Only the implied steps tell a channel's first type from a later version with the same fields.
+            is_first = any(info.lineage[0] in options.reader_format for info in lineages)
+            described = ChannelColumns(lineages, space.formats).described if is_first else ()
+            columns = tag_columns(infer_schema(formats, options), formats, options, described, is_plain=is_plain)
         else:
             columns = _infer_columns(formats, ChannelColumns(lineages, space.formats), options)
         return with_special_columns(columns, options, EVENT_TYPE)

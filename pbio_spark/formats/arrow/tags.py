@@ -16,7 +16,6 @@ import json
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from enum import StrEnum, auto
 from typing import Final
 
 import msgspec
@@ -46,30 +45,12 @@ MOVING_KEY: Final = b"pbio.moving"
 """Occurs only in stored schemas, and marks a tag that may name a later version than its rows have."""
 CORRECTED_KEY: Final = b"pbio.corrected"
 """Marks a tag whose reader has replaced a stored step by an entry of `transforms`, which its history lacks."""
-_TRUST_KEY: Final = b"pbio.trust"
-"""Set inside a write, by the entry that knows where its rows come from."""
+_UNTOUCHED_KEY: Final = b"pbio.untouched"
+"""Set inside a write, on the columns of a `scan`."""
 MOST_CARRIED = 48 << 10
 """The most bytes of histories in one schema, since schemas go into catalogs and Parquet files."""
 _MOST_UNPACKED = 64 << 20
 _OF_NOTES = frozenset(key.encode() for key in NOTE_KEYS.values())
-
-
-class Trust(StrEnum):
-    """How far a write can rely on the tag of a column."""
-
-    UNTOUCHED = auto()
-    """The values are those that were read."""
-    PRESUMED_UNTOUCHED = auto()
-    """Spark drops the tag of a computed column, but `createDataFrame` and `mapInPandas` keep that of a given schema."""
-    MAY_BE_CHANGED = auto()
-    """An Arrow schema can outlive its values."""
-    MAY_BE_OUTDATED = auto()
-    """Spark infers the columns of a stream without its checkpoint, which may keep another version."""
-
-    @property
-    def is_believed(self) -> bool:
-        """Whether the tag outranks the version that the target would choose."""
-        return self in (Trust.UNTOUCHED, Trust.PRESUMED_UNTOUCHED)
 
 
 def with_tags(
@@ -97,19 +78,14 @@ def _with_metadata(column: pa.Field, metadata: Mapping[bytes, str]) -> pa.Field:
     return column.with_metadata({**(column.metadata or {}), **metadata}) if metadata else column
 
 
-def mark_as_untouched(schema: pa.Schema, *, is_from_spark: bool = False) -> pa.Schema:
-    """For a write whose tagged columns cannot have been changed since their read."""
-
-    def mark(column: pa.Field) -> pa.Field:
-        in_spark = Trust.MAY_BE_OUTDATED if _read_metadata(column, MOVING_KEY) else Trust.PRESUMED_UNTOUCHED
-        return _with_metadata(column, {_TRUST_KEY: in_spark if is_from_spark else Trust.UNTOUCHED})
-
-    return pa.schema((mark(column) if _read_tag(column) else column for column in schema), schema.metadata)
+def mark_as_untouched(schema: pa.Schema) -> pa.Schema:
+    """For the write of a `scan`, whose values no job can have changed."""
+    marked = (_with_metadata(column, {_UNTOUCHED_KEY: "true"}) if _read_tag(column) else column for column in schema)
+    return pa.schema(marked, schema.metadata)
 
 
-def find_trust(column: pa.Field) -> Trust:
-    text = _read_metadata(column, _TRUST_KEY)
-    return next((trust for trust in Trust if trust == text), Trust.MAY_BE_CHANGED)
+def is_untouched(column: pa.Field) -> bool:
+    return bool(_read_metadata(column, _UNTOUCHED_KEY))
 
 
 def has_own_name(column: pa.Field) -> bool:

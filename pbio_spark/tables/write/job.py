@@ -94,11 +94,13 @@ class RowOrigin(NamedTuple):
         earlier: None, unless a stream continues: then any of its files, which stand in for a look at the folder.
         reads: what the query of the rows has listed.
         gaps: see `resolve_write`.
+        is_from_spark: see `WriteRequest`.
     """
 
     earlier: Sequence[ListedFile] | None = None
     reads: Sequence[ReadListing] = ()
     gaps: Mapping[str, pa.Array] = NOTHING
+    is_from_spark: bool = False
 
 
 UNKNOWN_ORIGIN = RowOrigin()
@@ -164,7 +166,7 @@ class WriteJob:
         self.replaced = replaced
         refuse_row_condition(replaced or TRUE, self.folders)
         self._is_new = False
-        earlier, reads, gaps = origin
+        earlier, reads, gaps, is_from_spark = origin
         files, present = (earlier, ()) if earlier else self._check_folder()
         self._own_reads = OwnReads(path, options, reads if overwrite else (), present)
         self.suffix = f"{self._own_reads.mark}.ffs{codec.suffixes[0] if codec else ''}"
@@ -176,7 +178,8 @@ class WriteJob:
         target = replace(target, may_stay=is_up_to_session)
         if (target.remaining or target.may_stay) and (list_tags(self.folders.rest) or find_label(options)):
             target = replace(target, origin=read_origin(files))
-        self.placement = place_rows(resolve_write(options, self.folders.rest, target, gaps))
+        request = resolve_write(options, self.folders.rest, target, gaps)
+        self.placement = place_rows(replace(request, is_from_spark=is_from_spark))
         self._comment = self.placement.origin.to_comment() if self.placement.origin else b""
         self.encoder = self._make_encoder()
         self.format = self.encoder.format

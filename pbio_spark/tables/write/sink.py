@@ -102,12 +102,13 @@ def plan_batch(path: str, options: Options, schema: pa.Schema) -> WriteJob:
         if last is not None and last.files and find_file(fs, f"{root}/{last.files[0].path}") is not None:
             last_file = like(f"{path}/{last.files[0].path}", path)
             with suppress(PbioError, MorphError):  # `to` may name a version of other files
-                job = WriteJob(path, options, schema, overwrite=False, origin=RowOrigin(files_there(last_file)))
+                continued = RowOrigin(files_there(last_file), is_from_spark=True)
+                job = WriteJob(path, options, schema, overwrite=False, origin=continued)
                 if _shape(job) == last.shape:
                     return job
     with translated(root, fs):
         end_writes(fs, list_stagings(root, list_marks(fs, root)))
-    return WriteJob(path, options, schema, overwrite=False)
+    return WriteJob(path, options, schema, overwrite=False, origin=RowOrigin(is_from_spark=True))
 
 
 def stage_batch(

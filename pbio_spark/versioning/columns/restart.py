@@ -29,7 +29,6 @@ from typing import NamedTuple
 import msgspec
 
 from ecode.support.remedies import Remedies, Remedy
-from morph.meanings.table import Certainty
 from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, Units, record_to_leaves, units_differ
 from pbio_spark.base.checkpoint_hints import RENEW_TOGETHER
@@ -44,14 +43,12 @@ class Redefinition(NamedTuple):
 
     Attributes:
         labels: The versions of `old` and of `new`, as `name@N`.
-        is_established: True if the change of meaning has the highest certainty. Any other is only suspected.
     """
 
     path: Path
     old: Format
     new: Format
     labels: tuple[str, str]
-    is_established: bool
 
     def doubt_tag(self, kind: DoubtKind, hint: str) -> Doubt:
         """Return the doubt about a column whose values keep the meaning of `old`, while its metadata names `new`.
@@ -120,8 +117,7 @@ class StreamMeanings:
             versions = know_also(old, new)
             if versions.list_redefined(new, old, [path]):
                 labels = versions.history.labels
-                is_established = bool(versions.list_redefined(new, old, [path], Certainty.ESTABLISHED))
-                yield Redefinition(path, old, new, (labels[old.id.hex()], labels[new.id.hex()]), is_established)
+                yield Redefinition(path, old, new, (labels[old.id.hex()], labels[new.id.hex()]))
 
 
 def paths_to_json(values: Iterable[tuple[Path, str]]) -> list[list[str]]:

@@ -43,7 +43,6 @@ import pyarrow as pa
 
 from ecode.support.remedies import Remedy
 from ecode.types import Record
-from morph.meanings.table import Certainty
 from morph.twins import count_nullable, without_nulls
 from morph.units import NO_UNITS, Path, record_to_fields
 from morph.versions import Version
@@ -175,13 +174,13 @@ class Candidates:
 
     def find_tag_conflict(self, version: Version) -> Ambiguity | None:
         """Return the columns that were read with another meaning than they have in a version."""
-        return find_tag_conflict(self._evidence, self._choices, self._format_of(version))
+        return find_tag_conflict(self.tags, self.known.list_redefined, self._format_of(version))
 
     def find_ambiguity(self, versions: Iterable[Version]) -> Ambiguity | None:
         """Return untagged columns on whose meaning some versions disagree. One that a unit rules out has no say."""
         formats = (self._format_of(version) for version in dict.fromkeys(versions))
         allowed = [form for form in formats if not self._evidence.has_other_unit(form.record)]
-        return find_ambiguity(self._evidence.untagged, self._choices, allowed, Certainty.POSSIBLE)
+        return find_ambiguity(self._evidence.untagged, self._choices, allowed)
 
     def has_types(self, version: Version) -> bool:
         """Return True if the fields of a version are columns of just the types that a read gives, and no wider."""

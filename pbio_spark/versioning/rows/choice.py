@@ -32,24 +32,22 @@ True
 >>> choice = choose_version(RowEvidence((load,), tags=((load, v2),)), versions)
 >>> choice.versions == (v2,), choice.reason
 (True, 'nothing_contradicts')
-
-A change of meaning has a `Certainty`. It is `POSSIBLE` if the program between two versions changes only some values or
-cannot be analysed, and else `SHOWN` or, firmer still, `ESTABLISHED`. Only an established one makes a choice ambiguous.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import NamedTuple
 
 from ecode.types import Basic, Kind, Record
-from morph.meanings.table import Certainty
 from morph.twins import is_nullable
 from morph.units import Path, record_to_fields, record_to_leaves, units_match
 from pbio_spark.formats import Format
 from pbio_spark.versioning.rows.evidence import RowEvidence, list_columns
+
+ListRedefined = Callable[[Format, Format, Collection[Path]], list[Path]]
 
 
 class VersionList(NamedTuple):
@@ -58,13 +56,12 @@ class VersionList(NamedTuple):
     Attributes:
         formats: One format for each version. The first wins a tie. A table allows any order, but rows that may leave
             out fields need the latest first, since `filled_fields_decide` takes the last for the oldest.
-        list_redefined: A function that lists those of some fields that mean different things in two formats, with at
-            least the given certainty.
+        list_redefined: A function that lists those of some fields that mean different things in two formats.
         extensions: The formats that a write has made by only adding columns to a version, without declaring a change.
     """
 
     formats: tuple[Format, ...]
-    list_redefined: Callable[[Format, Format, Collection[Path], Certainty], list[Path]]
+    list_redefined: ListRedefined
     extensions: Collection[Format] = ()
 
 
@@ -91,12 +88,6 @@ class Ambiguity(NamedTuple):
     paths: tuple[Path, ...]
     first: Format
     second: Format
-    certainty: Certainty = Certainty.ESTABLISHED
-
-    @property
-    def is_established(self) -> bool:
-        """Return True if the change of meaning has the highest certainty."""
-        return self.certainty is Certainty.ESTABLISHED
 
 
 class VersionChoice(NamedTuple):
@@ -148,7 +139,7 @@ def nothing_contradicts(formats: Sequence[Format], question: _Question) -> Seque
     def is_contradicted(form: Format) -> bool:
         if question.rows.has_other_unit(form.record):
             return True
-        return find_tag_conflict(question.rows, question.versions, form) is not None
+        return find_tag_conflict(dict(question.rows.tags), question.versions.list_redefined, form) is not None
 
     return [form for form in formats if not is_contradicted(form)]
 
@@ -248,12 +239,7 @@ def _apply(
     return tuple(formats), reason
 
 
-def find_ambiguity(
-    paths: Collection[Path],
-    versions: VersionList,
-    formats: Sequence[Format],
-    certainty: Certainty = Certainty.ESTABLISHED,
-) -> Ambiguity | None:
+def find_ambiguity(paths: Collection[Path], versions: VersionList, formats: Sequence[Format]) -> Ambiguity | None:
     """Return the first two of `formats` that disagree on the meaning of a field, or None if all agree.
 
     Not all pairs are compared: for each field, the first format that has it is compared with the later ones.
@@ -262,35 +248,26 @@ def find_ambiguity(
         paths: The fields to compare.
         versions: The source of the function that compares two formats.
         formats: The formats to compare, the best first.
-        certainty: The least certainty that counts. Callers lower it to warn of a choice that they have made.
     """
     for place, first in enumerate(formats):
         if not paths:
             break
         for second in formats[place + 1 :]:
-            if redefined := versions.list_redefined(first, second, paths, certainty):
-                return Ambiguity(tuple(redefined), first, second, certainty)
+            if redefined := versions.list_redefined(first, second, paths):
+                return Ambiguity(tuple(redefined), first, second)
         paths = [path for path in paths if path not in record_to_fields(first.record)]
     return None
 
 
-def find_tag_conflict(
-    rows: RowEvidence, versions: VersionList, form: Format, least: Certainty = Certainty.POSSIBLE
-) -> Ambiguity | None:
-    """Return the tagged columns that mean something else in `form` than in the version that they were read as.
+def find_tag_conflict(tags: Mapping[Path, Format], list_redefined: ListRedefined, form: Format) -> Ambiguity | None:
+    """Return tagged columns that mean something else in `form` than in the version that they were read as.
 
-    In the result, `first` is the version of the tag, and `second` is `form`. Of several conflicts the most certain is
-    returned, and None if there is none of at least the certainty `least`.
+    In the result, `first` is the version of the tag, and `second` is `form`.
     """
-    tags = dict(rows.tags)
-    changed_by_tag = {}
     for tag in dict.fromkeys(tags.values()):
         paths = [path for path in record_to_leaves(tag.record) if tags.get(path[:1]) == tag]
-        changed_by_tag[tag] = versions.list_redefined(tag, form, paths, least)
-    for certainty in reversed(Certainty):  # the most certain first
-        for tag, changed in changed_by_tag.items():
-            if redefined := versions.list_redefined(tag, form, changed, certainty):
-                return Ambiguity(tuple(redefined), tag, form, certainty)
+        if redefined := list_redefined(tag, form, paths):
+            return Ambiguity(tuple(redefined), tag, form)
     return None
 
 

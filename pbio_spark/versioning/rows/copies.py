@@ -73,7 +73,7 @@ def check_origin(request: WriteRequest, form: Format) -> None:
         return
     conflict = tags.find_conflict_with(origin.columns, origin.history)
     is_own_history = target.remaining_versions.has_steps and set(tags.formats.values()) <= set(target.described)
-    if is_own_history and (conflict is None or not conflict.is_certain):
+    if is_own_history and (conflict is None or not conflict.is_certain or tags.are_untouched):
         return
     converted = _list_converted(form, target)
     if conflict is None:
@@ -87,12 +87,12 @@ def check_origin(request: WriteRequest, form: Format) -> None:
     is_converted = conflict.path in converted and conflict.is_certain and is_first_version
     if is_converted and tags.are_untouched:
         return
-    hint = Remedies(
-        Remedy("read the rows with {readerFormat}={}, which the folder holds", sources.name(source)),
-        "write them to a new folder",
-        by=", or ",
-    )
-    raise conflict.to_error(hint, target.path)
+    remedies = [Remedy("read the rows with {readerFormat}={}, which the folder holds", sources.name(source))]
+    if is_converted or is_own_history:
+        known = target.described_versions.adding(form)
+        as_read = request.compare_untagged(form.name, known).suggest(known.locate(form))
+        remedies.append(Remedy("if the values are as they were read, give {}", as_read))
+    raise conflict.to_error(Remedies(*remedies, "write them to a new folder", by="; or "), target.path)
 
 
 def _list_converted(form: Format, target: WriteTarget) -> list[Path]:

@@ -24,7 +24,7 @@ from pbio_spark.versioning.rows.candidates import Candidates
 from pbio_spark.versioning.rows.choice import Ambiguity
 from pbio_spark.versioning.rows.placement import Placement
 from pbio_spark.versioning.rows.request import WriteRequest
-from pbio_spark.versioning.rows.tags import LOST_CORRECTION, NAME_ONE_VERSION, TagConflict
+from pbio_spark.versioning.rows.tags import NAME_ONE_VERSION, TagConflict
 from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 
 
@@ -90,7 +90,7 @@ def check_named_tags(request: WriteRequest, form: Format) -> None:
     says that of any columns.
     """
     tags = request.tags
-    if request.steps or not (tags.formats and tags.are_believed):
+    if request.steps or not (request.is_from_spark or tags.are_untouched):
         return
     conflict = tags.find_conflict(*request.target.find_joined(form))
     if conflict is not None and conflict.is_certain:
@@ -162,7 +162,9 @@ def check_correction(request: WriteRequest, placement: Placement, form: Format) 
         return
     with_steps = filter(carries_transforms, request.tags.known.formats)
     if any(brought not in request.target.remaining for brought in with_steps):
-        raise LOST_CORRECTION.to_error(request.target.path)
+        reason = "the rows were read with transforms, but later readers would convert them by the stored programs"
+        hint = Remedy("make the version again with evolve and the right changes, and give the result as {writeFormat}")
+        raise refusal("PBIO_TWO_PROGRAMS", reason, hint, place=request.target.path)
 
 
 def check_read_back(columns: Candidates, form: Format, target: WriteTarget) -> None:

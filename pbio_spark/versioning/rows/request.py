@@ -69,6 +69,7 @@ class WriteRequest:
         store: the format store. Few writes need it, so the caller gives one that reads its formats at the first use,
             and only once.
         gaps: the values of the columns that may be floats only because pandas has no other type with nulls.
+        is_from_spark: whether the columns are those of Spark, which drops the tag of a column that it computes.
     """
 
     schema: pa.Schema
@@ -85,6 +86,7 @@ class WriteRequest:
     option_formats: tuple[Format, ...] = ()
     store: FormatStore | None = None
     gaps: Mapping[str, pa.Array] = field(default_factory=dict)
+    is_from_spark: bool = False
 
     # What the writer has said
 

@@ -21,34 +21,20 @@ Here percentages meet a target of fractions. The entry of `changes` computes the
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import replace
 from functools import cached_property
 from typing import NamedTuple
 
 import pyarrow as pa
 
-from ecode.support.remedies import Remedies, Remedy
-from morph.meanings.table import Certainty
 from morph.units import Path, record_to_fields
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.refusal import refusal
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.tags import Trust, find_trust, has_own_name, list_carried, list_tags
+from pbio_spark.formats.arrow.tags import has_own_name, is_untouched, list_carried, list_tags
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.renaming import rename_history
-from pbio_spark.versioning.rows.choice import Ambiguity, VersionList, find_tag_conflict
-from pbio_spark.versioning.rows.evidence import RowEvidence
+from pbio_spark.versioning.rows.choice import Ambiguity, find_tag_conflict
 from pbio_spark.versioning.schema_names import are_one_name
-
-LOST_CORRECTION = Doubt(
-    DoubtKind.CORRECTION_LOST,
-    "the rows were read with the option transforms, but their history has the stored programs, by which readers of the "
-    "target would convert them",
-    Remedy("make the version again with evolve and the right changes, and give the result as {writeFormat} or format="),
-)
-"""The doubt about storing the history of rows whose reader has replaced one of its steps."""
 
 NAME_ONE_VERSION = (
     "if the values are as they were read, name the same version in the read and in the write; or, if the job has "
@@ -65,21 +51,15 @@ class TagConflict(NamedTuple):
         tag: A format of the version that the column was read as.
         read_as: The version of `tag`, as `name@N`.
         stored_as: The version of the target, as `name@N`.
-        trust: The degree to which the column's values are known to be unchanged since the read: `UNTOUCHED`,
-            `PRESUMED_UNTOUCHED`, `MAY_BE_CHANGED` or `MAY_BE_OUTDATED`.
         is_certain: False if the column has no tag and only stands beside tagged ones, or if the two histories share no
             record name. The default names `record` and `event` count as one.
-        change: The certainty that the field differs between the two versions: `POSSIBLE`, `SHOWN` or, the firmest,
-            `ESTABLISHED`.
     """
 
     path: Path
     tag: Format
     read_as: str
     stored_as: str
-    trust: Trust
     is_certain: bool = True
-    change: Certainty = Certainty.ESTABLISHED
 
     @property
     def column(self) -> str:
@@ -96,31 +76,6 @@ class TagConflict(NamedTuple):
     def to_error(self, hint: str, place: str | None = None) -> PbioError:
         """Return PBIO_TAG_CONFLICT for this column."""
         return refusal("PBIO_TAG_CONFLICT", self.reason, hint, self.column, (self.read_as, self.stored_as), place=place)
-
-    def to_doubt(self, hint: str) -> Doubt:
-        """Return the doubt about storing the column unconverted. Its kind depends on `change`, not on `is_certain`."""
-        kind = DoubtKind.TAG_CONFLICT
-        return Doubt(kind, self.reason, hint, self.column, (self.read_as, self.stored_as))
-
-    def doubt_conversion(self, if_untouched: str, target_option: str) -> Doubt:
-        """Return the doubt about converting the column by its tag, although the job may have converted it already.
-
-        Args:
-            if_untouched: The remedy for values that are as they were read.
-            target_option: The option that names the target's version, with its value.
-        """
-        in_spark = f"withMetadata({self.path[0]!r}, {{'comment': ''}})"  # Spark 4.0 optimises empty metadata away.
-        hint = Remedies(
-            Remedy("if the values are as they were read, {}", if_untouched),
-            Remedy(
-                "if the job has converted them, drop the metadata of such columns, in Spark by {}, and give {}",
-                in_spark,
-                target_option,
-            ),
-            by="; or, ",
-        )
-        # `outcome` is the sentence by which the warning says what happens all the same.
-        return replace(self.to_doubt(hint), kind=DoubtKind.CONVERTED_BY_TAG, outcome="Its values are converted")
 
 
 class _JoinedHistory(NamedTuple):
@@ -189,17 +144,7 @@ class ColumnTags:
     @property
     def are_untouched(self) -> bool:
         """Return True if all tagged columns are known to hold the values that were read."""
-        return all(find_trust(self._schema.field(name)) is Trust.UNTOUCHED for (name,) in self.formats)
-
-    @property
-    def are_believed(self) -> bool:
-        """Return True if all tagged columns are known or presumed to hold the values that were read."""
-        return all(find_trust(self._schema.field(name)).is_believed for (name,) in self.formats)
-
-    def is_related(self, form: Format, described: Iterable[Format]) -> bool:
-        """Return True if steps link each tag to the format `form`, given the other formats of its target."""
-        joined = self._join_histories(form, _know_target(described, form))
-        return joined.select_linked().keys() == joined.meanings.keys()
+        return all(is_untouched(self._schema.field(name)) for (name,) in self.formats)
 
     def find_earlier_meaning(self, paths: Sequence[Path]) -> Ambiguity | None:
         """Return those of some fields that had another meaning in an ancestor of the version that they mean."""
@@ -214,7 +159,7 @@ class ColumnTags:
     def find_conflict(
         self, form: Format, described: Iterable[Format], columns: Collection[str] | None = None
     ) -> TagConflict | None:
-        """Return the most certain conflict of a column with its field in `form`, or None if there is none.
+        """Return the first conflict of a column with its field in `form`, or None if there is none.
 
         Args:
             form: The format in which the columns would be stored.
@@ -234,9 +179,8 @@ class ColumnTags:
         is_certain = has_same_name and is_tagged
         # The target may lack the beginning of its own history, so the columns' history numbers `form` if it can.
         numbering = self.known if form.id in self.known.by_id else of_target
-        trust = find_trust(self._schema.field(path[0]))
         read_as = self.known.label(tag)
-        return TagConflict(path, tag, read_as, numbering.label(form), trust, is_certain, conflict.certainty)
+        return TagConflict(path, tag, read_as, numbering.label(form), is_certain)
 
     def find_difference(self, other: ColumnTags) -> TagConflict | None:
         """Return the conflict of a column that the rows of `other` have with another meaning, or None."""
@@ -271,23 +215,12 @@ class ColumnTags:
         return _JoinedHistory(KnownVersions(renamed.values()), meanings, renamed[form.id])
 
     def _compare(self, joined: _JoinedHistory, columns: Collection[str] | None) -> Ambiguity | None:
-        """Return the most certain change of meaning in all or some columns. In a tie, a tagged column wins."""
-        tagged = []
-        computed = []
-        for path, tag in joined.select_linked().items():
-            if columns is not None and path[0] not in columns:
-                continue
-            if path in self.formats:
-                tagged.append((path, tag))
-            else:
-                computed.append((path, tag))
-        # `find_tag_conflict` uses only the tags and the comparing function, so the formats and the paths stay empty.
-        versions = VersionList((), joined.known.list_redefined)
-        conflicts = []
-        for tags in (tagged, computed):
-            if conflict := find_tag_conflict(RowEvidence((), tags=tuple(tags)), versions, joined.target):
-                conflicts.append(conflict)
-        return max(conflicts, key=lambda conflict: conflict.certainty, default=None)
+        """Return a change of meaning in all or some columns, and rather in one that has a tag."""
+        linked = [(path, tag) for path, tag in joined.select_linked().items() if columns is None or path[0] in columns]
+        tagged = {path: tag for path, tag in linked if path in self.formats}
+        computed = {path: tag for path, tag in linked if path not in self.formats}
+        compare = joined.known.list_redefined
+        return find_tag_conflict(tagged, compare, joined.target) or find_tag_conflict(computed, compare, joined.target)
 
     def _shares_name(self, other: KnownVersions) -> bool:
         """Return True if a record in the columns' history has the name of one in another history."""

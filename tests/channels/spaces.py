@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from ecode.types import FLOAT64, INT32, INT64, STRING, Array, Field, record
+from pbio_spark import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Event
 from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.layout import record_to_format
@@ -27,12 +30,19 @@ def reading(number: int, **more: Any) -> dict[str, Any]:
     return {"id": number, "name": f"reading {number}", "k": number % 3, "v": [0.5] * (number % 3), **more}
 
 
-def everything(channel: Channel) -> list[Event]:
-    return list(channel.subscribe(start="earliest").events())
+def everything(channel: Channel, *, fail_on_loss: bool = True) -> list[Event]:
+    return list(channel.subscribe(start="earliest", fail_on_loss=fail_on_loss).events())
 
 
 def values(channel: Channel) -> list[dict[str, Any]]:
     return [event.values for event in everything(channel)]
+
+
+def surviving(channel: Channel, field: str) -> list[Any]:
+    """A field of the events of a channel that has lost some, which stops a subscriber until it accepts that."""
+    with pytest.raises(PbioError, match="PBIO_EVENTS_GONE"):
+        everything(channel)
+    return [event.values[field] for event in everything(channel, fail_on_loss=False)]
 
 
 def again(space: ChannelSpace) -> ChannelSpace:

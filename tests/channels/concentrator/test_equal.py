@@ -159,7 +159,7 @@ def run(root: Path, case: Callable[[ChannelSpace, Channel], object]) -> tuple[ob
     events = {
         info.name: [
             (one.position, one.producer, one.sequence, one.event_time, one.values)
-            for one in everything(space.channel(info.name))
+            for one in everything(space.channel(info.name), fail_on_loss=False)
         ]
         for info in space.channels()
     }

@@ -145,7 +145,7 @@ class Replay:
         self.published: dict[tuple[int, int], list[tuple[str, Values]]] = {}
         for info in space.channels():
             if info.derivation is None:
-                for event in everything(space.channel(info.name)):
+                for event in everything(space.channel(info.name), fail_on_loss=False):
                     key = info.id, event.position.version
                     self.published.setdefault(key, []).append((event.producer or "", event.values))
         for version in range(1, self.version + 1):
@@ -289,7 +289,7 @@ def check(space: ChannelSpace, functions: Sequence[ecode.Function] = ()) -> Repl
     there: dict[Key, list[MadeEvent]] = {}
     for info in space.channels():
         if info.derivation is not None:
-            for event in everything(space.channel(info.name)):
+            for event in everything(space.channel(info.name), fail_on_loss=False):
                 key = info.name, event.position.version, event.producer or ""
                 there.setdefault(key, []).append((event.derivation, event.values))
     names = {info.name for info in space.channels()}

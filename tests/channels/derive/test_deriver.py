@@ -15,7 +15,7 @@ from pbio_spark.channels import Channel, ChannelSpace, Submission
 from pbio_spark.channels.derive.deriver import Deriver
 from pbio_spark.channels.log.state_json import json_to_state, state_to_json
 from pbio_spark.formats.layout import record_to_format
-from tests.channels.spaces import again, everything, values
+from tests.channels.spaces import again, everything, surviving, values
 
 STOCK = record("stock", [Field("name", STRING), Field("price", FLOAT64), Field("volume", INT32)])
 TURNOVER = record("turnover", [Field("name", STRING), Field("amount", FLOAT64), Field("unset", INT64)])
@@ -113,7 +113,7 @@ def test_an_event_on_which_a_program_traps_is_left_out_and_the_parents_are_publi
     source = "{ return 100 / input.volume > 10; }"
     channel = stocks.space.derive_channel("some", "stocks", filter=source)
     stocks.submit([stock("a", 1, 1), stock("b", 1, 0), stock("c", 1, 2)])
-    assert names(channel) == ["a", "c"]
+    assert surviving(channel, "name") == ["a", "c"]
     assert names(stocks) == ["a", "b", "c"]
 
 
@@ -130,7 +130,7 @@ def test_a_writer_that_cannot_derive_says_so_and_publishes_what_it_can(
         patch.setattr(Deriver, "step", refuse)
         other.channel("stocks").submit([stock("a", 1)])
     assert names(stocks) == ["a"]
-    assert names(some) == []
+    assert surviving(some, "name") == []
     assert some.status.startswith("refused: [PBIO_BAD_PROGRAM] not here")
     (path,) = (Path(stocks.space.root) / "_log").glob("*3.json")
     assert json.loads(path.read_bytes())["data"]["refused"][0][0] == some.info.id
@@ -180,7 +180,7 @@ def test_where_the_event_decides_those_beyond_the_limit_are_left_out(stocks: Cha
     stocks.space.derive_channel("some", "stocks", filter=source, max_cost=5_000)
     other = again(stocks.space)  # the limit is in the log
     other.channel("stocks").submit([stock("a", 3), stock("b", 1e6), stock("c", 5)])
-    assert names(other.channel("some")) == ["a", "c"]
+    assert surviving(other.channel("some"), "name") == ["a", "c"]
 
 
 def test_a_program_that_lacks_its_parameters_is_refused_with_a_hint(stocks: Channel) -> None:

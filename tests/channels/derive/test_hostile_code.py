@@ -19,7 +19,7 @@ from pbio_spark.channels.log import folds, history
 from pbio_spark.channels.publish import draft
 from pbio_spark.channels.upkeep import folding
 from tests.channels.derive.replay import check
-from tests.channels.spaces import again, values
+from tests.channels.spaces import again, surviving, values
 
 EVENT = record("event", [Field("n", INT64), Field("s", STRING)])
 COUNTING = "{ state.n += 1; return 1; }"
@@ -72,7 +72,7 @@ def test_code_that_always_traps_is_suspended_until_it_changes(
     else:
         space.set_parameters("bad", {"by": 1})
     base.submit(rows(5))
-    assert (bad.status, numbers(bad), numbers(base)) == ("accepted", [5], [1, 2, 3, 4, 5])
+    assert (bad.status, surviving(bad, "n"), numbers(base)) == ("accepted", [5], [1, 2, 3, 4, 5])
     check(space)
 
 
@@ -85,7 +85,7 @@ def test_code_that_one_source_cannot_afford_is_derived_at_another(base: Channel,
     poor.channel("base").submit(rows(1))
     assert "refused" in dear.status
     base.submit(rows(2))
-    assert (numbers(dear), numbers(base)) == ([2], [1, 2])
+    assert (surviving(dear, "n"), numbers(base)) == ([2], [1, 2])
     reports = base.space.history.catch_up().derived.reports[dear.info.id]
     assert sorted(report.status for report in reports.values()) == ["accepted", "refused"]
 
@@ -96,7 +96,7 @@ def test_code_that_loops_ends_at_its_budget(base: Channel, state: dict[str, Any]
     source = "{ int i = 0; while (input.n == 2) i++; return 1; }"
     loops = base.space.derive_channel("loops", "base", filter=source, state=state, max_cost=5_000)
     base.submit(rows(1, 2, 3))
-    assert numbers(loops) == [1, 3]
+    assert surviving(loops, "n") == [1, 3]
     check(base.space)
 
 
@@ -108,7 +108,7 @@ def test_a_period_that_never_ends_makes_nothing_and_leaves_its_state(base: Chann
     for n in range(2):
         base.submit(rows(n))
         clock.append(clock[-1] + 2)
-    assert (numbers(endless), states(endless)) == ([0, 1], {"": {"n": 2}})
+    assert (surviving(endless, "n"), states(endless)) == ([0, 1], {"": {"n": 2}})
     (report,) = base.space.history.catch_up().derived.reports[endless.info.id].values()
     assert report.trapped == 1
     assert ordered.MOST_EMITTED == 1000
@@ -125,7 +125,7 @@ def test_states_that_grow_too_large_are_refused_and_stay_as_they_were(base: Chan
     assert "200" not in grows.status
     assert "the source allows 100 for a producer" in grows.status
     small.submit([{"n": 3, "s": "y" * 50}], producer="q")
-    assert numbers(grows) == [1, 3]
+    assert surviving(grows, "n") == [1, 3]
     small.submit([{"n": 4, "s": "z" * 50}], producer="r")
     assert "the states of all producers" in grows.status
     assert numbers(base) == [1, 2, 3, 4]

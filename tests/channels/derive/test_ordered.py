@@ -13,7 +13,7 @@ from pbio_spark.channels.derive import step
 from pbio_spark.channels.upkeep.check import problems
 from pbio_spark.engine.columns import decode_apart
 from tests.channels.derive.replay import check
-from tests.channels.spaces import again, values
+from tests.channels.spaces import again, surviving, values
 
 STOCK = record("stock", [Field("name", STRING), Field("price", FLOAT64), Field("volume", INT32)])
 MEAN = record("mean", [Field("n", INT64), Field("mean", FLOAT64)])
@@ -181,7 +181,7 @@ def test_services_are_granted_by_the_source_or_the_derivation_is_refused_there(s
     assert "does not grant the service 'load'" in loads.status
     granting = ChannelSpace.open(stocks.space.root, source=Source("probe", services=["load"]))
     granting.channel("stocks").submit(rows(1, 2))
-    assert [row["n"] for row in values(loads)] == [1, 1]
+    assert surviving(loads, "n") == [1, 1]
     assert prices(stocks) == [1, 1, 2]
 
 

@@ -11,7 +11,7 @@ import pytest
 import ecode
 from pbio_spark.channels import Channel, ChannelSpace, Source
 from tests.channels.derive.test_replay import EVENT, FILTERS, PARAMETERS, STATE, SUM, TRANSFORMS
-from tests.channels.spaces import values
+from tests.channels.spaces import everything, values
 
 UNUSED = ecode.service("double unused(double x)", lambda x: x)
 
@@ -47,7 +47,8 @@ def test_the_interpreter_and_kernels_make_the_same(space: ChannelSpace) -> None:
         ]
         base.submit(rows, producer=chance.choice("pq"))
     for kernel, plain in pairs:
-        assert [repr(row) for row in values(kernel)] == [repr(row) for row in values(plain)]
+        shown = [[repr(event.values) for event in everything(one, fail_on_loss=False)] for one in (kernel, plain)]
+        assert shown[0] == shown[1]
         assert states(kernel) == states(plain)
     reports = base.space.history.catch_up().derived.reports
     counts = [[[one.trapped for one in reports[channel.info.id].values()] for channel in pair] for pair in pairs]

@@ -13,7 +13,7 @@ from ecode.types import FLOAT64, INT64, STRING, Field, record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import ChannelSpace, Modulator, Source, Submission, times
 from tests.channels.derive.replay import check
-from tests.channels.spaces import values
+from tests.channels.spaces import surviving, values
 from tests.selection import LONG
 
 EVENT = record("event", [Field("n", INT64), Field("x", FLOAT64), Field("s", STRING)])
@@ -202,4 +202,4 @@ def test_code_that_its_parents_new_type_no_longer_suits_can_be_replaced(space: C
     space.replace_channel("last", filter="{ return input.count; }")
     base.submit([{"n": 2, "x": 0.0, "s": ""}])
     assert last.status == "accepted"
-    assert [row["count"] for row in values(space.channel("last"))] == [2]
+    assert surviving(space.channel("last"), "count") == [2]

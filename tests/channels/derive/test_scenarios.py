@@ -15,7 +15,7 @@ from pbio_spark.channels import Channel, ChannelSpace, EagerSubscription, Event
 from pbio_spark.channels.derive.modulator import Modulator
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.wire.encode import encode
-from tests.channels.spaces import again, everything, values
+from tests.channels.spaces import again, everything, surviving, values
 
 TRADE = record("trade", [Field("symbol", STRING), Field("trade_price", FLOAT64)])
 WIND = record("wind", [Field("wind_velocity", Array(FLOAT64, (253, 37)))])
@@ -249,6 +249,6 @@ def test_a_suspended_derivation_is_tried_again_once_its_parameters_change(
     assert odd.status == "pending"
     stocks.submit(trades(3))
     assert odd.status == "accepted"
-    assert [row["trade_price"] for row in values(odd)] == [3]
+    assert surviving(odd, "trade_price") == [3]
     space.set_parameters("odd", {"by": 2}, lazy=lazy)
     assert odd.status == ("pending" if lazy is None else "accepted")

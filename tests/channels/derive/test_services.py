@@ -9,7 +9,7 @@ import pytest
 
 import ecode
 from pbio_spark.channels import ChannelSpace, Source
-from tests.channels.spaces import COUNT, values
+from tests.channels.spaces import COUNT, surviving, values
 
 HALF = "{ static int k = 0; k++; return k % 2; }"
 
@@ -61,7 +61,7 @@ def test_a_failing_service_costs_its_event_and_leaves_the_state(space, counts, w
     )
     probe = ecode.service("double probe(int i)", lambda i: wrong() if i == 1 else 20.0)
     source_of(space, "plant", probe).submit([{"n": n} for n in range(3)])
-    assert (numbers(counts), numbers(made), space.derivations()[0].trapped) == ([0, 1, 2], [1, 2], 1)
+    assert (numbers(counts), surviving(made, "n"), space.derivations()[0].trapped) == ([0, 1, 2], [1, 2], 1)
 
 
 @pytest.mark.more
@@ -70,7 +70,7 @@ def test_a_failing_sampled_service_costs_only_the_channels_that_call_it(space, c
     odd = space.derive_channel("odd", counts, filter="{ return input.n % 2; }")
     heat = ecode.service("double heat()", lambda: 1 / 0, is_sampled=True)
     source_of(space, "plant", heat).submit([{"n": 1}, {"n": 2}])
-    assert (numbers(counts), numbers(odd), numbers(hot)) == ([1, 2], [1], [])
+    assert (numbers(counts), numbers(odd), surviving(hot, "n")) == ([1, 2], [1], [])
     assert "the service heat failed: ZeroDivisionError" in hot.status
 
 

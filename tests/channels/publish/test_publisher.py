@@ -100,7 +100,7 @@ def test_a_data_file_is_one_that_any_reader_of_ffs_reads(space: ChannelSpace) ->
 
 def test_a_batch_is_published_once_by_its_transaction(space: ChannelSpace) -> None:
     channel = space.create_channel("counts", COUNT)
-    for batch in (0, 0, 1, 0, 3, 2):
+    for batch in (0, 0, 1, 0, 3, 1):
         for one in (space, again(space)):
             one.publish([Submission("counts", [{"n": batch}])], transaction=("query 7", batch))
     space.publish([Submission("counts", [{"n": 100}])], transaction=("another", 0))

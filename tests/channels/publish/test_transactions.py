@@ -44,7 +44,6 @@ def published(space: ChannelSpace) -> list[int]:
 def test_other_events_under_a_number_that_is_known_are_refused(counts: ChannelSpace) -> None:
     for number in range(4):
         publish(counts, 2 * number, number, number + 100)
-    assert publish(again(counts), 5, 7) == 0  # it was passed over
     files = os.listdir(Path(counts.root) / "data")
     for number, events, said in (
         (6, [3, 103, 104], "was published with 2 events, and now has 3; the last one published is 6"),
@@ -157,10 +156,12 @@ def test_groups_of_many_events_count_each_one(space: ChannelSpace) -> None:
 
 
 @pytest.mark.parametrize("number", [3, 16])
-def test_a_lower_number_that_was_never_used_is_dropped_with_a_warning(counts, caplog, number) -> None:
+def test_a_lower_number_that_was_never_used_is_refused_or_dropped_with_a_warning(counts, caplog, number) -> None:
     for used in (15, 17):
         publish(counts, used, used)
-    assert publish(again(counts), number, 1, 2) == 0
+    with pytest.raises(PbioError, match="PBIO_OTHER_BATCH"):
+        publish(again(counts), number, 1, 2)
+    assert publish(ChannelSpace.open(counts.root, strict=False), number, 1, 2) == 0
     assert caplog.text.count(f"batch {number} of 'query' was never published, but is dropped with 2 events") == 1
     assert published(counts) == [15, 17]
 

@@ -115,7 +115,7 @@ def test_code_that_was_replaced_is_not_shared_with_a_later_subscriber(stocks: Ch
 
 
 def test_a_subscriber_hears_that_a_source_refuses_its_code(stocks: Channel, caplog: pytest.LogCaptureFixture) -> None:
-    mine = eager(stocks, None, Modulator(filter="{ return clock() > 0; }", services=["clock"]))
+    mine = eager(stocks, None, Modulator(filter="{ return clock() > 0; }", services=["clock"]), fail_on_loss=False)
     for source in (Source("plain"), Source("plain"), Source("kind", services=["clock"])):
         ChannelSpace.open(stocks.space.root, source=source).channel("stocks").submit(rows(1))
     assert len(list(mine.events())) == 1

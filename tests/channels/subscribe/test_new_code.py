@@ -102,7 +102,7 @@ def test_code_that_was_replaced_before_it_caught_up_is_told(loads, caplog):
     with loads.subscribe(name="pager", modulator=HIGH) as pager:
         pager.replace(TWICE)
     loads.submit(rows(12))
-    assert page(loads, HIGH) == [24]
+    assert page(loads, HIGH, fail_on_loss=False) == [24]
     assert "'pager' misses 2 events" in caplog.text
     assert "'pager' keeps the code that replaced this modulator" in caplog.text
 
@@ -190,7 +190,7 @@ def test_the_backlog_reaches_the_version_of_the_code(space):
 def test_code_with_state_or_services_is_told_what_it_misses(loads, caplog, code):
     page(loads)
     loads.submit(rows(1, 2, 3))
-    assert page(loads, code) == page(loads, code) == []
+    assert page(loads, code, fail_on_loss=False) == page(loads, code) == []
     assert caplog.text.count("'pager' misses 3 events of 'loads'") == 1
 
 
@@ -207,14 +207,14 @@ def test_events_that_the_parent_no_longer_has_are_counted(loads, caplog, after, 
         loads.space.create_channel("filler", LOAD, exist_ok=True).submit(rows(0))
     loads.space.vacuum(cut=cut, **NOW)
     loads.submit(rows(13))
-    assert page(loads, after) == [13]
+    assert page(loads, after, fail_on_loss=False) == [13]
     assert f"'pager' misses {said}" in caplog.text
 
 
 def test_traps_in_the_backlog_are_counted(loads, caplog):
     page(loads)
     loads.submit(rows(0, 2, 0))
-    assert page(loads, Modulator(filter="{ return 4 / (int) input.load; }")) == [2]
+    assert page(loads, Modulator(filter="{ return 4 / (int) input.load; }"), fail_on_loss=False) == [2]
     assert "'pager' misses 2 events" in caplog.text
 
 
@@ -243,7 +243,7 @@ def test_an_expired_subscriber_catches_up_with_its_old_code(loads, monkeypatch):
 def test_a_stream_with_new_code_is_told_what_it_misses(loads, caplog):
     page(loads)
     loads.submit(rows(1, 11))
-    EagerStream(loads.space, loads.info, HIGH, "pager")
+    EagerStream(loads.space, loads.info, HIGH, "pager", fail_on_loss=False)
     assert "'pager' misses 2 events" in caplog.text
 
 

@@ -1,4 +1,4 @@
-"""Under `strict=all`, missed events stop each run of a job until it accepts their loss."""
+"""Missed events stop each run of a job until it accepts their loss."""
 
 import pyarrow as pa
 import pytest
@@ -13,8 +13,7 @@ DIVIDES = Modulator(filter="{ return 4 / (int) input.load; }")
 
 
 @pytest.fixture
-def loads(space, monkeypatch):
-    monkeypatch.setenv("PBIO_STRICT", "all")
+def loads(space):
     return space.create_channel("loads", LOAD)
 
 
@@ -60,7 +59,7 @@ def test_a_trap_in_a_folded_commit_stops_a_batch_read(loads):
         loads.submit(rows(9))
     space.vacuum(**NOW)
     assert_stops_twice(lambda: pbio.read_arrow(space.root, channel="some"))
-    for options in ({"failOnDataLoss": False}, {"strict": True}):
+    for options in ({"failOnDataLoss": False}, {"strict": False}):
         assert pbio.read_arrow(space.root, channel="some", **options).to_pylist() == rows(2)
 
 
@@ -90,8 +89,11 @@ def test_a_batch_with_an_unused_lower_number_stops_its_publisher(space):
     space.create_channel("loads", LOAD)
 
     def publish(number):
-        strict = ChannelSpace.open(space.root, strict="all")
-        return strict.publish([Submission("loads", rows(number))], transaction=("job", number)).events
+        return (
+            ChannelSpace.open(space.root)
+            .publish([Submission("loads", rows(number))], transaction=("job", number))
+            .events
+        )
 
     assert [publish(5), publish(5)] == [1, 0]
     assert_stops_twice(lambda: publish(3), "PBIO_OTHER_BATCH")
@@ -99,7 +101,7 @@ def test_a_batch_with_an_unused_lower_number_stops_its_publisher(space):
 
 def test_a_repeated_batch_with_more_rows_stops_a_sink(tmp_path):
     def write(*loads, **options):
-        by_hand.stage(tmp_path, 0, pa.RecordBatch.from_pylist(rows(*loads)), strict="all", **options)()
+        by_hand.stage(tmp_path, 0, pa.RecordBatch.from_pylist(rows(*loads)), **options)()
 
     write(1)
     assert_stops_twice(lambda: write(1, 2), "PBIO_OTHER_BATCH")

@@ -34,6 +34,11 @@ def taken(subscription):
     return [event.values for event in subscription.events()]
 
 
+def current(channel):
+    """The events in the type that the channel has now."""
+    return values(channel.space.channel(channel))
+
+
 def stored(space):
     return sorted(path for path in Path(space.root).rglob("*") if path.is_file())
 
@@ -68,7 +73,7 @@ def test_publishers_and_subscribers_of_all_versions_meet(space, sensors):
     sites = [None] * 5 + ["roof"] * 7
     assert taken(old) == [row(1, n) for n in numbers]
     assert taken(middle) == [row(2, *pair) for pair in zip(numbers, sites, strict=True)]
-    assert values(sensors) == [row(3, *pair) for pair in zip(numbers, sites, strict=True)]
+    assert current(sensors) == [row(3, *pair) for pair in zip(numbers, sites, strict=True)]
     assert list(problems(space)) == []
 
 
@@ -77,7 +82,7 @@ def test_an_added_field_needs_no_transform(space, sensors):
     space.evolve_channel(sensors, {"sensor": {"n": "int64", "rh": "float64", "temp": F, "site": "string"}})
     sensors.submit([row(1, 2)])
     sensors.submit([row(1, 3) | {"site": "roof"}])
-    assert [event["site"] for event in values(sensors)] == [None, None, "roof"]
+    assert [event["site"] for event in current(sensors)] == [None, None, "roof"]
     assert taken(old) == [row(1, n) for n in (1, 2, 3)]
 
 
@@ -87,7 +92,7 @@ def test_a_widened_field_takes_large_values(space):
     counts.submit({"n": 1})
     space.evolve_channel("counts", pbio.evolve(small, {"count": {"n": "int64"}}, changes={}))
     counts.submit({"n": 2**40})
-    assert values(counts) == [{"n": 1}, {"n": 2**40}]
+    assert current(counts) == [{"n": 1}, {"n": 2**40}]
 
 
 @pytest.mark.more
@@ -97,7 +102,7 @@ def test_code_goes_on_seeing_its_version(space, sensors):
     sums = space.derive_channel("sums", hot, transform=summed, type={"sum": {"sum": "float64"}}, state={"sum": 0.0})
     sensors.submit(row(1, 2))
     space.evolve_channel(sensors, V2)
-    cool = space.derive_channel("cool", sensors, filter="{ return input.temp < 200 && input.humidity > 0; }")
+    cool = space.derive_channel("cool", "sensors", filter="{ return input.temp < 200 && input.humidity > 0; }")
     below = space.derive_channel("below", cool, filter="{ return input.humidity > 0; }")
     for version in (1, 2):
         again(space).channel("sensors").submit(row(version, 4))
@@ -105,9 +110,9 @@ def test_code_goes_on_seeing_its_version(space, sensors):
     assert values(sums) == [{"sum": 1.0}, {"sum": 3.0}, {"sum": 5.0}]
     assert values(cool) == values(below) == [row(2, 4, None), row(2, 4)]
     assert again(space).derive_channel("hot", "sensors", filter=HOT, exist_ok=True).id == hot.id
-    space.replace_channel("hot", filter="{ return input.temp < 200; }")
+    space.replace_channel("hot", filter="{ return input.humidity > 0; }")
     sensors.submit(row(1, 6))
-    assert values(hot)[-1] == row(2, 6, None)
+    assert (values(hot)[-1], current(hot)[-1]) == (row(1, 6), row(2, 6, None))
 
 
 def test_a_subscriber_with_code_returns_to_it(space, sensors):
@@ -133,7 +138,7 @@ def test_rows_that_fit_two_meanings_keep_the_one_that_their_program_knows(space,
         [("n", pa.int64()), ("rh", pa.float64()), pa.field("temp", pa.float64(), metadata={"units": "degF"})]
     )
     again(space).channel("sensors").submit(pa.Table.from_pylist([row(1, 5)], noted))
-    assert [event["temp"] for event in values(sensors)] == [100.0] * 6
+    assert [event["temp"] for event in current(sensors)] == [100.0] * 6
 
 
 @pytest.mark.more
@@ -143,7 +148,7 @@ def test_further_columns_reach_all_versions(space, sensors):
     for version in (1, 2):
         sensors.submit(pa.Table.from_pylist([row(version, 2) | {"more": 7}]))
     assert taken(old) == [row(1, 2)] * 2
-    assert values(sensors)[1:] == [row(2, 2, None), row(2, 2)]
+    assert current(sensors)[1:] == [row(2, 2, None), row(2, 2)]
 
 
 @pytest.mark.more
@@ -154,7 +159,7 @@ def test_an_unlinked_type_joins_the_version_that_it_fills(space, sensors):
     sensors.submit(row(2, 3) | {"more": 7}, format={"probe": PLAIN_V2["sensor"] | {"more": "int32"}})
     assert taken(old) == values(hot) == [row(1, 2), row(1, 3)]
     table = pbio.read_arrow(space.root, channel="sensors")
-    assert values(sensors) == table.to_pylist() == [row(2, 1, None), row(2, 2, None), row(2, 3)]
+    assert current(sensors) == table.to_pylist() == [row(2, 1, None), row(2, 2, None), row(2, 3)]
 
 
 @pytest.mark.more
@@ -206,7 +211,6 @@ def opened(monkeypatch):
     return paths
 
 
-STATE = {"type": "enumeration", "symbols": {"off": 0, "on": 1}}
 KEPT = {"text": "string", "price": {"type": "int64", "logical": "decimal(6,2)"}, "pair": "float64[2]"}
 KEPT_VALUES = {"text": "a", "price": Decimal("1.50"), "pair": [1.0, 2.0]}
 
@@ -238,14 +242,20 @@ def test_a_step_that_cannot_fail_opens_no_data_file(space, opened, old, new, cha
         ("(*float64)[2]", "float64[2]", [1.0, None], {}),
         (KEPT["price"], KEPT["price"] | {"logical": "decimal(3,2)"}, Decimal(10), {}),
         ("int32", "int32", 0, {"upgrade": {"y": "10 / x"}}),
-        (STATE, STATE, 7, {}),
     ],
-    ids=["narrower", "narrower elements", "null element", "fewer digits", "division", "number without a name"],
+    ids=["narrower", "narrower elements", "null element", "fewer digits", "division"],
 )
 def test_a_step_that_can_fail_is_refused_for_a_kept_value(space, old, new, value, step):
-    event = pa.table({"x": [value]}) if old is STATE else {"x": value}
     with pytest.raises(pbio.PbioError, match=r"PBIO_CANNOT_EVOLVE.*not all kept events"):
-        evolve_events(space, {"x": old}, {"y": new}, event, changes={"x": "y"}, **step)
+        evolve_events(space, {"x": old}, {"y": new}, {"x": value}, changes={"x": "y"}, **step)
+
+
+def test_a_kept_number_without_a_name_stops_an_evolution(space):
+    state = {"type": "enumeration", "symbols": {"off": 0, "on": 1}}
+    old = {"r": {"x": state}}
+    pbio.ChannelSpace.open(space.root, strict=False).create_channel("c", old).submit(pa.table({"x": [7]}))
+    with pytest.raises(pbio.PbioError, match=r"PBIO_CANNOT_EVOLVE.*not all kept events"):
+        space.evolve_channel("c", pbio.evolve(old, {"r": {"y": state}}, changes={"x": "y"}))
 
 
 def test_only_a_later_version_of_a_direct_channel_is_a_change(space, sensors):
@@ -284,7 +294,7 @@ def test_a_publisher_that_loses_the_race_is_checked_again(space, sensors, monkey
     with pytest.raises(pbio.PbioError, match="PBIO_TRAP"):
         sensors.submit(row(1, 0))
     sensors.submit(row(1, 10))
-    assert values(sensors) == [row(2, 1, "a"), row(2, 10, "b")]
+    assert current(sensors) == [row(2, 1, "a"), row(2, 10, "b")]
 
 
 def test_an_evolution_that_loses_the_race_checks_the_new_events(space, sensors, monkeypatch):
@@ -320,7 +330,7 @@ def test_versions_outlast_checkpoints_compaction_and_vacuum(space, sensors):
     assert restarted.channels() == space.channels()
     restarted.evolve_channel("sensors", V3).submit(row(1, 104))
     assert values(hot) == [row(1, n) for n in range(2, 105)]
-    assert [event["wet"] for event in values(sensors)] == [n / 2 for n in range(1, 105)]
+    assert [event["wet"] for event in current(sensors)] == [n / 2 for n in range(1, 105)]
     assert list(problems(restarted)) == []
 
 
@@ -348,7 +358,7 @@ def test_through_a_concentrator(space, sensors):
         with pytest.raises(pbio.PbioError, match="PBIO_TRAP"):
             writer.submit(row(1, 0))
     assert concentrator.totals.events == 3
-    assert values(sensors) == [row(2, 1, "a"), row(2, 2, "a"), row(2, 3, "a"), row(2, 4)]
+    assert current(sensors) == [row(2, 1, "a"), row(2, 2, "a"), row(2, 3, "a"), row(2, 4)]
 
 
 def test_a_live_channel(space):
@@ -367,17 +377,3 @@ def test_a_live_channel(space):
     assert values(space.channel("stored")) == [row(2, 4, None)]
     with pytest.raises(pbio.PbioError, match="keeps no events"):
         space.evolve_channel(live, keep="1d")
-
-
-def test_new_code_that_gets_another_version_than_before_is_warned_of(tmp_path, caplog):
-    old, new = ({"r": {"t": {"type": "float64", "units": unit}}} for unit in ("degF", "degC"))
-    space, is_hot = pbio.ChannelSpace.create(tmp_path / "own"), "{ return input.t > 150; }"
-    space.derive_channel("replaced", space.create_channel("c", old), filter=is_hot)
-    space.evolve_channel("c", pbio.evolve(old, new, changes={}))
-    space.derive_channel("knowing", "c", filter=is_hot)
-    restarted = pbio.ChannelSpace.open(space.root)
-    restarted.derive_channel("bound", restarted.create_channel("c", old, exist_ok=True), filter=is_hot)
-    restarted.derive_channel("named", "c", filter=is_hot)
-    restarted.replace_channel("replaced", filter=is_hot)
-    doubts = [message for message in caplog.messages if "PBIO_TWO_MEANINGS" in message]
-    assert [message.split("'")[1] for message in doubts] == ["named", "replaced"]

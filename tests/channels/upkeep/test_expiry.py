@@ -202,7 +202,9 @@ def test_a_returning_subscriber_resumes_or_starts_again(space: ChannelSpace, clo
         clock.go(days=5)
         space.vacuum(linger=NOTHING)
     assert space.subscribers() == []
-    assert numbers() == []  # none is kept any more
+    with pytest.raises(PbioError, match="PBIO_EVENTS_GONE"):
+        numbers()
+    assert numbers(fail_on_loss=False) == []  # none is kept any more
 
 
 def let_all_expire(space: ChannelSpace, clock: Clock) -> None:
@@ -223,7 +225,8 @@ def test_an_expired_subscriber_gets_what_is_kept(
     publish(counts, 0, 2)
     let_all_expire(space, clock)
     publish(counts, 2, 3)
-    assert [event.values["n"] for event in counts.subscribe(name="monthly").events()] == backlog
+    monthly = counts.subscribe(name="monthly", fail_on_loss=keep != "1d")
+    assert [event.values["n"] for event in monthly.events()] == backlog
     assert ("no longer kept" in caplog.text) == (keep == "1d")
     counts.unsubscribe("left")
     assert list(counts.subscribe(name="left").events()) == []

@@ -110,6 +110,12 @@ def ending_periods() -> Iterator[None]:
             thread.join()
 
 
+@pytest.fixture
+def doubts_warn(monkeypatch: pytest.MonkeyPatch) -> None:
+    """For a test of what a job in this process delivers in spite of a doubt."""
+    monkeypatch.setenv("PBIO_STRICT", "false")
+
+
 @pytest.fixture(scope="session")
 def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SparkSession]:
     from pyspark.sql import SparkSession

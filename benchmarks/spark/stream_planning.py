@@ -126,7 +126,7 @@ def _small_files(table: pa.Table, folder: Path) -> Iterator[Row]:
     folder.mkdir()
 
     def plan(start: Offset | None) -> Offset:
-        options = {"path": str(folder), "schemaLocation": f"{folder}-schema", "strict": "all"}
+        options = {"path": str(folder), "schemaLocation": f"{folder}-schema"}
         source = PbioDataSource(CaseInsensitiveDict(options))
         reader = source.streamReader(source.schema())
         start = start or reader.initialOffset()

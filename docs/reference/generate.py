@@ -369,7 +369,7 @@ Plain `pbio cat` prints dates and times as their stored numbers, such as `19783`
 Columns of Arrow and Spark must be of the field's kind: cast a `DOUBLE` column before writing it to an integer field.
 
 A value beyond its field is noticed in a dict, a table and a DataFrame alike, at any depth. Two kinds can be stored
-intact, so they are [doubts](doubts.md), which fail only `strict=all`:
+intact, so they are [doubts](doubts.md), and a write with `strict=false` stores them:
 
 | value | is a bad record, unless the reader |
 | --- | --- |

@@ -52,7 +52,7 @@ SPELLINGS = {
     "timedelta | float | str": (values.seconds,),
     "datetime | str": (values.instant,),
     "datetime | int | str": (values.published_since,),
-    "str | Sequence[str]": (values.names,),
+    "str | Sequence[str]": (values.names, values.doubt_names),
     "Mapping[str, Any] | str": (
         *(values.arguments, values.aliases, values.scalars, values.weights),
         *(values.checksum, values.modulator, values.parameters),

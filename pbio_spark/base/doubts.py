@@ -105,7 +105,7 @@ def resolve_strict(strict: Strict | None) -> bool:
 
 def report_doubt(
     doubt: Doubt,
-    strict: Strict | None,
+    strict: Strict | Literal["silent"] | None,
     *,
     place: str | None = None,
     reported: set[Doubt] | None = None,
@@ -114,10 +114,12 @@ def report_doubt(
     """Raise a doubt, or with `strict=false` warn of it. Call this before a row is stored or delivered.
 
     Args:
-        strict: the option or argument of that name; None if it is not given.
+        strict: the option or argument of that name; None if it is not given, and "silent" for a tool that only looks.
         place: the folder or channel concerned.
         reported: the doubts of which this query has warned; the new one is added.
     """
+    if strict == "silent":
+        return
     if resolve_strict(strict):
         raise doubt.to_error(place)
     held = _held.get()

@@ -15,7 +15,7 @@ app = typer.Typer(help="Look at Spark's streams of files.", no_args_is_help=True
 
 
 @app.command()
-@with_query("columns", "predicate", "truncated_tail", "encoding", "reader_format", "transforms")
+@with_query("columns", "predicate", "truncated_tail", "accept_doubts", "encoding", "reader_format", "transforms")
 def status(
     checkpoint: Annotated[str, typer.Argument(metavar="CHECKPOINT", help="The query's checkpointLocation.")],
     folder: Annotated[str, typer.Argument(metavar="FOLDER", help="The path that the stream loads.")],

@@ -262,7 +262,7 @@ def describe(
         options: the other options that say what is read: `formatId`, `channels`, `channelPattern`, those that go with
             `cHeader`, `formatStore`, `recursiveFileLookup` (true by default), `modifiedAfter`, `modifiedBefore`,
             `storage.*` and `kafka.*`; and how: `readerFormat`, `formatBodies`, `encoding`, `charArraysAs` and
-            `unsignedLongAs`. `strict`, `onUnfilled` and `truncatedTail` are accepted, and change nothing.
+            `unsignedLongAs`. `strict`, `acceptDoubts`, `onUnfilled` and `truncatedTail` change nothing.
 
     Raises PBIO_PATH_NOT_FOUND, PBIO_BAD_PATH, PBIO_BAD_OPTION, PBIO_UNKNOWN_CHANNEL; PBIO_NOT_FFS for a BP5 folder;
     PBIO_NO_SCHEMA or the first problem without a format; and for `transforms` what a read raises.

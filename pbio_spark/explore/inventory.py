@@ -42,7 +42,7 @@ CHOICES = (
 
 OF_PATHS = (
     *("formatStore", "pathGlobFilter", "recursiveFileLookup", "modifiedAfter", "modifiedBefore"),
-    *("truncatedTail", "storage", "kafka"),
+    *("truncatedTail", "acceptDoubts", "storage", "kafka"),
 )
 """Those that apply to paths, beside the options of raw records."""
 

@@ -32,11 +32,11 @@ def tenths(tmp_path):
     return write(tmp_path, (declare("[%]", "unsigned char"), "B", [8]), (declare("[0.1 %]"), "H", [80]))
 
 
-def test_the_doubt_fails_only_the_strictest_read_and_an_entry_settles_it(tmp_path, tenths, caplog):
+def test_the_doubt_fails_a_read_and_an_entry_settles_it(tmp_path, tenths, caplog):
     with pytest.raises(pbio.PbioError) as raised:
         read(tmp_path, tenths)
     assert (raised.value.code, raised.value.field) == ("PBIO_UNIT_CONFLICT", "$.soc")
-    assert read(tmp_path, tenths, strict=True) == [8, 80]
+    assert read(tmp_path, tenths, strict=False) == [8, 80]
     assert caplog.text.count("PBIO_UNIT_CONFLICT") == 1
     assert read(tmp_path, tenths, transforms=[TENTH]) == [8, 8]
 

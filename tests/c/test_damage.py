@@ -108,13 +108,14 @@ def test_a_checksum_that_says_too_little_is_refused(read, checksum):
 
 @pytest.mark.more
 def test_without_a_checksum_text_and_a_wrong_length_cost_no_other_record(read, caplog):
-    assert read(b"".join(b"$TXT\r\n" + record(n) for n in range(9)), **FRAMED, mode="DROPMALFORMED") == list(range(9))
+    with_text = b"".join(b"$TXT\r\n" + record(n) for n in range(9))
+    assert read(with_text, **FRAMED, mode="DROPMALFORMED", strict=False) == list(range(9))
     data = bytearray(b"".join(map(record, range(40))))
     data[32 + 5] = 2
     with pytest.raises(pb.PbioError, match="PBIO_BAD_ITEM"):
         read(data, **FRAMED)
     assert read(data, **FRAMED, mode="DROPMALFORMED") == [0, *range(2, 40)]
-    read(data, **FRAMED | {"cStruct": {"FIX": "tail"}})
+    read(data, **FRAMED | {"cStruct": {"FIX": "tail"}}, strict=False)
     assert "offset 32 covers sound ones" in caplog.text
     strict = FRAMED | {"cStruct": {"FIX": "tail"}, "strict": "all"}
     with pytest.raises(pb.PbioError, match=r'PBIO_BAD_ITEM(?s:.*)mode="DROPMALFORMED"'):
@@ -189,4 +190,4 @@ def test_check_sees_a_unit_in_any_comment(tmp_path, pbio, text):
 def test_single_records_between_lines_of_text(tmp_path):
     (tmp_path / "a").write_bytes(b"".join(b"ready\r\n" * 3 + bytes([0xAB, 0xCD, 6, 0, n, 0]) for n in range(9)))
     options = {"cHeader": "struct s { unsigned short sync, size, n; };", "cSync": "sync == 0xCDAB", "cLength": "size"}
-    assert pb.read_arrow(tmp_path, mode="DROPMALFORMED", **options)["n"].to_pylist() == list(range(9))
+    assert pb.read_arrow(tmp_path, mode="DROPMALFORMED", strict=False, **options)["n"].to_pylist() == list(range(9))

@@ -20,7 +20,7 @@ def pack_points(count, members):
 @pytest.mark.parametrize(("name", "compress"), [("a.bin", bytes), ("a.bin.gz", gzip.compress)])
 def test_records_that_are_larger_than_their_struct_are_a_doubt(tmp_path, caplog, name, compress):
     (tmp_path / name).write_bytes(compress(pack_points(16, 3)))
-    assert len(pbio.read_arrow(tmp_path, cHeader=HEADER, strict=True, **COUNTED)) == 16
+    assert len(pbio.read_arrow(tmp_path, cHeader=HEADER, strict=False, **COUNTED)) == 16
     assert caplog.text.count("if it had 12") == 1
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_LAYOUT"):
         Query(tmp_path, cHeader=HEADER, strict="all", **COUNTED).batch()
@@ -45,7 +45,7 @@ def test_a_comment_that_swallows_a_member_is_a_doubt_for_its_struct_alone(tmp_pa
         return list(pbio.read(tmp_path / "a.bin", cHeader=tmp_path / "log.h", cStruct=name, strict=strict))
 
     (tmp_path / "a.bin").write_bytes(struct.pack("2i", 1, 2))
-    assert read(text, "row", True) == [{"a": 1}, {"a": 2}]
+    assert read(text, "row", False) == [{"a": 1}, {"a": 2}]
     assert re.search(r"log\.h:2 .*`int b;`", caplog.text)
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_LAYOUT"):
         read(text, "row", "all")

@@ -35,10 +35,10 @@ def count_doubts(caplog):
 )
 def test_a_plain_char_needs_a_machine(log, caplog, members, options):
     options = {"cHeader": f"{POINT} struct sample {{ {members} }};", "cStruct": "sample", **options}
-    assert (len(pbio.read_arrow(log, **options)), count_doubts(caplog)) == (1, 1)
+    assert (len(pbio.read_arrow(log, **options, strict=False)), count_doubts(caplog)) == (1, 1)
     with pytest.raises(pbio.PbioError, match=CODE):
-        pbio.read_arrow(log, **options, strict=True)
-    assert len(pbio.read_arrow(log, **options, strict=True, machine="native")) == 1
+        pbio.read_arrow(log, **options)
+    assert len(pbio.read_arrow(log, **options, machine="native")) == 1
 
 
 @pytest.mark.more
@@ -74,6 +74,6 @@ def test_a_processor_has_linux_if_the_header_needs_its_types(log, machine):
 @pytest.mark.more
 def test_a_layout_that_depends_on_the_system_is_a_doubt(log, caplog):
     header = "#include <stdint.h>\nstruct sample { int_fast16_t n; };"
-    rows = pbio.read_arrow(log, cHeader=header, machine="riscv64")
-    assert rows == pbio.read_arrow(log, cHeader=header, machine="riscv64-none-elf", strict=True)
+    rows = pbio.read_arrow(log, cHeader=header, machine="riscv64", strict=False)
+    assert rows == pbio.read_arrow(log, cHeader=header, machine="riscv64-none-elf")
     assert count_doubts(caplog) == 1

@@ -80,7 +80,7 @@ def test_a_length_that_does_not_fit_shows_both_and_what_would(tmp_path) -> None:
     assert (error.code, error.offset) == ("PBIO_TRUNCATED", 32)
     assert "has 36 bytes, which is no multiple of the record's 16 bytes" in error.reason
     assert '9 bytes (packed) or 12 bytes (machine="i386")' in error.hint
-    assert "fewer than the 64 of skipBytes" in refusal(tmp_path, cHeader=header, skipBytes=64).reason
+    assert "fewer than the 64 of skipBytes" in refusal(tmp_path, cHeader=header, machine="x86-64", skipBytes=64).reason
 
 
 def test_a_torn_last_record_follows_truncated_tail_and_mode(tmp_path, caplog) -> None:
@@ -284,7 +284,7 @@ def test_a_file_may_grow_but_not_shrink_after_planning(tmp_path) -> None:
 
 def test_a_new_stream_refuses_a_layout_that_finished_files_do_not_fit(tmp_path) -> None:
     def rows(**options) -> int:
-        made = source(tmp_path, **SPARC, **options)
+        made = source(tmp_path, **SPARC, acceptDoubts="repeats", **options)
         follower = made.table.stream(made.table.schema(), is_projection=False)
         start = follower.initial_offset()
         tasks = follower.tasks(start, follower.latest_offset(start, TriggerLimits()))

@@ -198,10 +198,10 @@ def record(length):
     [([24], False), ([22], True), ([25, 32], False), ([23], True), ([24, 32], True), ([22, 24], True)],
     ids=str,
 )
-def test_lengths_that_suggest_a_wrong_struct_are_a_new_doubt(tmp_path, caplog, lengths, is_doubted):
+def test_lengths_that_suggest_a_wrong_struct_are_a_doubt(tmp_path, caplog, lengths, is_doubted):
     for length in lengths:
         (tmp_path / f"{length}.gz").write_bytes(gzip.compress(record(length) * 2))
-    assert len(pbio.read_arrow(tmp_path, **POSITIONS, strict=True)) == 2 * len(lengths)
+    assert len(pbio.read_arrow(tmp_path, **POSITIONS, strict=False)) == 2 * len(lengths)
     assert caplog.text.count("PBIO_DOUBTFUL_LAYOUT") == is_doubted
     assert len(pbio.read_arrow(tmp_path, **POSITIONS, cShortRecords="null", strict="all")) == 2 * len(lengths)
 

@@ -29,7 +29,7 @@ def pack_log(counted, written=100):
 @pytest.mark.parametrize(("name", "compress"), [("a.bin", bytes), ("a.bin.gz", gzip.compress)])
 def test_a_stale_count_is_a_doubt_that_either_remedy_settles(tmp_path, caplog, options, counted, name, compress):
     (tmp_path / name).write_bytes(compress(pack_log(counted)))
-    assert len(pbio.read_arrow(tmp_path, **options | {"strict": True})) == counted
+    assert len(pbio.read_arrow(tmp_path, **options | {"strict": False})) == counted
     assert caplog.text.count("PBIO_DOUBTFUL_LAYOUT") == 1
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_LAYOUT") as refusal:
         pbio.scan(tmp_path, **options).count()

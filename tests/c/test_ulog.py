@@ -210,12 +210,13 @@ def test_information_is_read_only_by_its_name(tmp_path):
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_stream_reads_each_row_of_two_uploads_once(tmp_path, topic, restarts):
     schema = columns(*[("timestamp", pa.int64()), ("multi_id", pa.int32())] if topic == GPS else [("key", pa.string())])
-    log, rows, query = make_log(), [], Query(tmp_path, None, schema, formatName=topic)
+    options = {"formatName": topic, "acceptDoubts": "repeats"}
+    log, rows, query = make_log(), [], Query(tmp_path, None, schema, **options)
     for start, end in pairwise([0, 3, 9, 16, *range(30, len(log), 97), len(log)]):
         for name in "ab":
             with (tmp_path / name).open("ab") as file:
                 file.write(log[start:end])
-        query = Query(tmp_path, query.offset, schema, formatName=topic) if restarts else query
+        query = Query(tmp_path, query.offset, schema, **options) if restarts else query
         rows += query.batch() or []
     assert sorted(rows, key=str) == sorted(pb.read(tmp_path, formatName=topic, columns=schema.names), key=str)
 
@@ -223,7 +224,12 @@ def test_a_stream_reads_each_row_of_two_uploads_once(tmp_path, topic, restarts):
 @pytest.mark.more
 @pytest.mark.triggers
 def test_a_stored_schema_grows_with_a_firmware(flights, tmp_path):
-    options = {"formatName": GPS, "schemaLocation": str(tmp_path / "schema"), "maxBytesPerTrigger": 2000}
+    options = {
+        "formatName": GPS,
+        "schemaLocation": str(tmp_path / "schema"),
+        "maxBytesPerTrigger": 2000,
+        "strict": False,
+    }
     query = Query(flights, **options)
     assert sum(map(len, query.batches())) == 150
     (flights / "d").write_bytes(make_log(more="uint8_t jamming;"))
@@ -241,6 +247,7 @@ def test_a_layout_that_is_only_declared_has_a_number(flights):
     assert [row["version"][-1] for row in versions] == ["1", "3", "4"]
     for row in versions:
         by_label, by_id = (
-            pb.read_arrow(flights, formatName=GPS, readerFormat=row[key]) for key in ("version", "format_id")
+            pb.read_arrow(flights, formatName=GPS, readerFormat=row[key], strict=False)
+            for key in ("version", "format_id")
         )
         assert by_label.equals(by_id)

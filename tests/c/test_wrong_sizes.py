@@ -8,12 +8,15 @@ import struct
 
 import numpy as np
 import pytest
+from typer.testing import CliRunner
 
 import pbio_spark as pbio
+from pbio_spark.cli import app
 from tests.c.fleets import HEADERS, draw_framed_log, pack_log
 from tests.c.logs import UBX
 from tests.corpus import CORPUS, needs_corpus
 from tests.spark.ingest.job import Job
+from tests.spark.local import load
 
 V1, V2, V3 = HEADERS.values()
 
@@ -36,14 +39,30 @@ def test_a_log_of_another_size_is_a_doubt_whose_hint_names_that_size(read, heade
     assert f"the records seem to have {8 * version} bytes" in doubt.value.hint
 
 
-def test_a_folder_of_three_firmwares_warns_once_and_fails_only_under_strict_all(tmp_path, caplog):
+def test_a_folder_of_three_firmwares_fails_or_warns_once(tmp_path, caplog):
     for number in range(9):
         (tmp_path / f"{number}.bin").write_bytes(pack_log(number % 3 + 1, 0, 240))
-    assert pbio.read_arrow(tmp_path, cHeader=V2, strict=True).num_rows == 2160
+    assert pbio.read_arrow(tmp_path, cHeader=V2, strict=False).num_rows == 2160
     (warning,) = caplog.messages
     assert re.search(r"16 bytes, but .* every 8 bytes in .*0.bin and 2 more, and every 24 bytes in .*2.bin", warning)
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_LAYOUT"):
-        pbio.scan(tmp_path, cHeader=V2, strict="all").count()
+        pbio.scan(tmp_path, cHeader=V2).count()
+
+
+def test_a_batch_accepts_the_doubt_as_its_hint_says(tmp_path, caplog):
+    (tmp_path / "log.bin").write_bytes(pack_log(1, 0, 240))
+    with pytest.raises(pbio.PbioError, match='acceptDoubts="lengths"'):
+        pbio.read_arrow(tmp_path, cHeader=V2)
+    assert pbio.read_arrow(tmp_path, cHeader=V2, acceptDoubts="lengths").num_rows == 120
+
+    with pytest.raises(pbio.PbioError, match="acceptDoubts=lengths"):
+        load(tmp_path, cHeader=V2)
+    assert len(load(tmp_path, cHeader=V2, acceptDoubts="lengths")) == 120
+
+    command = ["cat", str(tmp_path), "--c-header", V2]
+    assert "--accept-doubts=lengths" in CliRunner().invoke(app, command).output
+    assert len(CliRunner().invoke(app, [*command, "--accept-doubts=lengths"]).output.splitlines()) == 120
+    assert not caplog.messages
 
 
 @pytest.mark.parametrize(
@@ -116,7 +135,7 @@ def test_lengths_in_the_other_byte_order_are_a_doubt(read, count, options):
 
 
 def test_another_byte_order_is_never_applied_and_the_error_does_not_offer_to_ignore_the_tail(read, caplog):
-    assert read(pack_orders(1024, order=">"), cHeader=ORDER, cLength="length", strict=True).num_rows == 4
+    assert read(pack_orders(1024, order=">"), cHeader=ORDER, cLength="length", strict=False).num_rows == 4
     assert "other byte order" in caplog.text
     with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_TRUNCATED.*other byte order") as error:
         read(pack_orders(1000, order=">"), cHeader=ORDER, cLength="length", strict=False)

@@ -170,7 +170,7 @@ def test_a_suggestion_passes_the_gate_and_converts_records(pbio, tmp_path) -> No
 )
 def test_transforms_in_files_and_stores(pbio, tmp_path, code, said) -> None:
     old = form(t=unit("C"), n="int")
-    new = pb.evolve(old, form(k=unit("K", "float"), n="long"), code)
+    new = pb.evolve(old, form(k=unit("K", "float"), n="long"), code, strict=False)
     pb.open_writer(tmp_path / "old.ffs", old).close()
     pb.open_writer(tmp_path / "new.ffs.gz", new, beside=[old]).close()
     for store, formats in (("before", [old]), ("after", [old, new])):

@@ -112,5 +112,6 @@ def test_a_table_that_cannot_be_merged_stops_all_or_is_left_out(folder, pbio, od
     skipped = pbio("convert", "in", "--all", "-o", "out", "--skip-bad")
     assert (skipped.code, read_tables(folder)) == (0, read_each(folder, ["gps"]))
     assert re.search(rf"PBIO_CANNOT_MERGE.*'{odd}' is left out.*--transforms", skipped.err, re.DOTALL)
-    remedy = json.dumps([{"from": f"{odd}@2", "to": f"{odd}@1", "changes": {"thrust": "thrust[1]"}}])
+    old, new = ({odd: {"thrust": type_}} for type_ in ("float", "float[2]"))
+    remedy = json.dumps([{"from": new, "to": old, "changes": {"thrust": "thrust[1]"}}])
     assert pbio("convert", "in", "--all", "-o", "whole", "--transforms", remedy).out == "whole: 4 rows of 2 tables\n"

@@ -20,7 +20,7 @@ Pbio = Callable[..., Ran]
 )
 def test_check_warns_of_given_and_stored_steps(pbio: Pbio, tmp_path: Path, text: str, warning: str | None) -> None:
     old, new = with_units("int64", v="GB"), with_units("int32", x="MB", y="MB")
-    stored = write(tmp_path / "1.ffs", evolve(old, new, changes={"v": text}), {"x": 2, "y": 1})
+    stored = write(tmp_path / "1.ffs", evolve(old, new, changes={"v": text}, strict=False), {"x": 2, "y": 1})
     for arguments in [stored], [json.dumps(new), "--transform", json.dumps({"changes": {"v": text}})]:
         ran = pbio("check", json.dumps(old), *arguments)
         assert ran.code == 0

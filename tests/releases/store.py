@@ -261,7 +261,7 @@ def store_senders(root):
 
     (root / "depths").mkdir()
     spark = SparkSession.builder.getOrCreate()
-    reader = spark.readStream.format("pbio").option("schemaLocation", str(root / "depth-schema"))
+    reader = spark.readStream.format("pbio").options(schemaLocation=str(root / "depth-schema"), strict=False)
     for day in ({"km": in_unit("km"), "plain": PLAIN_DEPTH}, {"m": in_unit("m")}):
         for name, type_ in day.items():
             with pbio_spark.open_writer(root / f"depths/{name}.ffs", type_) as writer:

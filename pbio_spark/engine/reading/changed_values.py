@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 class ProbingDecoder:
-    """Gives what another decoder gives. Under `strict=all` it raises the doubt of a changed value."""
+    """Gives what another decoder gives. It reports the doubt of a changed value."""
 
     def __init__(self, plan: ReadPlan, probes: Sequence[Probe], inner: AnyDecoder, place: str | None) -> None:
         self._plan = plan

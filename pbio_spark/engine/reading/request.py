@@ -14,7 +14,7 @@ from morph import PAPER, Policy, Transform
 from morph.evolution.entry_ends import BY_IDS, EntryEnds
 from morph.planning.reader import Pin, ReaderSpec
 from morph.units import NO_UNITS, Units
-from pbio_spark.base.doubts import Doubt, Strict
+from pbio_spark.base.doubts import Doubt, Strict, resolve_strict
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
@@ -282,3 +282,8 @@ def records_to_targets(records: Iterable[Record]) -> tuple[tuple[str, Record], .
             name += "'"
         named[name] = record
     return tuple(named.items())
+
+
+def resolve_strictness(strict: Strictness) -> Strictness:
+    """Return what `resolve_strict` returns, except that a tool which only looks stays silent."""
+    return strict if strict == "silent" else resolve_strict(strict)

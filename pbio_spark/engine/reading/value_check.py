@@ -120,7 +120,7 @@ def _is_wider(column: pa.DataType, bits: int) -> bool:
 
 
 def check_batch(plan: ReadPlan, columns: Iterable[CheckedColumn], batch: pa.RecordBatch, place: str) -> None:
-    """Warn of each column with a value beyond its field. Under `strict=all`, raise PBIO_VALUE_BEYOND_TYPE."""
+    """Report each column with a value beyond its field, as the doubt PBIO_VALUE_BEYOND_TYPE."""
     import pyarrow.compute as pc  # which is slow to load, and most tasks never need
 
     for column in columns:

@@ -15,7 +15,6 @@ likeness        which records a file shares with a read one
 kinship         the outcome for a file that matching has not found
 arrivals        the files that wait, or repeat records; `arrival_doubts` reports them
 held_records    the files whose last record is held back
-accepted        the option `acceptDoubts`
 forgotten       the vanished files that offsets no longer remember
 archives        a log that is being compressed beside its original
 queue           whose turn it is, under a limit

@@ -8,7 +8,6 @@ from collections.abc import Mapping, Sequence
 from ecode.support.remedies import Remedy
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
-from pbio_spark.tables.file_stream.accepted import report_unless_accepted
 from pbio_spark.tables.file_stream.comparer import Comparer
 from pbio_spark.tables.file_stream.kinship import Kin
 from pbio_spark.tables.file_stream.likeness import ReadFile, has_beginning
@@ -16,6 +15,7 @@ from pbio_spark.tables.file_stream.omissions import name_some
 from pbio_spark.tables.file_stream.outcomes import Original, Overlap, Tie
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress
 from pbio_spark.tables.file_stream.stat import FileStat
+from pbio_spark.tables.files.accepted import report_unless_accepted
 from pbio_spark.tables.options.options import Options
 
 _LEAVE_OUT = Remedy("if it is a copy, remove it, or leave it out with {pathGlobFilter}")

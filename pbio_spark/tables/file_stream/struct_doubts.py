@@ -22,15 +22,15 @@ from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.walking.raw import SIZE_HINT, RawLayout
 from pbio_spark.formats import Format
-from pbio_spark.tables.file_stream.accepted import DoubtName, report_unless_accepted
 from pbio_spark.tables.file_stream.advance import ABANDONED, Advance
 from pbio_spark.tables.file_stream.omissions import name_some
 from pbio_spark.tables.file_stream.progress import FileProgress, Progress
 from pbio_spark.tables.file_stream.stat import FileStat, open_unchanged
 from pbio_spark.tables.file_stream.torn_logs import OtherSizes, find_other_sizes, find_shared_size
 from pbio_spark.tables.file_stream.walks import FileWalk
+from pbio_spark.tables.files.accepted import DoubtName, report_unless_accepted
 from pbio_spark.tables.files.raw import check_finished
-from pbio_spark.tables.files.record_sizes import doubt_sizes
+from pbio_spark.tables.files.record_sizes import IF_HEADER_IS_RIGHT, doubt_sizes
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.schema import is_wanted
 from pbio_spark.wire.window import Window
@@ -100,7 +100,7 @@ class StructDoubts:
                 torn[step.used].append(stat)
         for (size, formats), by_path in other_sizes.items():
             doubt, subject = doubt_sizes(formats[0].name, size, by_path), f"{size} {sorted(set(by_path.values()))}"
-            self._report(doubt, "lengths", "if the header is right", next(iter(by_path)), subject=subject)
+            self._report(doubt, "lengths", IF_HEADER_IS_RIGHT, next(iter(by_path)), subject=subject)
         for logs in torn.values():
             self._check_lengths(logs, stats)
 

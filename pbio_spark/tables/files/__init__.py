@@ -11,6 +11,7 @@ summaries      the same from the summaries of folders
 raw            the same for files of raw records
 struct_fit     which structs fit the bytes of a log
 header_choice  the header that a log gets of a list
+accepted       the option `acceptDoubts`
 record_sizes   the doubt about logs whose bytes repeat at another size
 record_lengths samples of framed logs, for the doubt about a wrong struct
 length_readings the other reading of its lengths that a framed log fits

@@ -10,13 +10,17 @@ import numpy as np
 
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt, report_doubt
+from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.walking.raw import SIZE_HINT, RawLayout
 from pbio_spark.engine.reading.walking.raw_repeats import StructBytes, measure_sample, needs_search, search_other_size
+from pbio_spark.tables.files.accepted import report_unless_accepted
 from pbio_spark.tables.files.listing import ListedFile
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.schema import is_wanted
 from pbio_spark.wire.indexes.sidecar import FileIndex, OtherSize
+
+IF_HEADER_IS_RIGHT = "if the header is right"
+"""When a user may accept the doubt."""
 
 _NAMED = 3
 """So many sizes are named at most, each with its first log."""
@@ -53,14 +57,15 @@ class SizeFinder:
 
 
 def report_other_sizes(files: Sequence[ListedFile], file_indexes: Sequence[FileIndex], options: Options) -> None:
-    """Report one doubt for all the logs of a struct. Raises it if the query is strict."""
+    """Report one doubt for all the logs of a struct. Raises PBIO_DOUBTFUL_LAYOUT."""
     sizes: defaultdict[tuple[str, int], dict[str, int]] = defaultdict(dict)
     for file, file_index in zip(files, file_indexes, strict=True):
         other = file_index.other_size
         if other is not None and is_wanted(form := file_index.formats[other.number], options):
             sizes[form.name, other.own][file.path] = other.found
     for (name, size), by_path in sizes.items():
-        report_doubt(doubt_sizes(name, size, by_path), options.strict, place=next(iter(by_path)))
+        doubt = doubt_sizes(name, size, by_path)
+        report_unless_accepted(doubt, "lengths", IF_HEADER_IS_RIGHT, options, next(iter(by_path)))
 
 
 def doubt_sizes(name: str, own_size: int, sizes: Mapping[str, int]) -> Doubt:

@@ -123,6 +123,8 @@ class ReadOptions(TypedDict, total=False):
     on_unfilled: Literal["fail", "warn", "ignore"] | None
     filter: str | None
     transform: str | None
+    acceptDoubts: str | Sequence[str] | None
+    accept_doubts: str | Sequence[str] | None
     channels: str | Sequence[str] | None
     channelPattern: str | None
     channel_pattern: str | None
@@ -252,6 +254,8 @@ class DescribeOptions(TypedDict, total=False):
     strict: StrictValue | None
     onUnfilled: Literal["fail", "warn", "ignore"] | None
     on_unfilled: Literal["fail", "warn", "ignore"] | None
+    acceptDoubts: str | Sequence[str] | None
+    accept_doubts: str | Sequence[str] | None
     channels: str | Sequence[str] | None
     channelPattern: str | None
     channel_pattern: str | None

@@ -505,9 +505,9 @@ class Options:
     accept_doubts: tuple[str, ...] = option(
         values.doubt_names,
         (),
-        Scope.STREAM,
-        doc="The doubts about arriving files that neither warn nor stop the stream, also under `strict=all`. It then "
-        "delivers what it would have delivered with the warning.",
+        *READS,
+        doc="The doubts about files that neither stop a read nor warn. It then delivers what it would with "
+        "`strict=false`. A batch raises only the doubt named `lengths`.",
     )
     on_new_format: Literal["ignore", "log", "fail"] = option(
         values.one_of("ignore", "log", "fail"),

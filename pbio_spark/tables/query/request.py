@@ -11,13 +11,12 @@ from uuid import uuid4
 import pyarrow as pa
 
 from morph import Policy
-from pbio_spark.base.doubts import resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.binding import bound
 from pbio_spark.engine.pushdown.predicates import Predicate, all_of
 from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.plan import CORRUPT_TYPE, METADATA_TYPE
-from pbio_spark.engine.reading.request import BatchLimits, ErrorPolicy, ReadRequest, Selection
+from pbio_spark.engine.reading.request import BatchLimits, ErrorPolicy, ReadRequest, Selection, resolve_strictness
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_ddl import arrow_to_ddl
 from pbio_spark.formats.arrow.schema import Presentation
@@ -67,7 +66,7 @@ def options_to_request(
             options.mode, "error" if is_tail_error else "ignore", options.ignore_corrupt_files, options.resync
         ),
         limits=BatchLimits(options.records_per_batch, options.max_batch_bytes),
-        strict=resolve_strict(options.strict),  # tasks may run where the variable is not set
+        strict=resolve_strictness(options.strict),  # tasks may run where the variable is not set
         type_names=tuple(type_ for type_ in options.reader_format if isinstance(type_, str)),
         has_options=True,
         machine_doubts=() if options.c_header is None else options.c_header.doubts,

@@ -100,14 +100,14 @@ def test_each_run_names_its_own_columns(spark: SparkSession, tmp_path: Path) -> 
 
 
 @pytest.mark.more
-def test_different_units_stop_only_a_session_with_strict_all(spark: SparkSession, tmp_path: Path) -> None:
+def test_different_units_stop_a_session_unless_strict_is_false(spark: SparkSession, tmp_path: Path) -> None:
     write_depth(tmp_path / "runs/a.bp", 1.0, units="m")
     write_depth(tmp_path / "runs/b.bp", 100.0, units="cm")
     runs = str(tmp_path / "runs")
     try:
-        spark.conf.set("spark.pbio.strict", "true")
+        spark.conf.set("spark.pbio.strict", "false")
         assert [row["depth"] for row in spark.read.format("bp5").load(runs).collect()] == [[1.0], [100.0]]
-        spark.conf.set("spark.pbio.strict", "all")
+        spark.conf.unset("spark.pbio.strict")
         with pytest.raises(Exception, match="PBIO_TWO_MEANINGS"):
             spark.read.format("bp5").load(runs).collect()
         stream = spark.readStream.format("bp5").schema("depth ARRAY<DOUBLE>").load(runs)

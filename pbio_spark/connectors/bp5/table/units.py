@@ -59,7 +59,7 @@ class SeenUnits:
                 self._add(name, UNIT_SI, unit, f"step {iteration.steps[0].number} of {path}")
 
     def report(self, variables: Iterable[str]) -> None:
-        """Warn once of each of these variables that has several units. Raises PBIO_TWO_MEANINGS under strict=all."""
+        """Report once each of these variables that has several units, as the doubt PBIO_TWO_MEANINGS."""
         conversion = "" if self._converts else "applyUnitSI=true converts all to SI units; or "
         for variable in filter(self._as_stored.__contains__, variables):
             for attribute, remedy in ((UNIT_SI, conversion), ("units", "")):

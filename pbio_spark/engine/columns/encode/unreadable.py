@@ -49,7 +49,7 @@ class UnreadableCheck:
         self._reported: set[Doubt] = set()
 
     def check(self, plan: EncodePlan, batch: pa.RecordBatch) -> None:
-        """Look at a batch that was encoded by a plan. Raises PBIO_BAD_VALUE under `strict=all`."""
+        """Look at a batch that was encoded by a plan. Reports the doubt PBIO_BAD_VALUE."""
         for number, nodes in plan.checked:
             for node, values in zip(nodes, list_leaves(batch.column(number)), strict=True):
                 if node is not None and values.null_count < len(values) and (doubt := _find_doubt(node, values)):

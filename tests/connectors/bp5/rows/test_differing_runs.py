@@ -77,7 +77,7 @@ def test_a_run_without_names_gets_the_first_ones_with_a_doubt(
 ) -> None:
     make(tmp_path / "a.bp", [{"atoms": np.array([[3, 4]])}])
     write_table(tmp_path / "b.bp", x=1, y=2)
-    monkeypatch.setenv("PBIO_STRICT", "true")
+    monkeypatch.setenv("PBIO_STRICT", "false")
     assert pbio.read_bp5(tmp_path, **TABLE)["x"].to_pylist() == [3, 1]
     assert caplog.text.count(f"[PBIO_UNFILLED] {tmp_path / 'a.bp'}") == 1
     monkeypatch.setenv("PBIO_STRICT", "all")
@@ -92,7 +92,7 @@ def test_a_run_without_names_gets_the_first_ones_with_a_doubt(
     "options",
     [{}, {"rows": "elements", "variables": "depth"}, {"schema": pa.schema([("depth", pa.list_(pa.float64()))])}],
 )
-def test_different_units_are_a_new_doubt(
+def test_different_units_are_a_doubt(
     tmp_path: Path,
     caplog: pytest.LogCaptureFixture,
     monkeypatch: pytest.MonkeyPatch,
@@ -103,7 +103,7 @@ def test_different_units_are_a_new_doubt(
 ) -> None:
     write_depth(tmp_path / "a.bp", 1.0, **{attribute: units[0]})
     write_depth(tmp_path / second, 100.0, **{attribute: units[1]})
-    monkeypatch.setenv("PBIO_STRICT", "true")
+    monkeypatch.setenv("PBIO_STRICT", "false")
     table = pbio.read_bp5(tmp_path, **options)
     assert np.ravel(table["depth"].to_pylist()).tolist() == [1.0, 100.0]
     assert attribute not in str(table.schema.field("depth").metadata)
@@ -134,10 +134,10 @@ def test_a_local_array_beside_a_global_one_is_called_local(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("factor", [0.001, 1.0])
-def test_converting_only_some_runs_is_a_new_doubt_if_it_changes_them(tmp_path, monkeypatch, factor):
+def test_converting_only_some_runs_is_a_doubt_if_it_changes_them(tmp_path, monkeypatch, factor):
     write_depth(tmp_path / "a.bp", 5.0, units="mm", unitSI=factor)
     write_depth(tmp_path / "b.bp", 5.0, units="mm")
-    monkeypatch.setenv("PBIO_STRICT", "true")
+    monkeypatch.setenv("PBIO_STRICT", "false")
     assert pbio.read_bp5(tmp_path, applyUnitSI=True)["depth"].to_pylist() == [[5.0 * factor], [5.0]]
     monkeypatch.setenv("PBIO_STRICT", "all")
     if factor == 1:

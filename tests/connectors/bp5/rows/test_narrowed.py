@@ -120,7 +120,9 @@ def test_the_library_notes_wrong_statistics_for_nan(tmp_path: Path) -> None:
     assert read(path, trustStatistics="all", **options).num_rows == 0
 
 
-def test_a_chain_of_comparisons_in_where_warns(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_chain_of_comparisons_in_where_is_a_doubt(tmp_path: Path) -> None:
     path = make(tmp_path / "run.bp", [{"x": ((4,), [((0,), np.arange(4.0))])}])
-    assert read(path, where="{ return 1 < input.x < 3; }", rows="elements", variables="x").num_rows == 4
-    assert caplog.text.count("PBIO_DOUBTFUL_CODE") == 1
+    with pytest.raises(PbioError, match="PBIO_DOUBTFUL_CODE") as raised:
+        read(path, where="{ return 1 < input.x < 3; }", rows="elements", variables="x")
+    spelled = raised.value.hint.split("`")[1]
+    assert read(path, where=f"{{ return {spelled}; }}", rows="elements", variables="x")["x"].to_pylist() == [2.0]

@@ -51,6 +51,7 @@ def same(table: pa.Table, parts: list[dict[str, Any]]) -> None:
 @pytest.mark.parametrize("encoding", ENCODINGS)
 @pytest.mark.parametrize("unit_si", [False, True])
 @pytest.mark.parametrize("offsets", [False, True])
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_species_has_the_values_of_the_oracle(
     paths: dict[str, str], encoding: str, unit_si: bool, offsets: bool
 ) -> None:
@@ -122,6 +123,7 @@ def test_programs_and_predicates_select_rows(paths: dict[str, str], where: str, 
     assert read_bp5(paths["variable"], mesh="rho", predicate=predicate).to_pylist() == wanted
 
 
+@pytest.mark.usefixtures("doubts_warn")
 def test_columns_have_attributes_and_take_other_types(paths: dict[str, str]) -> None:
     schema = convert_with_metadata(read_bp5(paths["file"], species="electrons").schema)
     assert schema.names[:4] == ["iteration", "time", "index", "id"]
@@ -270,6 +272,7 @@ def test_a_stream_reads_each_iteration_once(tmp_path: Path, encoding: str) -> No
     assert stream.batch("iteration") == []
 
 
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_corrupt_iteration_costs_only_its_rows(tmp_path: Path) -> None:
     path = write_series(tmp_path, "file", (1, 2, 3, 4))
     os.truncate(tmp_path / "openpmd_000002.bp" / "data.0", 0)
@@ -299,6 +302,7 @@ def test_a_constant_in_the_order_of_fortran_has_the_shape_of_its_labels(tmp_path
         assert [len(table[axis].unique()) for axis in "xy"] == [3, 2]
 
 
+@pytest.mark.usefixtures("doubts_warn")
 def test_units_that_change_are_converted_or_reported(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     series, path = open_series(tmp_path, "file")
     for number, unit in enumerate((1e-6, 1e-3)):
@@ -332,6 +336,7 @@ def test_a_limit_is_not_corruption(tmp_path: Path, monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.triggers
 @pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_stream_reports_a_unit_that_changes_between_batches(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, restarts: bool
 ) -> None:

@@ -1,4 +1,4 @@
-"""The doubts of a stream that the option `acceptDoubts` can accept, since only the user knows what the bytes mean."""
+"""The doubts that the option `acceptDoubts` can accept, since only the user knows what the bytes mean."""
 
 from __future__ import annotations
 

@@ -98,6 +98,7 @@ def test_each_topic_equals_pyulog(tmp_path, options):
 def test_the_examples_of_the_page(flights, spark, pbio, monkeypatch):
     for name, latitude in (("a.ulg", OLD), ("c", NEW)):
         (flights / name).write_bytes(make_log(latitude, more="uint8_t satellites_used;"))
+    (flights / "b.ulg.gz").write_bytes(gzip.compress(make_log(tag=7, more="uint8_t satellites_used;uint8_t fix;")))
     monkeypatch.chdir(folder := flights.parent)
     page = (ROOT / "docs" / "c-logs.md").read_text(encoding="utf-8")
     page = page.partition("## PX4 flight logs")[2].partition("\n## ")[0]
@@ -245,9 +246,6 @@ def test_a_layout_that_is_only_declared_has_a_number(flights):
     )
     versions = [row for row in pb.describe(flights).versions if row["version"].startswith(GPS)]
     assert [row["version"][-1] for row in versions] == ["1", "3", "4"]
-    for row in versions:
-        by_label, by_id = (
-            pb.read_arrow(flights, formatName=GPS, readerFormat=row[key], strict=False)
-            for key in ("version", "format_id")
-        )
-        assert by_label.equals(by_id)
+    with pytest.raises(pb.PbioError, match="PBIO_UNSTABLE_NUMBER") as raised:
+        pb.read_arrow(flights, formatName=GPS, readerFormat=f"{GPS}@1")
+    assert all(f"{row['format_id']} ({row['version']}" in raised.value.hint for row in versions)

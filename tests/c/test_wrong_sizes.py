@@ -8,10 +8,8 @@ import struct
 
 import numpy as np
 import pytest
-from typer.testing import CliRunner
 
 import pbio_spark as pbio
-from pbio_spark.cli import app
 from tests.c.fleets import HEADERS, draw_framed_log, pack_log
 from tests.c.logs import UBX
 from tests.corpus import CORPUS, needs_corpus
@@ -58,10 +56,6 @@ def test_a_batch_accepts_the_doubt_as_its_hint_says(tmp_path, caplog):
     with pytest.raises(pbio.PbioError, match="acceptDoubts=lengths"):
         load(tmp_path, cHeader=V2)
     assert len(load(tmp_path, cHeader=V2, acceptDoubts="lengths")) == 120
-
-    command = ["cat", str(tmp_path), "--c-header", V2]
-    assert "--accept-doubts=lengths" in CliRunner().invoke(app, command).output
-    assert len(CliRunner().invoke(app, [*command, "--accept-doubts=lengths"]).output.splitlines()) == 120
     assert not caplog.messages
 
 

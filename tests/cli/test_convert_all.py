@@ -114,4 +114,8 @@ def test_a_table_that_cannot_be_merged_stops_all_or_is_left_out(folder, pbio, od
     assert re.search(rf"PBIO_CANNOT_MERGE.*'{odd}' is left out.*--transforms", skipped.err, re.DOTALL)
     old, new = ({odd: {"thrust": type_}} for type_ in ("float", "float[2]"))
     remedy = json.dumps([{"from": new, "to": old, "changes": {"thrust": "thrust[1]"}}])
-    assert pbio("convert", "in", "--all", "-o", "whole", "--transforms", remedy).out == "whole: 4 rows of 2 tables\n"
+    linked = pbio("convert", "in", "--all", "-o", "linked", "--transforms", remedy, "--skip-bad")
+    assert re.search(rf"PBIO_TWO_MEANINGS.*'{odd}' is left out.*--name in place of --all", linked.err, re.DOTALL)
+    version = re.search(r"--reader-format=\w+", linked.err)[0]
+    pbio("convert", "in", "--name", odd, version, "-o", "odd.parquet", "--transforms", remedy)
+    assert pq.read_table("odd.parquet")["thrust"].to_pylist() == [0.5, 1.0]

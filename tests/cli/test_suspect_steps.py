@@ -33,5 +33,5 @@ def test_match_says_that_most_readers_lose_a_forgotten_field(pbio: Pbio, tmp_pat
     new = write(tmp_path / "2.ffs", wider, {"x": 1, "y": 2, "z": 3})
     ran = pbio("match", new, old, "--mismatch-threshold", "0")
     assert (ran.code, "default thresholds get null for y," in ran.out) == (0, True)
-    assert scan(new, readerFormat="r@1").to_arrow()["y"].to_pylist() == [None]
+    assert scan(new, readerFormat="r@1", onUnfilled="ignore").to_arrow()["y"].to_pylist() == [None]
     assert "default thresholds" not in pbio("match", new, old).out

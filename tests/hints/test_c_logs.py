@@ -117,7 +117,7 @@ HINTS = [
         given=partial(put, {"r": {"a": "uint8", "b": "int32"}}, {"a": 3, "b": 4}),
     ),
     Hint(
-        log("struct head { char a; int b; };", cSync="a == 1"),
+        log("struct head { char a; int b; };", cSync="a == 1", machine="x86-64"),
         "such as (.*)",
         ROW,
         "cLength=sizeof(haed)",

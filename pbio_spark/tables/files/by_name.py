@@ -31,7 +31,7 @@ FILE_COLUMN = "file_path"
 
 _OF_ONE_TABLE = (
     *("PBIO_CANNOT_MERGE", "PBIO_INCOMPATIBLE_TYPE", "PBIO_REJECTED", "PBIO_NAME_COLLISION", "PBIO_AMBIGUOUS_NAME"),
-    *("PBIO_RECURSIVE_FORMAT", "PBIO_SCHEMA_TOO_LARGE", "PBIO_UNSUPPORTED_TYPE"),
+    *("PBIO_RECURSIVE_FORMAT", "PBIO_SCHEMA_TOO_LARGE", "PBIO_UNSUPPORTED_TYPE", "PBIO_TWO_MEANINGS"),
 )
 """The codes which say that the formats of one name make no table. Other errors concern the whole job."""
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import pytest
 
+import pbio_spark as pbio
 from tests.connectors.bp5.made import Maker, make
 from tests.connectors.bp5.rows.test_differing_runs import TABLE, write_depth, write_table
 from tests.connectors.bp5.test_corpus import expected_rows
@@ -106,8 +107,10 @@ def test_different_units_stop_a_session_unless_strict_is_false(spark: SparkSessi
     runs = str(tmp_path / "runs")
     try:
         spark.conf.set("spark.pbio.strict", "false")
+        pbio.register(spark)
         assert [row["depth"] for row in spark.read.format("bp5").load(runs).collect()] == [[1.0], [100.0]]
         spark.conf.unset("spark.pbio.strict")
+        pbio.register(spark)
         with pytest.raises(Exception, match="PBIO_TWO_MEANINGS"):
             spark.read.format("bp5").load(runs).collect()
         stream = spark.readStream.format("bp5").schema("depth ARRAY<DOUBLE>").load(runs)
@@ -116,3 +119,4 @@ def test_different_units_stop_a_session_unless_strict_is_false(spark: SparkSessi
             writer.trigger(availableNow=True).start().awaitTermination()
     finally:
         spark.conf.unset("spark.pbio.strict")
+        pbio.register(spark)

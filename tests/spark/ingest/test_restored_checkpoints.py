@@ -132,17 +132,16 @@ def test_any_strict_source_or_the_session_stops_a_new_checkpoint_and_other_jobs_
     job.run()
     job.remove("checkpoint")
     with stops():
-        job.write(job.load().union(job.load(strict="ALL")))
+        job.write(job.load(strict="false").union(job.load(strict="ALL")))
     with setting(on, "spark.pbio.strict", "all"):
         with stops():
             job.write(job.load())
-        job.run(strict="true")
+        job.run(strict="false")
     assert job.stored() == [0]
 
 
-@pytest.mark.parametrize("strict", [None, "false", "true"])
-def test_a_file_sink_that_is_ahead_is_one_warning_without_strict_all(caplog, strict):
-    answer({"kind": "fileSink", "options": {}, "path": "table", "written": 3, "planned": 1, "strict": [strict, None]})
+def test_a_file_sink_that_is_ahead_is_one_warning_if_no_source_is_strict(caplog):
+    answer({"kind": "fileSink", "options": {}, "path": "table", "written": 3, "planned": 1, "strict": ["false"] * 2})
     assert [record.code for record in caplog.records] == ["PBIO_OTHER_BATCH"]
 
 
@@ -180,7 +179,7 @@ def test_a_folder_of_records_stops_an_older_checkpoint_although_the_batch_has_as
 
 @pytest.mark.spark
 @pytest.mark.more
-@pytest.mark.parametrize(("of_source", "of_sink"), [("true", {}), ("all", {"strict": "false"})])
+@pytest.mark.parametrize(("of_source", "of_sink"), [("false", {}), ("all", {"strict": "false"})])
 def test_a_strict_source_stops_a_repeated_batch_with_more_rows_unless_the_sink_decides(
     on, tmp_path, of_source, of_sink
 ):

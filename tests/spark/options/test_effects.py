@@ -426,13 +426,12 @@ def test_a_predicate_on_datasets(spark, dataset):
 
 @pytest.mark.more
 @sees("strict")
-def test_strict_makes_a_doubt_an_error(spark, tmp_path):
-    with pb.open_writer(tmp_path / "a.ffs", pb.evolve(N, N, changes={"n": "n / 100"}, upgrade={"n": "n * 100"})) as out:
-        out.write({"n": 500})
-    latest = spark.read.format("pbio").option("readerFormat", "latest")
-    assert latest.load(str(tmp_path)).first().n == 500
-    with pytest.raises(Exception, match="PBIO_TWO_MEANINGS"):
-        latest.option("strict", True).load(str(tmp_path)).collect()
+def test_a_doubt_is_an_error_unless_strict_is_false(spark, tmp_path):
+    (tmp_path / "a.bin").write_bytes(b"\5")
+    plain_char = spark.read.format("pbio").option("cHeader", "struct sample { char c; };")
+    with pytest.raises(Exception, match="PBIO_AMBIGUOUS_MACHINE"):
+        plain_char.load(str(tmp_path)).collect()
+    assert plain_char.option("strict", False).load(str(tmp_path)).first().c == 5
 
 
 @pytest.mark.more
@@ -479,7 +478,8 @@ def test_a_series(spark, tmp_path):
     series = write_series(tmp_path / "seed=3", "file")
     (tmp_path / "seed=3" / "openpmd_000020.bp" / "md.idx").write_bytes(b"")
     options = {"basePath": str(tmp_path), "ignoreCorruptFiles": True}
-    frame = spark.read.format("bp5").load(series, **options, species="electrons", applyPositionOffset=True)
+    particles = {"species": "electrons", "applyPositionOffset": True, "applyUnitSI": True}
+    frame = spark.read.format("bp5").load(series, **options, **particles)
     assert "positionOffset_x" not in frame.columns
     counted = frame.groupBy("seed", "iteration").count().collect()
     assert sorted(map(tuple, counted)) == [(3, 5, 7), (3, 100, 102)]

@@ -40,7 +40,8 @@ def test_entries_chain_in_both_directions_whichever_layouts_are_there(tmp_path, 
     degrees = [47.3977419 if "lat" in layout else VALUES["deg"] for layout in layouts]
     table |= {"id": [*range(len(types))], "lat": [VALUES["lat"]] * len(types), "deg": degrees, "north": degrees}
     for version, type_ in (("oldest", types[0]), ("latest", types[-1]), *zip(types, types, strict=True)):
-        assert read(tmp_path, readerFormat=version) == {name: table[name] for name in type_["r"]}
+        rows = read(tmp_path, readerFormat=version, onUnfilled="ignore")  # `sats` has not replaced `fix`
+        assert rows == {name: table[name] for name in type_["r"]}
     assert read(tmp_path) == {name: table[name] for type_ in types for name in type_["r"]}
     assert read(tmp_path, predicate="north > 47.397741905")["id"] == [n for n in table["id"] if "lat" not in layouts[n]]
 
@@ -69,7 +70,7 @@ def test_a_field_that_is_dropped_later_keeps_its_values_through_renames(tmp_path
     types = write(tmp_path, ["a:int8", "b:int8", "c:int8", "sats:int8"])
     entries = [{"changes": changes} for changes in ({"a": "b"}, {"b": "c"}, {"c": None})]
     for name, type_ in zip("abc", types, strict=False):
-        assert read(tmp_path, entries, readerFormat=type_)[name] == [0, 1, 2, None]
+        assert read(tmp_path, entries, readerFormat=type_, onUnfilled="ignore")[name] == [0, 1, 2, None]
 
 
 def test_an_upgrade_is_followed_by_a_rename(tmp_path):
@@ -80,9 +81,10 @@ def test_an_upgrade_is_followed_by_a_rename(tmp_path):
 
 def test_stored_steps_go_on_from_an_entry(tmp_path):
     _, degrees = write(tmp_path, ["lat:int32", "deg:float64"])
-    with pbio.open_writer(tmp_path / "0.ffs", pbio.evolve(degrees, degrees, changes={"deg": "-deg"})) as writer:
+    negated = pbio.evolve(degrees, degrees, changes={"deg": "-deg"})
+    with pbio.open_writer(tmp_path / "0.ffs", negated) as writer:
         writer.write({"id": 2, "deg": -1.0})
-    assert read(tmp_path, ENTRIES[:1], readerFormat="latest")["deg"] == [-47.3977419, -VALUES["deg"], -1.0]
+    assert read(tmp_path, ENTRIES[:1], readerFormat=negated)["deg"] == [-47.3977419, -VALUES["deg"], -1.0]
     assert read(tmp_path, ENTRIES[:1], readerFormat="oldest")["lat"] == [VALUES["lat"], VALUES["lat"], 10**7]
 
 
@@ -117,13 +119,13 @@ def test_patterns_tell_equal_structs_apart(tmp_path):
         (tmp_path / name).write_bytes(struct.pack("qq", id_, time))
     changes = {5: {"t": "-t"}, 2: {}, 3: {"t": "t + 1000"}, 4: {}}
     steps = [{"from": f"{n}.bin", "to": f"{n - 1}.bin", "changes": changes[n]} for n in changes]
-    for version, time in ((None, 1005), ("2.bin", 1005), ("3.bin", 5), ("latest", -5)):
+    for version, time in (("1.bin", 1005), ("2.bin", 1005), ("3.bin", 5), ("5.bin", -5)):
         assert read(tmp_path, steps, cHeader=headers, readerFormat=version)["t"] == [time] * 5
 
 
 def test_a_type_with_both_fields_keeps_each(tmp_path):
-    write(tmp_path, ["lat:int32 fix:int8", "lat:int32 x:float64 fix:int8 sats:int8", "x:float64 sats:int8"])
-    table = read(tmp_path, [{"changes": {"lat": "round(x * 10)", "fix": "sats"}}])
+    types = write(tmp_path, ["lat:int32 fix:int8", "lat:int32 x:float64 fix:int8 sats:int8", "x:float64 sats:int8"])
+    table = read(tmp_path, [{"changes": {"lat": "round(x * 10)", "fix": "sats"}}], readerFormat=types[1])
     assert (table["lat"], table["x"]) == ([VALUES["lat"], VALUES["lat"], 20], [VALUES["lat"] / 10, 1, 2])
     assert (table["fix"], table["sats"]) == ([3, 3, 9], [3, 9, 9])
 
@@ -180,8 +182,8 @@ def test_the_unit_of_a_field_that_no_file_has_is_named_as_a_guess(tmp_path, capl
             writer.write({"id": id_, name: 2.0})
     assert read(tmp_path, entries, readerFormat="oldest")["a"] == pytest.approx([2, 2e-3, 2e-5])
     assert not caplog.text
-    read(tmp_path / "[ac].ffs", entries, readerFormat="oldest")
-    assert "'b', so its unit is taken to be cm" in caplog.text
+    with pytest.raises(pbio.PbioError, match="'b', so its unit is taken to be cm"):
+        read(tmp_path / "[ac].ffs", entries, readerFormat="oldest")
 
 
 def test_a_format_of_a_format_says_that_it_loses_the_history(caplog):

@@ -1,10 +1,11 @@
-"""A schema without units is told when its other columns have chosen one."""
+"""A batch refuses a unit that nobody has chosen. A stream keeps that of its first batch."""
 
 import pyarrow as pa
 import pytest
 from pyspark.sql.types import StructType
 
 import pbio_spark as pbio
+from tests.evolution.test_rules import refused
 from tests.spark.channels.query import Query, columns
 
 ID, DIST, STOPS, DRV = ("id", pa.int64()), ("dist", pa.float64()), ("stops", pa.int32()), ("drv", pa.string())
@@ -35,87 +36,78 @@ def folder(tmp_path):
     return tmp_path
 
 
-def conversions(caplog):
-    prefix = "[PBIO_TWO_MEANINGS] "
-    doubts = (message.removeprefix(prefix) for message in caplog.messages if message.startswith(prefix))
-    return [doubt.partition(", a")[0] for doubt in doubts]
-
-
 TWO_UNITS = "the column 'dist' is in km in trip@1 and in m in trip@2"
 
 
 @pytest.mark.parametrize(
-    ("fields", "options", "values", "is_in_doubt"),
+    ("fields", "options"),
     [
-        ([ID, DIST], {}, [2.0, 0.5], True),
-        ([ID, DIST, STOPS], {}, [2000.0, 500.0], True),
-        ([ID, DIST, DRV], {}, [2.0, 0.5], True),
-        ([ID, pa.field(*DIST, metadata={"units": "km"}), STOPS], {}, [2.0, 0.5], False),
-        ([ID, DIST], {"readerFormat": "latest"}, [2000.0, 500.0], True),
-        ([ID, DIST], {"readerFormat": "trip@2"}, [2000.0, 500.0], False),
-        (None, {}, [2.0, 0.5], True),
+        ([ID, DIST], {}),
+        ([ID, DIST, STOPS], {}),
+        ([ID, DIST, DRV], {}),
+        ([ID, DIST], {"readerFormat": "latest"}),
+        (None, {}),
     ],
 )
-def test_only_a_unit_that_nobody_chose_is_named(folder, caplog, fields, options, values, is_in_doubt):
-    table = pbio.read_arrow(folder, schema=fields and pa.schema(fields), **options)
-    assert table["dist"].to_pylist() == values
-    assert conversions(caplog) == [TWO_UNITS] * is_in_doubt
+def test_a_unit_that_nobody_chose_is_refused(folder, fields, options):
+    assert TWO_UNITS in refused("PBIO_TWO_MEANINGS", folder, schema=fields and pa.schema(fields), **options).reason
 
 
-def test_a_stream_is_told_once(folder, caplog):
-    query = Query(folder, schema=columns(ID, DIST))
+@pytest.mark.parametrize(
+    ("fields", "options", "values"),
+    [
+        ([ID, pa.field(*DIST, metadata={"units": "km"}), STOPS], {}, [2.0, 0.5]),
+        ([ID, DIST], {"readerFormat": "trip@2"}, [2000.0, 500.0]),
+    ],
+)
+def test_a_unit_or_a_version_settles_it(folder, caplog, fields, options, values):
+    assert pbio.read_arrow(folder, schema=pa.schema(fields), **options)["dist"].to_pylist() == values
+    assert not caplog.text
+
+
+def test_a_stream_keeps_the_unit_of_its_first_batch_across_a_restart(folder, caplog):
+    query = Query(folder, schema=columns(ID, DIST), onNewFormat="ignore")
     assert sorted(row["dist"] for row in query.batch()) == [0.5, 2.0]
     write(folder / "3.ffs", V2, {"id": 3, "driver": "c", "dist": 250.0, "stops": 0})
     assert [row["dist"] for row in query.batch()] == [0.25]
-    assert conversions(caplog) == ["the column 'dist' is converted from 'm' to 'km'"]
-
-
-def test_a_restart_keeps_the_unit_and_names_it_again(folder, caplog):
-    query = Query(folder, schema=columns(ID, DIST))
-    query.batches()
-    write(folder / "3.ffs", V2, {"id": 3, "driver": "c", "dist": 250.0, "stops": 0})
-    caplog.clear()
+    write(folder / "4.ffs", V2, {"id": 4, "driver": "c", "dist": 250.0, "stops": 0})
     restarted = Query(folder, query.offset, schema=columns(ID, DIST, STOPS))
-    assert restarted.batch() == [{"id": 3, "dist": 0.25, "stops": 0}]
-    assert conversions(caplog) == ["the column 'dist' is converted from 'm' to 'km'"]
+    assert restarted.batch() == [{"id": 4, "dist": 0.25, "stops": 0}]
+    assert not caplog.text
 
 
-def test_a_column_with_three_units_is_one_doubt(folder, caplog):
+def test_the_hint_for_a_schema_offers_its_metadata_too(folder):
     write(folder / "3.ffs", V3, ROW3)
-    assert pbio.read_arrow(folder, schema=pa.schema([ID, DIST]))["dist"].to_pylist() == [2.0, 0.5, 0.25]
-    assert conversions(caplog) == [TWO_UNITS]
-    assert '{"units": "km"}' in caplog.text
+    assert '{"units": "km"}' in refused("PBIO_TWO_MEANINGS", folder, schema=pa.schema([ID, DIST])).hint
+    stated = pa.schema([ID, pa.field(*DIST, metadata={"units": "km"})])
+    assert pbio.read_arrow(folder, schema=stated)["dist"].to_pylist() == [2.0, 0.5, 0.25]
 
 
-def test_the_columns_of_a_version_keep_its_unit_when_only_its_history_remains(tmp_path, caplog):
+def test_a_schema_is_refused_also_when_only_the_history_has_the_other_unit(tmp_path):
     write(tmp_path / "3.ffs", V3, ROW3)
-    of_v2 = pa.schema([ID, ("driver", pa.string()), DIST, STOPS])
-    assert pbio.read_arrow(tmp_path, schema=of_v2).to_pylist() == [{**ROW2, "id": 3, "dist": 250.0}]
-    assert pbio.read_arrow(tmp_path, schema=pa.schema([ID, DIST]))["dist"].to_pylist() == [25000.0]
-    assert len(conversions(caplog)) == 2
+    for fields in ([ID, ("driver", pa.string()), DIST, STOPS], [ID, DIST]):
+        refused("PBIO_TWO_MEANINGS", tmp_path, schema=pa.schema(fields))
 
 
-def test_the_unit_of_a_channel_is_named(tmp_path, caplog):
+def test_a_channel_does_not_choose_the_unit_of_a_schema(tmp_path):
     space = pbio.ChannelSpace.create(tmp_path)
     space.create_channel("trips", V1).submit(ROW1)
     space.evolve_channel("trips", V2)
-    assert pbio.read_arrow(tmp_path, channel="trips", schema=pa.schema([ID, DIST]))["dist"].to_pylist() == [2000.0]
-    assert conversions(caplog) == [TWO_UNITS]
+    assert TWO_UNITS in refused("PBIO_TWO_MEANINGS", tmp_path, channel="trips", schema=pa.schema([ID, DIST])).reason
 
 
 @pytest.mark.parametrize("change", [{"schema": IN_METRES}, {"schema": columns(ID, DIST), "readerFormat": "latest"}])
-def test_a_restart_that_asks_for_another_unit_is_told_once(folder, caplog, change):
+def test_a_restart_that_asks_for_another_unit_is_refused_each_time(folder, change):
     query = Query(folder, schema=columns(ID, DIST))
     query.batches()
-    restarted = Query(folder, query.offset, **change)
-    for name in ("3.ffs", "4.ffs"):
-        write(folder / name, V1, ROW1)
-        assert restarted.batch() == [{"id": 1, "dist": 2000.0}]
-    assert caplog.text.count("'dist' has been in 'km' in this stream") == 1
+    write(folder / "3.ffs", V1, ROW1 | {"id": 3})
+    for strict in ("true", "false"):
+        with pytest.raises(pbio.PbioError, match=r"PBIO_MEANING_CHANGED.*'dist' has been in 'km' in this stream"):
+            Query(folder, query.offset, strict=strict, **change).batch()
+    assert Query(folder, query.offset, schema=columns(ID, DIST)).batch() == [{"id": 3, "dist": 2.0}]
 
 
-@pytest.mark.parametrize("options", [{}, {"readerFormat": "trip@2"}])
-def test_a_failed_batch_is_read_with_a_transform_that_has_come_since(tmp_path, options):
+def test_a_failed_batch_is_read_with_a_transform_that_has_come_since(tmp_path):
     write(tmp_path / "1.ffs", V1, ROW1)
     query = Query(tmp_path, schema=IN_METRES)
     end = query.end()
@@ -123,7 +115,7 @@ def test_a_failed_batch_is_read_with_a_transform_that_has_come_since(tmp_path, o
         with pytest.raises(pbio.PbioError, match="PBIO_INCOMPATIBLE_TYPE"):
             run.tasks(end)
     write(tmp_path / "2.ffs", V2, ROW2)
-    restarted = Query(tmp_path, query.offset, IN_METRES, **options)
+    restarted = Query(tmp_path, query.offset, IN_METRES)
     assert restarted.tasks(end) == [[{"id": 1, "dist": 2000.0}]]
     restarted.offset = end
     assert restarted.batch() == [{"id": 2, "dist": 500.0}]

@@ -3,6 +3,7 @@
 import pytest
 
 import pbio_spark as pbio
+from tests.evolution.test_rules import refused
 
 
 def trip(name, unit=None, **others):
@@ -30,16 +31,18 @@ def read(folder, version, column):
 def test_latest_is_the_result_that_states_the_unit(tmp_path, results):
     write(tmp_path, FIRST, *results)
     assert pbio.read_arrow(tmp_path, readerFormat="latest").schema.field("distance").metadata[b"units"] == b"km"
-    for version in ("latest", "trip@2", "trip@3", STATED.id.hex(), UNSTATED.id.hex()):
+    for version in ("latest", "trip@2", STATED.id.hex(), UNSTATED.id.hex()):
         assert read(tmp_path, version, "distance") == [1, 2, 3]
     assert read(tmp_path, "trip@1", "way") == [1, 2, 3]
+    refused("PBIO_UNSTABLE_NUMBER", tmp_path, readerFormat="trip@3")
 
 
 def test_a_later_step_serves_both_results_and_old_numbers_stay(tmp_path):
-    write(tmp_path, FIRST, STATED, UNSTATED, pbio.evolve(STATED, trip("distance", "m"), changes={}))
-    for version in ("latest", "trip@3", "trip@4"):
+    in_metres = pbio.evolve(STATED, trip("distance", "m"), changes={})
+    write(tmp_path, FIRST, STATED, UNSTATED, in_metres)
+    for version in (in_metres.id.hex(), "trip@3"):
         assert read(tmp_path, version, "distance") == [1000, 2000, 3000, 4]
-    for version in ("trip@2", "trip@5"):
+    for version in (STATED.id.hex(), UNSTATED.id.hex()):
         assert read(tmp_path, version, "distance") == [1, 2, 3, 0.004]
 
 
@@ -49,9 +52,10 @@ def test_the_children_of_both_results_join_and_take_no_number_from_them(tmp_path
         pbio.evolve(UNSTATED, trip("length"), changes={"distance": "length"}),
     ]
     write(tmp_path, FIRST, STATED, UNSTATED, *children)
-    for version in ("latest", "trip@4", "trip@5"):
+    for version in ("latest", *(child.id.hex() for child in children)):
         assert read(tmp_path, version, "length") == [1, 2, 3, 4, 5]
-    assert read(tmp_path, "trip@3", "distance") == [1, 2, 3, 4, 5]
+    assert read(tmp_path, UNSTATED.id.hex(), "distance") == [1, 2, 3, 4, 5]
+    refused("PBIO_UNSTABLE_NUMBER", tmp_path, readerFormat="trip@3")
 
 
 def test_results_that_spell_a_unit_differently_are_one_version(tmp_path):

@@ -83,7 +83,7 @@ def test_an_ambiguous_expression_hides_no_doubt_about_another(tmp_path, caplog):
     new = typed(day="float64 kWh", night="float64 kWh", out="float64 km", back="float64 km")
     job.land(new, dict.fromkeys(new["sensor"], 1.0))
     entries = [{"changes": {"energy": "day + night", "way": "out + back"}}]
-    pbio.read_arrow(tmp_path, transforms=entries, readerFormat="oldest")
+    pbio.read_arrow(tmp_path, transforms=entries, readerFormat="oldest", strict=False)
     assert "have 'energy' in Wh and in kWh" in caplog.text
     assert "for `out + back`" in caplog.text
     assert "for `day + night`" not in caplog.text
@@ -143,18 +143,16 @@ def test_a_link_converts_stated_units_without_a_doubt(tmp_path):
 
 
 @pytest.mark.parametrize(("wanted", "right"), [("tc", [1, 2, 3, 4]), ("texy", [1000, 2000, 3000, 4000])])
-def test_a_link_past_a_change_of_meaning_is_a_doubt(tmp_path, caplog, wanted, right):
+def test_a_link_past_a_change_of_meaning_is_refused(tmp_path, wanted, right):
     third = pbio.evolve(floats("te"), floats("tex"), changes={"t": "t / 1000"})
     land_all(tmp_path, floats("tc"), floats("te"), third, floats("texy"), t=[1, 2, 3000, 4000])
     entries = [{"changes": {"c": "e"}}]
     read = partial(pbio.read_arrow, tmp_path, readerFormat=floats(wanted), transforms=entries)
-    read(strict=True)
-    assert "which changes the meaning of 't'" in caplog.text
-    with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS"):
-        read(strict="all")
-    assert read(strict="all", columns=[wanted[1]])[0].to_pylist() == [1, 2, 3, 4]
+    with pytest.raises(pbio.PbioError, match=r"PBIO_TWO_MEANINGS.*which changes the meaning of 't'"):
+        read(strict=False)
+    assert read(columns=[wanted[1]])[0].to_pylist() == [1, 2, 3, 4]
     entries.append({"from": floats("texy"), "to": floats("tex"), "changes": {}})
-    assert read(strict="all")["t"].to_pylist() == right
+    assert read()["t"].to_pylist() == right
 
 
 def test_a_step_that_adds_nothing_to_a_field_is_no_way_to_fill_it(tmp_path):

@@ -1,4 +1,4 @@
-"""Each doubt of a read is one warning, or an error under `strict`; and following its hint settles it."""
+"""A read that would have to guess a version is an error, whatever `strict` says; following its hint settles it."""
 
 import json
 import re
@@ -7,7 +7,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from tests.evolution.test_rules import column, fill, typed, unit
+from tests.evolution.test_rules import column, fill, refused, typed, unit
 from tests.spark.channels.query import Query, columns
 
 KM = typed(x=unit("km"))
@@ -29,19 +29,8 @@ def codes(caplog):
     return found
 
 
-def refusal(code, folder, caplog, **options):
-    """The error of a strict read, which without `strict` is the only warning."""
-    caplog.clear()
-    pbio.read_arrow(folder, **options)
-    assert codes(caplog) == [code]
-    with pytest.raises(pbio.PbioError) as caught:
-        pbio.read_batches(folder, strict=True, **options)
-    assert caught.value.code == code
-    return caught.value
-
-
 def versions_in(hint):
-    return re.findall(r'readerFormat="?([\w@]+)', hint)
+    return re.findall(r'give readerFormat="?([\w@]+)', hint)
 
 
 def entries_in(hint):
@@ -70,12 +59,13 @@ def place(request, tmp_path):
 @pytest.mark.parametrize(
     "options", [{}, {"readerFormat": "latest"}, {"schema": PLAIN}, {"readerFormat": typed(x="float64")}]
 )
-def test_a_column_with_two_meanings_is_in_doubt_until_the_read_names_one(tmp_path, caplog, place, options):
+def test_a_column_with_two_meanings_is_refused_until_the_read_names_one(tmp_path, caplog, place, options):
     where = place(*LENGTHS)
-    error = refusal("PBIO_TWO_MEANINGS", tmp_path, caplog, **where, **options)
+    error = refused("PBIO_TWO_MEANINGS", tmp_path, **where, **options)
     assert (error.field, versions_in(error.hint)) == ("$.x", ["m@1", "m@2"])
-    for name, values in (("m@1", [2, 3]), ("m@2", [2000, 3000])):
-        assert column(tmp_path, "x", strict=True, **where, **{**options, "readerFormat": name}) == values
+    assert f'for m, give readerFormat="m@2" or readerFormat="{M.id.hex()}"' in error.hint
+    for name, values in (("m@1", [2, 3]), ("m@2", [2000, 3000]), (M.id.hex(), [2000, 3000])):
+        assert column(tmp_path, "x", **where, **{**options, "readerFormat": name}) == values
     assert not codes(caplog)
 
 
@@ -92,72 +82,85 @@ def test_a_column_with_two_meanings_is_in_doubt_until_the_read_names_one(tmp_pat
     ],
 )
 def test_a_name_a_unit_or_other_columns_leave_no_doubt(tmp_path, caplog, place, options):
-    assert len(pbio.read_arrow(tmp_path, strict=True, **place(*LENGTHS), **options)) == 2
+    assert len(pbio.read_arrow(tmp_path, **place(*LENGTHS), **options)) == 2
     assert not codes(caplog)
 
 
 @pytest.mark.parametrize("test", [{"predicate": "x > 2"}, {"filter": "{ return input.x > 2; }"}])
-def test_a_column_that_is_only_tested_is_in_doubt(tmp_path, caplog, test):
+def test_a_column_that_is_only_tested_is_refused(tmp_path, caplog, test):
     fill(tmp_path, *LENGTHS)
-    refusal("PBIO_TWO_MEANINGS", tmp_path, caplog, columns=["id"], **test)
+    refused("PBIO_TWO_MEANINGS", tmp_path, columns=["id"], **test)
 
 
-def test_a_stated_unit_settles_nothing_if_both_meanings_have_it(tmp_path, caplog):
+def test_a_stated_unit_settles_nothing_if_both_meanings_have_it_but_the_very_type_is_the_first(tmp_path, caplog):
     fill(tmp_path, (KM, {"x": 1.0}), (pbio.evolve(KM, KM, changes={"x": "x + 5"}), {"x": 1.0}))
-    refusal("PBIO_TWO_MEANINGS", tmp_path, caplog, readerFormat=KM)
+    refused("PBIO_TWO_MEANINGS", tmp_path, readerFormat={"m": {"x": unit("km")}})
+    assert (column(tmp_path, "x", readerFormat=KM), codes(caplog)) == ([1, 6], [])
 
 
-def test_the_hint_for_latest_names_the_version_before_the_last_change(tmp_path, caplog):
+def test_the_hint_for_latest_offers_each_version_and_never_latest(tmp_path):
     fill(tmp_path, *LENGTHS, (pbio.evolve(M, typed(x=unit("mm")), changes={}), {"x": 1.0}))
-    error = refusal("PBIO_TWO_MEANINGS", tmp_path, caplog, readerFormat="latest")
-    assert versions_in(error.hint) == ["m@2", "m@3"]
+    hint = refused("PBIO_TWO_MEANINGS", tmp_path, readerFormat="latest").hint
+    assert (versions_in(hint), re.findall(r"for (\w+),", hint)) == (["m@1", "m@2", "m@3"], ["km", "m", "mm"])
+    assert "latest" not in hint
+
+
+def test_after_a_fork_the_hint_offers_the_branches_by_their_ids_alone(tmp_path):
+    feet, cm = (pbio.evolve(M, typed(x=unit(name)), changes={}) for name in ("ft", "cm"))
+    fill(tmp_path, (feet, {"x": 1.0}), (cm, {"x": 1.0}))
+    assert {*versions_in(refused("PBIO_TWO_MEANINGS", tmp_path).hint)} == {"m@1", "m@2", feet.id.hex(), cm.id.hex()}
+    refused("PBIO_UNSTABLE_NUMBER", tmp_path, readerFormat="m@3")
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_only_steps_number_unlinked_types(tmp_path, caplog, order):
+    old, new = typed(fee="float64"), typed(fare="float64")
+    fill(tmp_path, *[(old, {"fee": 1.0}), (new, {"fare": 1.0})][::order])
+    for name in ("m@1", "m@2"):
+        hint = refused("PBIO_UNSTABLE_NUMBER", tmp_path, readerFormat=name).hint
+        assert all(pbio.Format.of(type_).id.hex() in hint for type_ in (old, new))
+    for entry in ({"changes": {"fee": "fare"}}, {"from": new, "to": old, "changes": {"fee": "fare"}}):
+        assert column(tmp_path, "fee", readerFormat="m@1", transforms=[entry]) == [1, 1]
+        assert column(tmp_path, "fare", readerFormat="m@2", transforms=[entry]) == [1, 1]
+    assert not codes(caplog)
 
 
 def test_a_checkpoint_settles_two_meanings(tmp_path, caplog):
     fill(tmp_path, LENGTHS[0])
-    query = Query(tmp_path, readerFormat="latest", strict="true", onNewFormat="ignore")
+    query = Query(tmp_path, readerFormat="latest", onNewFormat="ignore")
     query.batch()
     fill(tmp_path, LENGTHS[1])
     assert (query.batch(), codes(caplog)) == ([{"id": 1, "x": 3.0}], [])
 
 
-def test_a_strict_stream_refuses_another_unit_at_a_restart(tmp_path):
+def test_a_stream_refuses_another_unit_at_a_restart(tmp_path):
     fill(tmp_path, *LENGTHS)
     schema = columns(("id", pa.int32()), ("x", pa.float64()))
-    query = Query(tmp_path, schema=schema, strict="true")
+    query = Query(tmp_path, schema=schema)
     query.batches()
     fill(tmp_path, LENGTHS[1])
     with pytest.raises(pbio.PbioError, match="PBIO_MEANING_CHANGED") as caught:
-        Query(tmp_path, query.offset, schema=schema, readerFormat="m@2", strict="true").batch()
+        Query(tmp_path, query.offset, schema=schema, readerFormat="m@2").batch()
     (kept,) = versions_in(caught.value.hint)
-    restarted = Query(tmp_path, query.offset, schema=schema, readerFormat=kept, strict="true")
+    restarted = Query(tmp_path, query.offset, schema=schema, readerFormat=kept)
     assert restarted.batch() == [{"id": 2, "x": 3.0}]
 
 
-def test_the_option_overrides_the_variable(tmp_path, monkeypatch):
-    fill(tmp_path, *LENGTHS)
-    monkeypatch.setenv("PBIO_STRICT", "1")
-    with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS"):
-        pbio.read_arrow(tmp_path)
-    assert column(tmp_path, "x", strict=False) == [2, 3]
-
-
-def test_reads_of_the_product_itself_meet_no_doubt(tmp_path, monkeypatch, caplog, place):
-    monkeypatch.setenv("PBIO_STRICT", "1")
+def test_describe_never_refuses_over_a_meaning(tmp_path, caplog, place):
     place(*LENGTHS)
     assert "m@2" in str(pbio.describe(tmp_path))
     assert not codes(caplog)
 
 
 @pytest.mark.parametrize(("name", "value"), [("m@2", 4000), ("oldest", 4)])
-def test_a_number_over_a_cut_history_is_in_doubt_and_its_id_outlasts_the_old_files(tmp_path, caplog, name, value):
+def test_a_number_over_a_cut_history_is_refused_and_its_id_outlasts_the_old_files(tmp_path, caplog, name, value):
     cut = pbio.evolve(typed(x=unit("m")), typed(x=unit("mm")), changes={})
     fill(tmp_path, *LENGTHS, (cut, {"x": 4e6}))
-    stable = re.search("[0-9a-f]{24}", refusal("PBIO_UNSTABLE_NUMBER", tmp_path, caplog, readerFormat=name).hint)[0]
+    stable = re.search("[0-9a-f]{24}", refused("PBIO_UNSTABLE_NUMBER", tmp_path, readerFormat=name).hint)[0]
     with pytest.raises(pbio.PbioError, match="PBIO_UNSTABLE_NUMBER"):
-        Query(tmp_path, readerFormat=name, strict="true").batch()
+        Query(tmp_path, readerFormat=name).batch()
     (tmp_path / "0.ffs").unlink()
-    assert column(tmp_path, "x", readerFormat=stable, strict=True)[-1] == value
+    assert column(tmp_path, "x", readerFormat=stable)[-1] == value
 
 
 def test_a_store_with_the_root_settles_a_cut_history(tmp_path):
@@ -166,22 +169,14 @@ def test_a_store_with_the_root_settles_a_cut_history(tmp_path):
     fill(folder, *LENGTHS, (typed(x=unit("m")), {"x": 4000.0}))
     for form in (*M.history, M):
         store.put(form)
-    assert column(folder, "x", readerFormat="m@1", formatStore=str(tmp_path / "store"), strict=True) == [2, 3, 4]
+    assert column(folder, "x", readerFormat="m@1", formatStore=str(tmp_path / "store")) == [2, 3, 4]
 
 
 @pytest.mark.parametrize("name", ["record@1", "oldest"])
-def test_the_first_version_of_a_copy_is_in_doubt(tmp_path, caplog, name):
+def test_a_copy_is_read_as_its_first_version(tmp_path, caplog, name):
     fill(tmp_path, *LENGTHS)
     pbio.write(pbio.read_arrow(tmp_path, readerFormat="m@2"), copy := tmp_path / "copy")
-    written, first = versions_in(refusal("PBIO_UNSTABLE_NUMBER", copy, caplog, readerFormat=name).hint)
-    assert column(copy, "x", readerFormat=written, strict=True) == [2000, 3000]
-    assert column(copy, "x", readerFormat=first, strict=True) == [2, 3]
-
-
-def test_a_history_that_release_1_1_refuses_draws_no_warning_about_it(tmp_path, caplog):
-    second = pbio.evolve(typed(x="float64"), typed(x="float64"), changes={"x": "x / 100.0"})
-    fill(tmp_path, (pbio.evolve(second, typed(x="float64", y="int32"), changes={}), {"x": 50.0, "y": 0}))
-    assert (column(tmp_path, "x", readerFormat="m@2"), codes(caplog)) == ([50], [])
+    assert (column(copy, "x", readerFormat=name), codes(caplog)) == ([2, 3], [])
 
 
 READERS = {
@@ -194,36 +189,36 @@ READERS = {
 @pytest.mark.parametrize("reader", READERS)
 def test_an_entry_that_loses_to_a_stored_step_spells_out_the_one_that_wins(tmp_path, caplog, place, reader):
     options = {**place((OLD, OLD_ROW), (WRONG, NEW_ROW)), "readerFormat": reader}
-    (entries,) = entries_in(refusal("PBIO_UNUSED_TRANSFORM", tmp_path, caplog, transforms=CORRECTION, **options).hint)
+    (entries,) = entries_in(refused("PBIO_UNUSED_TRANSFORM", tmp_path, transforms=CORRECTION, **options).hint)
     assert (entries[0]["from"], entries[0]["to"]) == ("m@2", "m@1")
-    assert pbio.read_arrow(tmp_path, transforms=entries, strict=True, **options).to_pylist() == READERS[reader]
-    assert len(pbio.read_arrow(tmp_path, transforms=CORRECTION, strict=True, columns=["t"], **options)) == 2
+    assert pbio.read_arrow(tmp_path, transforms=entries, **options).to_pylist() == READERS[reader]
+    assert len(pbio.read_arrow(tmp_path, transforms=CORRECTION, columns=["t"], **options)) == 2
 
 
 def test_an_entry_that_agrees_with_the_stored_step_is_no_doubt(tmp_path):
     fill(tmp_path, (OLD, OLD_ROW), (RIGHT, NEW_ROW))
     entries = [{"changes": {"rh": "0.01 * percent", "a": "b"}}]
-    assert column(tmp_path, "rh", readerFormat="m@1", transforms=entries, strict=True) == [0.5, 0.75]
+    assert column(tmp_path, "rh", readerFormat="m@1", transforms=entries) == [0.5, 0.75]
 
 
 @pytest.mark.more
 @pytest.mark.parametrize("reader", READERS)
-def test_two_programs_are_in_doubt_in_both_directions_until_an_entry_chooses(tmp_path, caplog, place, reader):
+def test_two_programs_are_refused_in_both_directions_until_an_entry_chooses(tmp_path, caplog, place, reader):
     options = {**place((OLD, OLD_ROW), (WRONG, NEW_ROW), (RIGHT, NEW_ROW)), "readerFormat": reader}
-    choices = entries_in(refusal("PBIO_TWO_PROGRAMS", tmp_path, caplog, **options).hint)
-    tables = [pbio.read_arrow(tmp_path, transforms=entries, strict=True, **options) for entries in choices]
+    choices = entries_in(refused("PBIO_TWO_PROGRAMS", tmp_path, **options).hint)
+    tables = [pbio.read_arrow(tmp_path, transforms=entries, **options) for entries in choices]
     assert [*READERS[reader], {**READERS[reader][1], "id": 2}] in [table.to_pylist() for table in tables]
     assert tables[0] != tables[1]
-    assert len(pbio.read_arrow(tmp_path, strict=True, columns=["t"], **options)) == 3
+    assert len(pbio.read_arrow(tmp_path, columns=["t"], **options)) == 3
 
 
-def test_a_strict_stream_stops_before_the_records_of_a_second_program(tmp_path):
+def test_a_stream_stops_before_the_records_of_a_second_program(tmp_path):
     fill(tmp_path, (WRONG, NEW_ROW))
-    query = Query(tmp_path, readerFormat="m@1", strict="true")
+    query = Query(tmp_path, readerFormat="m@1")
     query.batch()
     fill(tmp_path, (RIGHT, NEW_ROW))
     with pytest.raises(pbio.PbioError, match="PBIO_TWO_PROGRAMS") as caught:
         query.batch()
     (entries,) = (each for each in entries_in(caught.value.hint) if "100" in each[0]["changes"]["rh"])
-    restarted = Query(tmp_path, query.offset, readerFormat="m@1", strict="true", transforms=json.dumps(entries))
+    restarted = Query(tmp_path, query.offset, readerFormat="m@1", transforms=json.dumps(entries))
     assert [row["rh"] for row in restarted.batch()] == [0.75]

@@ -32,6 +32,21 @@ def column(folder, name, **options):
     return pbio.read_arrow(folder, **options).sort_by("id")[name].to_pylist()
 
 
+def refused(code, folder, **options):
+    """The error of a read, which `strict=False` does not turn off."""
+    for strict in (None, False):
+        with pytest.raises(pbio.PbioError) as caught:
+            pbio.read_arrow(folder, **{"strict": strict, **options})
+        assert caught.value.code == code
+    return caught.value
+
+
+def pinned(folder):
+    """The options that read all versions by a schema whose tags bind each column, as a catalog table's do."""
+    refused("PBIO_TWO_MEANINGS", folder)
+    return {"schema": pbio.scan(folder).schema}
+
+
 def passing(folder, condition, **options):
     return column(folder, "id", filter=f"{{ return {condition}; }}", **options)
 
@@ -45,12 +60,10 @@ LENGTHS = (METRES, {"x": 1.0, "a": 0}), (CENTIMETRES, {"x": 200.0, "b": 0})
     "other", [typed(x="*float64", a="int32"), typed(x={"type": "float64", "comment": "long"}, a="int32")]
 )
 def test_no_twin_moves_a_number(tmp_path, caplog, other):
-    caplog.set_level("INFO", "pbio_spark")
     fill(tmp_path, LENGTHS[0], (other, {"x": 3.0, "a": 0}), LENGTHS[1])
     assert column(tmp_path, "x", readerFormat="m@2", predicate="x > 0") == [100, 300, 200]
-    assert caplog.text.count(f"name the ID {pbio.Format.of(other).id.hex()}") == 1
-    assert column(tmp_path, "x", readerFormat="m@3") == [100, 300, 200]
-    assert f"its ID: {CENTIMETRES.id.hex()}" in caplog.text
+    assert not caplog.text
+    assert f"its ID: {CENTIMETRES.id.hex()}" in refused("PBIO_UNSTABLE_NUMBER", tmp_path, readerFormat="m@3").hint
 
 
 def test_no_unlinked_type_moves_a_number(tmp_path):
@@ -58,10 +71,10 @@ def test_no_unlinked_type_moves_a_number(tmp_path):
     assert column(tmp_path, "x", readerFormat="m@1", onReject="drop") == [1, 2]
 
 
-def test_a_number_in_a_cut_history_comes_with_a_warning(tmp_path, caplog):
+def test_a_cut_history_has_no_numbers(tmp_path):
     fill(tmp_path, (pbio.Format.from_body(CENTIMETRES.body), LENGTHS[1][1]))
-    assert column(tmp_path, "x", readerFormat="m@1") == [200]
-    assert "no history fixes" in caplog.text
+    assert CENTIMETRES.id.hex() in refused("PBIO_UNSTABLE_NUMBER", tmp_path, readerFormat="m@1").hint
+    assert column(tmp_path, "x", readerFormat=CENTIMETRES.id.hex()) == [200]
 
 
 def test_a_direct_step_wins_and_shortens_no_number(tmp_path, caplog):
@@ -77,7 +90,7 @@ def test_records_take_any_number_of_steps(tmp_path):
     for n in range(40):
         form = pbio.evolve(form, typed(x="int32", **{f"f{n + 1}": "int32"}), changes={f"f{n}": f"f{n + 1}"})
     fill(tmp_path, (typed(x="int32"), {"x": 1}), (form, {"x": 2, "f40": 3}))
-    assert column(tmp_path, "x") == column(tmp_path, "x", readerFormat="oldest") == [1, 6]
+    assert column(tmp_path, "x", **pinned(tmp_path)) == column(tmp_path, "x", readerFormat="oldest") == [1, 6]
 
 
 def test_only_a_given_threshold_rejects_a_relative(tmp_path):
@@ -95,10 +108,11 @@ def test_a_bare_parent_after_a_rollback_makes_no_branch(tmp_path):
     assert column(tmp_path, "y", readerFormat="latest") == [0.07, 2]
 
 
-def test_a_circle_of_bare_parents_has_no_latest_and_warns_if_it_changes_a_meaning(tmp_path, caplog):
+def test_a_circle_of_bare_parents_has_no_latest_and_needs_an_id_if_it_changes_a_meaning(tmp_path, caplog):
     fill(tmp_path, LENGTHS[1], (pbio.evolve(CENTIMETRES.record, METRES, changes={"b": "a"}), {"x": 5.0, "a": 0}))
-    assert column(tmp_path, "x", readerFormat=CENTIMETRES.record) == [200, 5]
-    assert "lead back to its own type" in caplog.text
+    hint = refused("PBIO_TWO_MEANINGS", tmp_path, readerFormat=CENTIMETRES.record).hint
+    assert f'readerFormat="{CENTIMETRES.id.hex()}"' in hint
+    assert (column(tmp_path, "x", readerFormat=CENTIMETRES.id.hex()), caplog.text) == ([200, 5], "")
     with pytest.raises(pbio.PbioError, match="PBIO_SEVERAL_FORMATS"):
         read(tmp_path, readerFormat="latest")
 
@@ -116,8 +130,8 @@ def test_each_format_keeps_its_own_program(tmp_path, caplog, factor):
     fill(tmp_path, *LENGTHS, (mistaken, {"x": 3.0 * factor, "b": 0}))
     assert [column(tmp_path, "x", readerFormat=form)[0] for form in (CENTIMETRES, mistaken)] == [100, factor]
     assert not caplog.text
-    assert column(tmp_path, "x", readerFormat="oldest") == [1, 2, 3]
-    assert all(text in caplog.text for text in ("MORPH_TRANSFORMS_DISAGREE", CENTIMETRES.id.hex(), mistaken.id.hex()))
+    error = refused("PBIO_TWO_PROGRAMS", tmp_path, readerFormat="oldest")
+    assert all(form.id.hex() in error.hint for form in (CENTIMETRES, mistaken))
 
 
 def test_another_spelling_of_a_program_is_no_dispute(tmp_path, caplog):
@@ -126,28 +140,40 @@ def test_another_spelling_of_a_program_is_no_dispute(tmp_path, caplog):
     assert (column(tmp_path, "x", readerFormat="m@2"), caplog.text) == ([100, 200, 300], "")
 
 
-@pytest.mark.parametrize("options", [{}, {"readerFormat": METRES}])
-def test_an_unlinked_type_joins_its_nearest_version(tmp_path, options):
+def test_an_unlinked_type_joins_its_nearest_version(tmp_path):
     fill(tmp_path, (typed(x="float64", b="int16", more="string"), {"x": 300.0, "b": 7, "more": "!"}), *LENGTHS)
-    assert (column(tmp_path, "x", **options), column(tmp_path, "a", **options)) == ([3, 1, 2], [7, 0, 0])
-    assert column(tmp_path, "more") == ["!", None, None]
+    for options in (pinned(tmp_path), {"readerFormat": METRES}):
+        assert (column(tmp_path, "x", **options), column(tmp_path, "a", **options)) == ([3, 1, 2], [7, 0, 0])
+    assert column(tmp_path, "more", columns=["id", "more"]) == ["!", None, None]
 
 
-def test_a_type_between_two_meanings_gets_a_warning(tmp_path, caplog):
+def test_a_type_that_changes_one_unit_without_a_step_keeps_its_other_fields(tmp_path, caplog):
+    first = typed(soc="int32", current=unit("cA", "int32"))
+    second = pbio.evolve(first, typed(charge="int32", current=unit("cA", "int32")), changes={"soc": "charge"})
+    third = typed(charge="int32", current=unit("mA", "int32"))
+    fill(tmp_path, (first, {"soc": 1, "current": 1}), (second, {"charge": 2, "current": 1}))
+    fill(tmp_path, (third, {"charge": 3, "current": 10}))
+    assert column(tmp_path, "soc", columns=["id", "soc"]) == [1, 2, 3]
+    assert column(tmp_path, "soc", readerFormat=typed(soc="int32")) == [1, 2, 3]
+    assert not caplog.text
+    refused("PBIO_CANNOT_MERGE", tmp_path)
+    refused("PBIO_REJECTED", tmp_path, readerFormat=first)
+
+
+def test_a_type_between_two_meanings_is_refused_for_a_reader_and_for_a_sender(tmp_path):
     fill(tmp_path, *LENGTHS)
-    assert column(tmp_path, "x", readerFormat=typed(x="float64")) == [1, 2]
-    assert caplog.text.count("It is read as m@1") == 1
+    refused("PBIO_TWO_MEANINGS", tmp_path, readerFormat=typed(x="float64"))
     fill(tmp_path, (typed(x="float64"), {"x": 5.0}))
-    assert column(tmp_path, "x", readerFormat=CENTIMETRES) == [100, 200, 5]
-    assert "so its fields match by name" in caplog.text
+    assert "fits both m@1 and m@2" in refused("PBIO_TWO_MEANINGS", tmp_path, readerFormat=CENTIMETRES).reason
+    assert column(tmp_path, "id", readerFormat=CENTIMETRES, columns=["id"]) == [0, 1, 2]
 
 
-def test_a_name_that_comes_back_is_another_field(tmp_path, caplog):
+def test_a_name_that_comes_back_is_another_field(tmp_path):
     without = pbio.evolve(typed(x="int32"), typed(), changes={"x": None})
     fill(tmp_path, (typed(x="int32"), {"x": 1}), (pbio.evolve(without, typed(x="int64"), changes={}), {"x": 2}))
-    assert column(tmp_path, "x") == [1, None]
-    assert "'x' is not shown" in caplog.text
-    assert column(tmp_path, "x", readerFormat="latest") == [None, 2]
+    for options, values in (({}, [1, None]), ({"readerFormat": "latest"}, [None, 2])):
+        assert refused("PBIO_UNFILLED", tmp_path, **options).field == "$.x"
+        assert column(tmp_path, "x", onUnfilled="ignore", **options) == values
 
 
 @pytest.mark.parametrize(("wide", "narrow", "value"), [("int64", "int16", 100_000), ("float64", "float32", 0.1)])
@@ -192,9 +218,11 @@ def test_a_filter_sees_columns_of_several_routes(tmp_path):
     third = pbio.evolve(second, typed(p="int32", q="int32", r="*int32"), changes={"q": "q * r"})
     fill(tmp_path, (typed(p="int32"), {"p": 30}), (second, {"p": 2, "q": 15}))
     fill(tmp_path, (third, {"p": 2, "q": 3, "r": 5}), (third, {"p": 2, "q": 3, "r": None}))
-    assert (column(tmp_path, "p"), column(tmp_path, "q")) == ([30, 30, 30, None], [None, 15, 15, None])
-    assert passing(tmp_path, "input.p == 30 && input.q == 15 && input.r == 5") == [2]
-    assert passing(tmp_path, "!present(input.p) && !present(input.q)") == [3]
+    table = pinned(tmp_path)
+    assert column(tmp_path, "p", **table) == [30, 30, 30, None]
+    assert column(tmp_path, "q", **table) == [None, 15, 15, None]
+    assert passing(tmp_path, "input.p == 30 && input.q == 15 && input.r == 5", **table) == [2]
+    assert passing(tmp_path, "!present(input.p) && !present(input.q)", **table) == [3]
 
 
 @pytest.mark.more
@@ -206,9 +234,10 @@ def test_the_parts_of_elements_take_their_own_routes(tmp_path):
     items = [{"price": 1, "tax": 2}, {"price": 4, "tax": 5}]
     write(tmp_path / "1.ffs", new, {"id": 1, "items": items}, {"id": 2, "items": items[1:]})
     gross = [{"price": 3, "tax": 2}, {"price": 9, "tax": 5}]
-    assert column(tmp_path, "items") == [[{"price": 3, "tax": None}], gross, gross[1:]]
-    assert passing(tmp_path, "input.items_count && input.items[0].price == 3") == [0, 1]
-    assert passing(tmp_path, "input.items[0].tax == 5") == [2]
+    table = pinned(tmp_path)
+    assert column(tmp_path, "items", **table) == [[{"price": 3, "tax": None}], gross, gross[1:]]
+    assert passing(tmp_path, "input.items_count && input.items[0].price == 3", **table) == [0, 1]
+    assert passing(tmp_path, "input.items[0].tax == 5", **table) == [2]
 
 
 @pytest.mark.more
@@ -220,8 +249,9 @@ def test_a_program_that_leaves_elements_out_also_redefines_their_count(tmp_path)
         (old, {"n": 0, "v": []}),
         (pbio.evolve(old, new, f"old.id = new.id; {program}"), {"n": 2, "v": [-1, 4], "w": [7, 8]}),
     )
-    assert read(tmp_path)[1] == {"id": 1, "n": 1, "v": [4], "w": [7, 8]}
-    assert passing(tmp_path, "input.n == 1 && input.v[0] == 4") == [1]
+    table = pinned(tmp_path)
+    assert read(tmp_path, **table)[1] == {"id": 1, "n": 1, "v": [4], "w": [7, 8]}
+    assert passing(tmp_path, "input.n == 1 && input.v[0] == 4", **table) == [1]
 
 
 def test_a_default_fills_the_table_and_its_filter_unless_the_reader_has_another(tmp_path):
@@ -241,7 +271,7 @@ def test_a_conflict_stops_only_reads_of_its_column(tmp_path):
 
 def test_a_schema_means_the_version_that_it_claims(tmp_path):
     fill(tmp_path, *LENGTHS)
-    schema = pbio.read_arrow(tmp_path, readerFormat="latest", columns=["id", "x"]).schema
+    schema = pbio.read_arrow(tmp_path, readerFormat="m@2", columns=["id", "x"]).schema
     assert column(tmp_path, "x", schema=schema) == [100, 200]
 
 
@@ -260,9 +290,9 @@ def test_statistics_of_converted_integers_lose_no_row(tmp_path, request):
     new = pbio.evolve(old, typed(t=unit("ms", "int64")), changes={})
     fill(tmp_path, (old, {"t": 2}), *((new, {"t": t}) for t in (1499, 1500, -1500, 2**63 - 1)))
     request.getfixturevalue("pbio")("index", tmp_path)
-    assert column(tmp_path, "t") == [2, 1, 2, -2, 2**63 // 1000 + 1]
-    assert [column(tmp_path, "id", predicate=f"t = {t}") for t in (1, 2, -2)] == [[1], [0, 2], [3]]
-    assert column(tmp_path, "id", predicate="t BETWEEN 1500 AND 2000", readerFormat="latest") == [0, 2]
+    assert column(tmp_path, "t", readerFormat="m@1") == [2, 1, 2, -2, 2**63 // 1000 + 1]
+    assert [column(tmp_path, "id", predicate=f"t = {t}", readerFormat="m@1") for t in (1, 2, -2)] == [[1], [0, 2], [3]]
+    assert column(tmp_path, "id", predicate="t BETWEEN 1500 AND 2000", readerFormat="m@2") == [0, 2]
 
 
 @pytest.mark.parametrize(("old", "code"), [("int64", 0), ("int32", 1)])
@@ -293,7 +323,7 @@ def test_a_copy_by_hand_keeps_its_meaning_unless_it_moves_elements(tmp_path, loo
     old = typed(n="int32", v="int16[n]")
     new = pbio.evolve(old, typed(n="int32", v="int64[n]"), f"{{ int i; old.id = new.id; old.n = new.n; {loop} }}")
     fill(tmp_path, (old, {"n": 0, "v": []}), (new, {"n": 2, "v": values}))
-    assert column(tmp_path, "v") == [[], shown]
+    assert column(tmp_path, "v", **({} if shown == values else pinned(tmp_path))) == [[], shown]
 
 
 def test_a_filter_sees_the_columns_beside_one_that_cannot_be_computed(tmp_path):
@@ -316,7 +346,9 @@ def test_another_spelling_passes_no_step_but_comes_from_an_unlinked_type(tmp_pat
     new = pbio.evolve(old, typed(price="float64", tax="float64"), changes={"Price": "price + tax"})
     other = typed(price="float64", TAX="float64")
     fill(tmp_path, (old, {"Price": 12.0}), (new, {"price": 10.0, "tax": 2.0}), (other, {"price": 5.0, "TAX": 1.0}))
-    assert [column(tmp_path, name, readerFormat=new) for name in ("price", "tax")] == [[None, 10, 5], [None, 2, 1]]
+    refused("PBIO_UNFILLED", tmp_path, readerFormat=new)
+    options = {"readerFormat": new, "onUnfilled": "ignore"}
+    assert [column(tmp_path, name, **options) for name in ("price", "tax")] == [[None, 10, 5], [None, 2, 1]]
 
 
 @pytest.mark.parametrize(
@@ -332,7 +364,7 @@ def test_an_offset_alone_gives_a_name_another_meaning(tmp_path):
     old = typed(year="int32")
     new = pbio.evolve(old, typed(year="int32", day="int32"), changes={"year": "year - 1900"})
     fill(tmp_path, (old, {"year": 99}), (new, {"year": 2001, "day": 1}))
-    assert column(tmp_path, "year") == [99, 101]
+    assert column(tmp_path, "year", **pinned(tmp_path)) == [99, 101]
 
 
 def test_a_return_with_another_meaning_is_no_short_cut(tmp_path):
@@ -345,13 +377,14 @@ def test_a_return_with_another_meaning_is_no_short_cut(tmp_path):
     assert column(tmp_path, "net", readerFormat="latest") == [None, 10]
 
 
-def test_a_record_goes_down_by_its_own_program_although_the_channel_has_another(tmp_path):
+def test_a_subscriber_stops_at_an_event_with_another_program_than_its_channel(tmp_path):
     other = pbio.evolve(METRES, typed(x="float64", b="int32"), changes={"x": "x / 10", "a": "b"})
     channel, events = ChannelSpace.create(str(tmp_path)).create_channel("c", CENTIMETRES), []
     for form in (CENTIMETRES, other):
         channel.submit([{"id": 0, "x": 200.0, "b": 0}], format=form)
-    channel.subscribe({METRES.record: events.append}, start="earliest").run()
-    assert [event.values["x"] for event in events] == [2, 20]
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_PROGRAMS"):
+        channel.subscribe({METRES.record: events.append}, start="earliest").run()
+    assert [event.values["x"] for event in events] in ([], [2])
 
 
 def test_a_computed_value_beyond_its_column_is_null(tmp_path):

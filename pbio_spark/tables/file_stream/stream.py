@@ -189,7 +189,7 @@ class FileStream(Follower):
             known = self._catalogue.formats
             warn_of_lost_columns(before, latest)
             warn_of_changed_types(before, latest)
-            check_restart(before, latest, known)
+            check_restart(self._with_references(before), latest, known)
             check_tags(self._schema, latest, known)
         self._renamed = self._report_renamed(before)
         renamed = (*before.renamed, *(form.id.hex() for form in self._renamed))
@@ -340,6 +340,12 @@ class FileStream(Follower):
             replace(summary, earlier=self._formats_read(latest), kept=latest.references)
         )
         return replace(latest, units=units)
+
+    def _with_references(self, progress: Progress) -> Progress:
+        """An offset that names the version of each column, also if the release that wrote it named none."""
+        if progress.references or progress.reader_types or self._tracker is not None:
+            return progress
+        return replace(progress, references=self._find_references(progress, were_unbound=True))
 
     def _find_references(self, progress: Progress, *, were_unbound: bool = False) -> tuple[tuple[Path, str], ...]:
         """What the columns mean at an offset, which no later version may change; nothing while there are no steps."""

@@ -1,4 +1,4 @@
-"""Everyday jobs that are right, as a user of Spark writes them. `UNNAMED` leave a version or a unit unstated."""
+"""Everyday jobs that are right, as a user of Spark writes them. `WITH_OPEN_UNIT` leave the unit of `weight` open."""
 
 from collections.abc import Callable
 from typing import NamedTuple
@@ -95,7 +95,7 @@ def publish(run):
     return receive(channel, "order@1")
 
 
-NAMED = {
+RIGHT = {
     "read as the newest": Job(lambda run: run.read(6)),
     "read as the oldest": Job(lambda run: run.read(1)),
     "filter by a unit": Job(lambda run: run.read(1).where("weight > 20").select("id", "dollars", "lat")),
@@ -131,19 +131,21 @@ NAMED = {
     "subscribe to a filter": Job(
         lambda run: subscribe(run, 1, "order@1", "{ return input.dollars > 40; }"), orders(1, [3, 4, 5, 6])
     ),
-}
-
-UNNAMED = {
-    "filter by a unit": Job(lambda run: run.read().where("weight > 20").select("id", "dollars")),
-    "select old and new fields": Job(lambda run: run.read().select("dollars", "weight", "coupon")),
     "count by a member": Job(lambda run: run.read().groupBy("status").count()),
-    "aggregate undeclared versions": Job(lambda run: sum_by_customer(run.read(None, "undeclared"), "weight")),
     "save averages": Job(lambda run: run.save(average_by_customer(run.read(6)))),
     "save sums": Job(lambda run: run.save(sum_by_customer(run.read(), "dollars"))),
     "save sums by an alias": Job(lambda run: run.save(run.read().groupBy(sf.col("cust").alias("who")).sum("dollars"))),
     "save some columns": Job(lambda run: run.save(run.read().select("id", "dollars", "coupon"))),
-    "save a join": Job(lambda run: run.save(run.read(None, "early").join(run.customers(), "cust").drop("dollars"))),
-    "copy": Job(lambda run: run.save(run.read(None, "early")), orders(2, [1, 2])),
-    "compact": Job(lambda run: compact(run, None), orders(2, [1, 2])),
+    "save a join of all versions": Job(
+        lambda run: run.save(run.read(None, "early").join(run.customers(), "cust").drop("dollars"))
+    ),
+    "copy all versions": Job(lambda run: run.save(run.read(None, "early"))),
+    "compact all versions": Job(lambda run: compact(run, None), orders(2, [1, 2])),
     "ingest with a stored schema": Job(ingest_with_stored_schema, orders(1, [1, 2, 3])),
+}
+
+WITH_OPEN_UNIT = {
+    "filter by a unit": Job(lambda run: run.read().where("weight > 20").select("id", "dollars")),
+    "select old and new fields": Job(lambda run: run.read().select("dollars", "weight", "coupon")),
+    "aggregate undeclared versions": Job(lambda run: sum_by_customer(run.read(None, "undeclared"), "weight")),
 }

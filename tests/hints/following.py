@@ -70,7 +70,7 @@ def to_value(text):
 def find_first_remedy(error):
     """The options that the first remedy of an error's hint spells out."""
     remedy = re.search(r"hint: (.*)", str(error))[1].split("; ")[0]
-    return to_options(re.search(r"\w+=.*", remedy)[0])
+    return to_options(re.split(r" or (?=\w+=)", re.search(r"\w+=.*", remedy)[0])[0])
 
 
 def put(type_, *rows, path="in/1.ffs"):

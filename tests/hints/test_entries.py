@@ -2,6 +2,7 @@
 
 import json
 import re
+import struct
 from functools import partial
 from itertools import permutations
 from pathlib import Path
@@ -31,7 +32,7 @@ def land(*versions):
 
 
 def read(**options):
-    return pbio.read_arrow("in", **{"strict": "all"} | options).to_pylist()
+    return pbio.read_arrow("in", **options).to_pylist()
 
 
 def list_choices(call, code):
@@ -78,7 +79,7 @@ def test_a_table_and_describe_suggest_the_step_that_a_rejection_does():
     land(V1, V2, IN_METRES)
     (entries,) = list_choices(read, "PBIO_CANNOT_MERGE")
     assert [entries] == list_choices(partial(read, readerFormat=V1), "PBIO_REJECTED")
-    assert read(transforms=entries, strict=False) == [ROW | {"share": 0.5}] * 3
+    assert read(transforms=entries, readerFormat="sensor@2") == [{"id": 1, "way": 2, "share": 0.5}] * 3
     description = pbio.describe("in")
     remedies = {(row["writer"], row["reader"]): row["remedy"] for row in description.readers}
     assert entries in remedies["sensor@3", "sensor@1"]
@@ -92,14 +93,14 @@ def test_a_field_that_no_copy_converts_is_left_to_an_expression(type_, value):
     (entries,) = list_choices(read, "PBIO_CANNOT_MERGE")
     with pytest.raises(pbio.PbioError, match="'way', so write an expression"):
         read()
-    assert read(transforms=entries.replace("null", '"2"'), strict=False) == [ROW] * 2
+    assert read(transforms=entries.replace("null", '"2"'), readerFormat=V1) == [ROW] * 2
 
 
 @pytest.mark.parametrize("reader", [V1, typed(way="float64 km", load="float64")])
 def test_a_partial_rename_only_warns_a_lenient_reader_and_either_entry_settles_it(reader, caplog):
     land(V1, V2, RENAMED)
     call = partial(read, readerFormat=reader)
-    assert [row["way"] for row in call(strict=True)] == [2, 2, None]
+    assert [row["way"] for row in call(strict=False)] == [2, 2, None]
     assert caplog.text.count("PBIO_SPLIT_COLUMN") == 1
     last_rows = [call(transforms=entries)[-1] for entries in list_choices(call, "PBIO_SPLIT_COLUMN")]
     assert [(row["way"], row["load"]) for row in last_rows] == [(2, 50), (None, 50)]
@@ -175,3 +176,17 @@ def test_a_format_that_fits_two_meanings_gets_an_entry_for_each():
     put(typed(id="int64", load="float64"), {"id": 1, "load": 0.5}, path="in/2.ffs")
     call = partial(read, readerFormat="sensor@1")
     assert [call(transforms=entries)[-1]["load"] for entries in list_choices(call, "PBIO_TWO_MEANINGS")] == [50, 0.5]
+
+
+def test_an_entry_names_the_headers_and_leads_from_the_newer_one():
+    Path("in").mkdir()
+    Path("v1.h").write_text("struct s { int seq; int fee; };")
+    Path("v2.h").write_text("struct s { int seq; int fare; };")
+    for name, value in (("1.bin", 9), ("2.bin", 4)):
+        Path("in", name).write_bytes(struct.pack("ii", 0, value))
+    headers = {"1.bin": "v1.h", "2.bin": "v2.h"}
+    for reader, name in (("1.bin", "fee"), ("2.bin", "fare"), ("s@1", "fee"), ("s@2", "fare")):
+        call = partial(read, cHeader=headers, readerFormat=reader)
+        entries = list_choices(call, "PBIO_SPLIT_COLUMN")[0]
+        assert json.loads(entries) == [{"from": "2.bin", "to": "1.bin", "changes": {"fee": "fare"}}]
+        assert [row[name] for row in call(transforms=entries)] == [9, 4]

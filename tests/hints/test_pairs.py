@@ -5,6 +5,7 @@ import json
 import re
 import shlex
 import struct
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -143,11 +144,29 @@ def test_a_pair_that_is_left_out_for_its_unit_does_not_shift_the_next():
     assert read(transforms=list_choices(find_hint(read))[0]) == {"id": 1, "ts_ms": None, "load": 12}
 
 
-def test_a_number_is_not_filled_from_text_with_another_name():
-    put(old := typed(id="int32", load="int32"), {"id": 0, "load": 1})
-    put(typed(id="int32", site="string"), {"id": 1, "site": "roof"}, path="in/2.ffs")
-    (entries,) = list_choices(find_hint(lambda: pbio.read_arrow("in", readerFormat=old, strict="all")))
-    assert pbio.read_arrow("in", readerFormat=old, strict="all", transforms=entries)["load"].to_pylist() == [1, None]
+@pytest.mark.parametrize(
+    ("dropped", "added", "is_doubt"),
+    [
+        ({"load": "int32"}, {"site": "string"}, False),
+        ({"site": "char[4]"}, {"load": "float64"}, False),
+        ({"load": "int32"}, {"load_text": "string"}, True),
+        ({"load": "int32"}, {"site": "float64"}, True),
+        ({"load": "int32"}, {"site": "string", "cycles": "int32"}, True),
+    ],
+)
+def test_a_dropped_and_an_added_field_are_a_doubt_unless_they_are_an_unlike_text_and_number(
+    dropped, added, is_doubt, caplog
+):
+    for number, fields in enumerate((dropped, added)):
+        row = {name: "1" if type_ in ("string", "char[4]") else 1 for name, type_ in fields.items()}
+        put({"r": {"id": "int32", **fields}}, {"id": number, **row}, path=f"in/{number}.ffs")
+    reader = {"r": {"id": "int32", **dropped}}
+    if is_doubt:
+        with pytest.raises(pbio.PbioError, match="PBIO_SPLIT_COLUMN"):
+            pbio.read_arrow("in", readerFormat=reader)
+    else:
+        assert pbio.read_arrow("in", readerFormat=reader)[1].is_null().to_pylist() == [False, True]
+        assert not caplog.text
 
 
 def test_the_fields_of_opposite_structures_are_not_paired():
@@ -181,9 +200,13 @@ def test_enumerations_without_a_common_name_are_not_paired():
     assert pbio.read_arrow("*.bin", transforms=entries, **options)["mode"].to_pylist() == [None, "BUSY"]
 
 
+def find_first_id():
+    return next(iter(pbio.describe("in").versions))["format_id"]
+
+
 def test_a_command_names_the_report_and_takes_the_entry(pbio):
     land(doubles("way km", "ts"), doubles("trip m", "ts_ms"))
-    command = ("cat", "in", "--reader-format", "sensor@1")
+    command = ("cat", "in", "--reader-format", find_first_id())
     error = pbio(*command).err
     assert "`pbio report`" in error
     assert "pbio.describe" not in error
@@ -224,14 +247,20 @@ def test_each_list_leads_three_firmwares_of_c_logs_to_a_table_without_a_wrong_va
         Path(pattern).with_name("a.bin").write_bytes(record)
     headers = {pattern: f"struct pack {{ {members} }};" for pattern, (members, _) in FIRMWARES.items()}
 
+    read = partial(pbio.read_arrow, "v*", cHeader=headers, readerFormat=reader)
+
     def follow(entries, hints_left):
         """Yield the table at the end of each way through the lists of the hints."""
         try:
-            yield pbio.read_arrow(
-                "v*", cHeader=headers, readerFormat=reader, strict="all", transforms=entries
-            ).to_pydict()
+            yield read(transforms=entries).to_pydict()
         except pbio.PbioError as error:
+            if error.code == "PBIO_UNFILLED":
+                yield read(transforms=entries, onUnfilled="ignore").to_pydict()
+                return
             choices = list_choices(error.hint)
+            if error.code == "PBIO_REJECTED" and not (choices and hints_left):  # Its entries have left all fields null.
+                yield {}
+                return
             if not (choices and hints_left):
                 raise
             for choice in choices:

@@ -1,6 +1,5 @@
 """The hints of reads, and the defaults that the reference prints."""
 
-import logging
 import re
 import subprocess
 from ast import literal_eval
@@ -22,6 +21,7 @@ from tests.hints.following import SUGGESTED, Hint, measured, put, read, to_optio
 PLAIN, KM, METRES = {"r": {"x": "float64"}}, measured("km"), measured("m")
 BOTH, LARGE = {"x": [1.0, 5.0]}, {"x": [5.0]}
 STEP = '[{"from": "r@2", "to": "r@1", "changes": {}}]'
+UPGRADE = '[{"from": "r@2", "to": "r@1", "changes": {"x": "x / 1000"}, "upgrade": {"x": "x * 1000"}}]'
 WIDER = '{"r": {"x": "float64", "a": "int32", "b": "int32"}}'
 
 
@@ -56,6 +56,11 @@ def unlinked():
 
 def linked():
     two(KM, pbio.evolve(KM, METRES, changes={}))
+
+
+def without_inverse():
+    whole = {"r": {"x": "int32", "n": "*int32"}}
+    two(whole, pbio.evolve(whole, whole, changes={"x": "x / 1000"}))
 
 
 def with_two_steps():
@@ -263,10 +268,27 @@ VERSIONS = [
         Hint(partial(read, readerFormat=KM), pattern, {"x": values}, given=with_two_steps)
         for pattern, values in ((r"(transforms=\[.*?\]);", [5.0, 5.0]), (r".*(transforms=\[.*\])", [50.0, 50.0]))
     ),
-    Hint(read, r"to r@1, give (transforms=\[.*\])", BOTH, given=unlinked),
+    Hint(partial(read, readerFormat=KM), r"to r@1, give (transforms=\[.*\])", BOTH, given=unlinked),
     OfPlain(read, r"a version, (\w+) or", BOTH, "readerFormat=zzz", r"readerFormat=\1"),
-    Hint(read, r'earlier meaning, give ([\w=@"]+)', BOTH, given=linked),
-    Hint(read, r'later one, give ([\w=@"]+)', {"x": [1000.0, 5000.0]}, given=linked),
+    Hint(read, r'for km, give ([\w=@"]+)', BOTH, given=linked),
+    Hint(read, r'for m, give ([\w=@"]+)', {"x": [1000.0, 5000.0]}, given=linked),
+    Hint(read, r'for m, give \S+ or ([\w="]+)', {"x": [1000.0, 5000.0]}, given=linked),
+    Hint(read, r"(\w{24}) \(r@1", {"x": [1.0]}, "readerFormat=r@1", r"readerFormat=\1 and onReject=drop", unlinked),
+    *(
+        Hint(
+            partial(read, readerFormat="r@2", columns=["x"]),
+            pattern,
+            {"x": values},
+            remedy=remedy,
+            given=without_inverse,
+        )
+        for pattern, remedy, values in (
+            (r'readerFormat="r@1"', "", [1, 5]),
+            (r'onUnfilled="ignore"', "", [None, 5000]),
+            (r"with (defaults)", r'\1={"x": 0}', [0, 5000]),
+            (r"an `upgrade`", f"transforms={UPGRADE}", [1000, 5000]),
+        )
+    ),
     Hint(read_with_metadata, r"put (\{.*?\})", BOTH, "{}", given=linked),
     Hint(read, SUGGESTED, BOTH, "readerFormat=oldst", r"readerFormat=\1", linked),
     Hint(partial(read, readerFormat="r@1"), r"for r@1, give (.*\])", {"x": [1.0, 5.0, 7.0]}, given=with_plain_copy),
@@ -316,13 +338,3 @@ def test_each_documented_default_is_accepted_and_means_the_default(table):
 def test_the_hinted_window_of_zstd_is_within_the_limit(caplog):
     needed("zstd")
     assert Hint(read_compressed, "such as (.*)", BOTH, "zstd --long=28").follow(caplog) == BOTH
-
-
-@pytest.mark.parametrize(
-    ("pattern", "values"), [(r"did, name the ID (\w+)", [1, 100]), (r"@2, name the ID (\w+)", [0.01, 1])]
-)
-def test_the_notice_about_release_1_1_names_both_versions(caplog, pattern, values):
-    centimetres = pbio.evolve(pbio.evolve(KM, METRES, changes={}), measured("cm"), changes={})
-    two(centimetres, pbio.evolve(centimetres, METRES, changes={}), 1)
-    caplog.set_level(logging.INFO, "pbio_spark")
-    assert Hint(read_with("readerFormat"), pattern, None, "r@2").follow(caplog) == {"x": values}

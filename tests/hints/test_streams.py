@@ -51,14 +51,13 @@ def test_the_hint_of_a_writer_stores_the_right_rows(hint, caplog):
 
 
 @pytest.mark.parametrize(
-    ("first", "later", "pattern", "value"),
+    ("first", "later", "pattern"),
     [
-        ({"readerFormat": "latest"}, {}, r"keep the version with (\S+)", 2),
-        ({"readerFormat": "latest"}, {}, r"(\S+) changes to the new", 2000),
-        ({"schema": LENGTHS, "strict": True}, {"readerFormat": METRES.id.hex()}, r"one batch with (\S+)", 2000),
+        ({"readerFormat": "latest"}, {}, r"keep the version with (\S+)"),
+        ({"schema": LENGTHS}, {"readerFormat": METRES.id.hex()}, r"to keep the meaning, give (\w+=\w+)"),
     ],
 )
-def test_the_hint_at_a_restart_gives_the_unit_that_it_promises(caplog, first, later, pattern, value):
+def test_the_hint_at_a_restart_keeps_the_unit(caplog, first, later, pattern):
     put(KM, {"x": 1})
     query = Query(Path("in"), **first)
     query.batches()
@@ -68,7 +67,7 @@ def test_the_hint_at_a_restart_gives_the_unit_that_it_promises(caplog, first, la
     def restart(text):
         return Query(Path("in"), query.offset, **first | later | to_options(text)).batch()
 
-    assert Hint(restart, pattern, None).follow(caplog) == [{"x": value}]
+    assert Hint(restart, pattern, None).follow(caplog) == [{"x": 2}]
 
 
 def test_a_stream_whose_inferred_columns_name_another_version_keeps_its_scale(caplog):
@@ -76,9 +75,9 @@ def test_a_stream_whose_inferred_columns_name_another_version_keeps_its_scale(ca
     job.land(plain, {"x": 1})
     job.run()
     job.archive()
+    job.land(pbio.evolve(plain, plain, changes={"x": "x / 100.0"}), {"x": 200})
 
     def restart(text):
-        job.land(pbio.evolve(plain, plain, changes={"x": "x / 100.0"}), {"x": 200})
         return job.run(**to_options(text))
 
     assert Hint(restart, r"give (\S+), or use", None).follow(caplog) == [{"x": 2}]

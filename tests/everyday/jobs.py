@@ -140,7 +140,6 @@ RIGHT = {
         lambda run: run.save(run.read(None, "early").join(run.customers(), "cust").drop("dollars"))
     ),
     "copy all versions": Job(lambda run: run.save(run.read(None, "early"))),
-    "compact all versions": Job(lambda run: compact(run, None), orders(2, [1, 2])),
     "ingest with a stored schema": Job(ingest_with_stored_schema, orders(1, [1, 2, 3])),
 }
 

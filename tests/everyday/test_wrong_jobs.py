@@ -1,4 +1,4 @@
-"""The neighbours of the right jobs: writes that do lose a history still fail, and their first hint ends that."""
+"""The neighbours of the right jobs: they fail at the read or the write, or their rows become a table of their own."""
 
 import logging
 
@@ -8,8 +8,8 @@ import pytest
 import pbio_spark as pbio
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.schema import announce
-from tests.everyday.shop import FORMATS, TYPES, land
-from tests.hints.following import find_first_remedy, put, to_options
+from tests.everyday.shop import FORMATS, land, orders
+from tests.hints.following import find_first_remedy, put
 
 FRACTION = {"node": {"id": "int64", "host": "string", "load": "float64", "rack": "int32", "room": "int32"}}
 
@@ -37,12 +37,20 @@ def with_alias(rows, name, alias):
     return pa.table(rows.columns, pa.schema(fields))
 
 
-LOSSES = {
-    "a renamed field": lambda: read().select(["id", "dollars"]),
-    "a renamed field of latest": lambda: read("latest").select(["cust", "price"]),
-    "a field with nulls": lambda: read().select(["cust", "coupon"]),
-    "an alias": lambda: with_alias(read().select(["cust", "dollars"]), "dollars", "amount"),
-    "a computed column": lambda: without_metadata(read("latest").select(["cust", "weight"]), "weight"),
+@pytest.mark.parametrize("version", [None, "latest"])
+def test_a_read_of_all_columns_needs_a_version(version):
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS") as caught:
+        read(version)
+    name = find_first_remedy(caught.value)["readerFormat"]
+    assert read(name).sort_by("id").to_pylist() == orders(int(name.removeprefix("order@")), [1, 2, 3, 4])
+
+
+NEW_TABLES = {
+    "a renamed field": lambda: pbio.read_arrow("orders", columns=["id", "dollars"]),
+    "a renamed field of latest": lambda: pbio.read_arrow("orders", readerFormat="latest", columns=["cust", "price"]),
+    "a field with nulls": lambda: pbio.read_arrow("orders", columns=["cust", "coupon"]),
+    "an alias": lambda: with_alias(read("order@1").select(["cust", "dollars"]), "dollars", "amount"),
+    "a computed column": lambda: without_metadata(read("order@4").select(["cust", "weight"]), "weight"),
     "a scale without a unit": lambda: read("node@2", "nodes").select(["host", "load"]),
     "the unit of a whole order": lambda: without_metadata(read("order@3"), "weight"),
     "the unit of a longer order": lambda: without_metadata(read("order@3"), "weight").append_column("n", [range(12)]),
@@ -50,50 +58,38 @@ LOSSES = {
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("name", LOSSES)
-def test_a_loss_fails_until_its_first_hint_is_followed(name):
-    rows = LOSSES[name]()
-    with pytest.raises(pbio.PbioError, match="PBIO_HISTORY_LOST") as caught:
-        pbio.write(rows, "out", strict="all")
-    assert "record@" not in str(caught.value)
-    pbio.write(rows, "out", strict="all", **find_first_remedy(caught.value))
-    assert read("latest", "out").to_pylist() == rows.to_pylist()
-
-
-def test_the_second_hint_links_other_columns_to_the_version():
-    rows = read("node@2", "nodes").drop_columns("room")
-    with pytest.raises(pbio.PbioError, match="PBIO_HISTORY_LOST") as caught:
-        pbio.write(rows, "out", strict="all")
-    remedy = caught.value.hint.rpartition("give ")[2].replace("{...}", '{"room": null}')
-    pbio.write(rows, "out", strict="all", **to_options(remedy))
-    assert read("node@1", "out")["load"].to_pylist() == [0.5]
+@pytest.mark.parametrize("name", NEW_TABLES)
+def test_rows_that_are_no_version_read_back_as_they_were_written(name, caplog):
+    rows = NEW_TABLES[name]()
+    pbio.write(rows, "out")
+    assert (read(None, "out").to_pylist(), caplog.text) == (rows.to_pylist(), "")
 
 
 @pytest.mark.parametrize("version", [None, "order@2"])
 def test_an_overwrite_of_the_orders_loses_their_history(version):
-    customers = read(version).select(["cust"]).append_column("total", [range(12)])
-    pbio.write(customers, "elsewhere", strict="all")
+    customers = pbio.read_arrow("orders", readerFormat=version, columns=["cust"]).append_column("total", [range(12)])
+    pbio.write(customers, "elsewhere")
     with pytest.raises(pbio.PbioError, match="PBIO_HISTORY_LOST"):
-        pbio.write(customers, "orders", mode="overwrite", strict="all")
+        pbio.write(customers, "orders", mode="overwrite")
 
 
 @pytest.mark.parametrize("columns", [["id", "weight"], ["cust", "weight"]])
 def test_some_columns_in_another_unit_do_not_join_the_stored_ones(columns):
-    pbio.write(read("order@2").select(columns), "out", strict="all")
+    pbio.write(read("order@2").select(columns), "out")
     with pytest.raises(pbio.PbioError, match=r"PBIO_TAG_CONFLICT|PBIO_CANNOT_MERGE"):
-        pbio.write(read("order@3").select(columns), "out", mode="append", strict="all")
+        pbio.write(read("order@3").select(columns), "out", mode="append")
 
 
 @pytest.mark.parametrize(
-    ("version", "sent", "level"),
+    ("options", "level"),
     [
-        ("order@1", FORMATS[2], logging.INFO),
-        ("order@1", pbio.Format.of(TYPES[2]), logging.WARNING),
-        ("latest", FORMATS[2], logging.WARNING),
+        (Options(reader_format=("order@1",)), logging.INFO),
+        (Options(schema_inference=True, schema_location="schema"), logging.INFO),
+        (Options(schema_inference=True), logging.WARNING),
     ],
 )
-def test_a_new_format_is_a_warning_unless_it_is_declared_and_the_reader_named(version, sent, level, caplog):
+def test_a_new_format_is_a_warning_only_if_nobody_has_chosen_the_columns(options, level, caplog):
     caplog.clear()
     with caplog.at_level(logging.INFO, "pbio_spark.source"):
-        announce(sent, Options(reader_format=(version,)))
+        announce(FORMATS[4], options)
     assert [record.levelno for record in caplog.records] == [level]

@@ -10,7 +10,6 @@ from itertools import chain, repeat
 
 import pyarrow as pa
 
-from ecode.support.escaping import valid_text
 from ecode.types import Record
 from morph import Rejection
 from morph.planning.null_room import with_null_decimals
@@ -166,15 +165,6 @@ class SubscriberPlanner:
         if type_ not in self._planners:
             self._planners[type_] = self._new_planner(self.types[type_], self._reader_type(type_))
         plan = self._planners[type_].plan(InputSummary([form], described, channel=own))
-        converter = plan.converters[form.id]
-        lacking = sorted(() if isinstance(converter, Rejection) else converter.unfilled)
-        if lacking and self._options.on_unfilled != "ignore":
-            log.warning(
-                "channel %s: events of the format %s (%s) lack %s of the type %s, which are null there",
-                self.channel.name,
-                *map(valid_text, (form.name, form.id.hex(), ", ".join(lacking), type_)),
-                extra={"code": "PBIO_UNFILLED"},
-            )
         return plan, type_
 
     def _new_planner(self, record: Record, wanted: Record | ReaderType | None) -> ReadPlanner:
@@ -185,7 +175,9 @@ class SubscriberPlanner:
         request = ReadRequest(Selection(columns, metadata_column=PLACE.name), errors=ErrorPolicy(self._options.mode))
         if wanted is not None:
             request = replace(request, reader_types=(wanted,), filter=self._options.filter, strict=self._options.strict)
-            request = replace(request, has_class_defaults=self._has_class_defaults)
+            request = replace(
+                request, has_class_defaults=self._has_class_defaults, on_unfilled=self._options.on_unfilled
+            )
         return ReadPlanner.among(request, self._own_formats, self._formats)
 
     def _unfilled(self, type_: str, own: Format, form: Format) -> frozenset[str] | Rejection:

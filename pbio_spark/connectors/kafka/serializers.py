@@ -193,7 +193,7 @@ class PbioDeserializer:
     def _reader(self, form: Format, type_: Record) -> _TypedReader:
         reader = self._readers.get(form.id)
         if reader is None:
-            request = ReadRequest.of_type(next(iter(self._own_formats), type_), strict=None)
+            request = ReadRequest.of_type(next(iter(self._own_formats), type_), strict=None, on_unfilled=None)
             planner = ReadPlanner.among(request, self._own_formats, self._formats)
             plan = planner.plan(
                 InputSummary([form], self._find_steps(form, type_), units=self._units, earlier=self._first)

@@ -48,7 +48,7 @@ from pbio_spark.engine.pushdown.pruning import Pushdown
 from pbio_spark.engine.reading.doubts.report import check_meanings, check_splits
 from pbio_spark.engine.reading.names import warn_of_new_columns
 from pbio_spark.engine.reading.plan import ReadPlan
-from pbio_spark.engine.reading.planning.bind import bind_reader_types, bind_request, find_entry_ends
+from pbio_spark.engine.reading.planning.bind import bind_reader_types, bind_request
 from pbio_spark.engine.reading.planning.check import CompiledRead, PlanChecker
 from pbio_spark.engine.reading.planning.compile import (
     FUSED,
@@ -60,6 +60,7 @@ from pbio_spark.engine.reading.planning.compile import (
     warn_of_route,
     with_checked_columns,
 )
+from pbio_spark.engine.reading.planning.entry_hints import find_entry_ends
 from pbio_spark.engine.reading.planning.match import (
     Matches,
     find_route,
@@ -291,7 +292,7 @@ class ReadPlanner:
             types = self.find_types(formats)
             return merge(with_brought_nulls(type_.record, type_.inner_nulls, stored) for type_ in types)
         bound = bind_request(self.request, self.catalogue, formats, None)
-        bound = bound or BoundRequest(ends=find_entry_ends(self.request, formats))
+        bound = bound or BoundRequest(ends=find_entry_ends(self.request.wording, formats))
         return merge_formats(bound, formats, self.catalogue, is_needed, apart)
 
     def find_sources(self, form: Format) -> FormatPlan:
@@ -334,8 +335,9 @@ def plan_in_task(
         shared = shared or share_plans(plan)
         matches = match_formats(plan, [form])
         converter = compile_converter(matches.plan, form, matches.routes[form], shared, fused=False)
-        check_splits(matches.plan, [form], selection.schema)
-        check_meanings(replace(matches.plan, converters={form.id: converter}), [form], selection.schema)
+        compiled = replace(matches.plan, converters={form.id: converter})
+        check_splits(compiled, [form], selection.schema)
+        check_meanings(compiled, [form], selection.schema)
         return with_checked_columns(matches.plan, [form]), converter, shared
 
 

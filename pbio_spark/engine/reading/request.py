@@ -151,6 +151,7 @@ class Wording:
     has_options: bool = False
     machine_doubts: tuple[Doubt, ...] = ()
     on_unfilled: str | None = "ignore"
+    headers: tuple[tuple[str, str], ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,6 +221,7 @@ class ReadRequest:
             self.has_options,
             self.machine_doubts,
             self.on_unfilled,
+            self.headers,
         )
 
     @classmethod

@@ -26,7 +26,6 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import with_tags
 from pbio_spark.formats.arrow.written import columns_to_record
-from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.formats.transform_text import TransformText
@@ -34,7 +33,6 @@ from pbio_spark.tables.options.options import Options, declared_formats
 from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
 from pbio_spark.versioning.catalogue import Catalogue, append_histories
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.ends import is_end
 from pbio_spark.versioning.names.lookup import find_format
 from pbio_spark.wire.indexes.sidecar import FileIndex
 
@@ -117,24 +115,19 @@ def several_formats(names: Iterable[str]) -> PbioError:
 def announce(format: Format, options: Options) -> None:  # noqa: A002
     """Log that a format appears in a stream, unless `onNewFormat` is to ignore it, or to fail later.
 
-    That is no warning if the format declares its step, and the reader has named the version that it stays with.
+    Planning refuses a format that would change a column's meaning or lose its values. So this is a warning only if the
+    stream has inferred its columns, and leaves new fields out although nobody has chosen that.
     """
     if options.on_new_format == "log":
-        is_foreseen = carries_transforms(format) and _names_version(options, format.name)
         fields = ", ".join(field.name for field in format.record.fields if not field.notes.hidden)
         title = printable(f"{format.name} ({format.id.hex()}) with {fields}")
+        is_inferred = options.schema_inference and not (options.reader_format or options.schema_location)
         log.log(
-            logging.INFO if is_foreseen else logging.WARNING,
+            logging.WARNING if is_inferred else logging.INFO,
             "a new format appeared in the stream: %s",
             title,
             extra={"code": "PBIO_NEW_FORMAT"},
         )
-
-
-def _names_version(options: Options, record_name: str) -> bool:
-    """Whether `readerFormat` is a number, an ID or a type, which mean the same version in each run."""
-    names = options.reader_format
-    return bool(names) and not any(is_end(name) or name == record_name for name in names)
 
 
 def new_format(format: Format) -> PbioError:  # noqa: A002

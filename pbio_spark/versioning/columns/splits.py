@@ -91,8 +91,9 @@ class SplitFinder:
             lost = [column for column in null_columns if self._is_lost(column, step, key)]
             kept = record_to_leaves(self._record(step.target)).keys() - self._list_fields(step.target, lost)
             brought = [field for field in record_to_leaves(self._record(step.source)) if field not in kept]
-            if self._may_have_moved(step, lost, brought):
-                yield ColumnSplit(step, lost, brought)
+            split = ColumnSplit(step, lost, brought)
+            if self.may_have_moved(split):
+                yield split
 
     def to_doubt(self, split: ColumnSplit, brought: str, outcome: str = "") -> Doubt:
         """Return the doubt about a split. Its hint has the entries that would declare the missing steps.
@@ -110,8 +111,9 @@ class SplitFinder:
         hint = entries_to_hint(entries, "link them", self.ends, has_entries=bool(self.texts))
         return Doubt(DoubtKind.SPLIT_COLUMN, reason, hint, ".".join(split.lost[0]), outcome=outcome)
 
-    def _may_have_moved(self, step: MissingStep, lost: Sequence[Path], brought: Sequence[Path]) -> bool:
+    def may_have_moved(self, split: ColumnSplit) -> bool:
         """Return True if one of the fields that a step's source brings may have the values of a lost column."""
+        step, lost, brought = split
         old = record_to_fields(self._record(step.target))
         new = record_to_fields(self._record(step.source))
         dropped = [old[path] for path in self._list_fields(step.target, lost) if path in old]

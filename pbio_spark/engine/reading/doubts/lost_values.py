@@ -65,6 +65,14 @@ def _list_sources(query: ReadQuery, form: Format) -> set[str]:
 
 
 def _suggest(query: ReadQuery, key: str) -> str:
+    if not query.plan.wording.has_options:
+        is_subscriber = query.request.reader.channel is not None
+        return Remedies(
+            f"give as the type {query.spell(key)}, which has them as they are stored",
+            "give pbio.evolve an `upgrade` that computes the values",
+            "accept the nulls with on_unfilled='ignore'" if is_subscriber else None,
+            by="; or ",
+        )
     return Remedies(
         Remedy("read them as they are stored, with {readerFormat}={}", query.spell(key)),
         Remedy("compute the values by an `upgrade`, in pbio.evolve or in an entry of {transforms}"),

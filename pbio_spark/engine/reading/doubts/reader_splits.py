@@ -1,50 +1,132 @@
-"""Finds the formats that leave a column of `readerFormat` null, and bring a field that the reader does not see.
+"""Finds the formats that leave a column of `readerFormat` or of a schema null, and bring a field that it does not show.
 
-That is a gradual rollout of a rename without `evolve`. `splits` has the rule. A column that no known version fills is
-left to `planning.unfilled`, since a reader may be deployed before its senders.
+That is a rename without `evolve`. While a known format has the old name, `splits` has the rule. Once its last file is
+gone, only the reader's own type has that name, and stands in for the old version.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import cache, partial
+from itertools import product
+from operator import itemgetter
 
+import pyarrow as pa
+
+from ecode.support.remedies import Remedies, Remedy
 from ecode.types import Record
-from morph import Resolution
+from morph import Rejection
 from morph.analysis.slots import list_prefixes
 from morph.effects import Effects, Unwritten
 from morph.evolution.missing_steps import MissingStep
+from morph.evolution.names import compare_names
+from morph.evolution.suggest import changes_to_json
 from morph.planning.columns import fold
+from morph.planning.planner import FormatPlanner
+from morph.planning.reader import ReaderSpec
 from morph.transforms import Key
 from morph.units import Path, record_to_fields, record_to_leaves
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.doubts.query import ReadQuery
-from pbio_spark.engine.reading.planning.entry_hints import find_missing_steps, rank_versions
+from pbio_spark.engine.reading.plan import ReadPlan
+from pbio_spark.engine.reading.planning.entry_hints import find_entry_ends, find_missing_steps, rank_versions
 from pbio_spark.engine.reading.planning.own_transforms import select_named
-from pbio_spark.versioning.columns.splits import SplitFinder, list_names, list_sources
+from pbio_spark.engine.reading.request import BoundRequest
+from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
+from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.columns.splits import SplitFinder, are_unrelated, list_names, list_sources
+from pbio_spark.versioning.names.doubts import NO_FILES
+
+_COLUMNS = "columns"
+"""The name under which the columns of a schema count as a reader's type."""
+
+
+def to_split_query(plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema) -> ReadQuery | None:
+    """Return the query in which splits are sought, or None if the read can have none.
+
+    A stored schema finds its own splits, and a channel with a type admits only events that fill it.
+    """
+    request, wording = plan.selection.request or BoundRequest(), plan.wording
+    converters = (plan.converters[form.id] for form in formats)
+    has_nulls = any(not isinstance(converter, Rejection) and converter.unfilled for converter in converters)
+    if not wording.has_options or wording.on_unfilled == "ignore" or request.reader.channel or request.reader.pins:
+        return None
+    planner = None if plan.router is None else plan.router.planner_for(formats)
+    if wording.has_types:
+        return None if planner is None else ReadQuery(plan, request, planner, needed, formats, NO_FILES)
+    if not (wording.is_projection and has_nulls) or request.transform is not None:
+        return None
+    try:
+        columns = arrow_to_record(plan.selection.data_schema, formats[0].name)
+    except PbioError:  # No record type has such columns.
+        return None
+    if planner is None:
+        history = Catalogue((*plan.formats, *formats), plan.store).history_of_routes()
+        planner = FormatPlanner(history, ReaderSpec(columns=columns))
+        request = replace(request, ends=find_entry_ends(wording, formats))
+    return ReadQuery(plan, request.with_reader(types=((_COLUMNS, columns),)), planner, needed, formats, NO_FILES)
 
 
 def find_reader_splits(query: ReadQuery) -> Iterator[Doubt]:
     """One doubt for each missing step that costs the query a needed column."""
-    make_finder = cache(partial(_make_finder, query))
     reported: set[MissingStep] = set()
-    for form in query.formats:
-        key = form.id.hex()
-        answer = query.planner.plan(key).answer
-        if not isinstance(answer, Resolution):
-            continue
-        if not (empty := _list_empty(query, dict(query.request.reader.types)[answer.wanted], key)):
-            continue
-        finder = make_finder(answer.wanted, form.name)
-        for split in finder.find(key, empty):
+    for form, _, empty, finder in _list_gaps(query):
+        for split in finder.find(form.id.hex(), empty):
             effects = finder.effects(split.step.source)
             seen = list_sources(effects, effects.keys() - split.lost)
             unseen = [field for field in split.brought if field not in seen]
-            if unseen and split.step not in reported:
+            if unseen and split.step not in reported and finder.may_have_moved(split._replace(brought=unseen)):
                 reported.add(split.step)
                 yield finder.to_doubt(split, list_names("field", unseen))
             if unseen:  # The entries for a later split depend on the answer to this one.
                 break
+
+
+def find_replaced_columns(query: ReadQuery) -> Iterator[Doubt]:
+    """One doubt for each format that may have replaced a column which no known version fills.
+
+    A schema leaves many fields out on purpose, so there only a similar name counts.
+    """
+    for form, wanted, empty, finder in _list_gaps(query):
+        effects = finder.effects(form.id.hex())
+        seen = list_sources(effects, effects)
+        unseen = {path: field for path, field in record_to_leaves(form.record).items() if path not in seen}
+        columns = {path: record_to_leaves(wanted)[path] for path in empty if path not in finder.owners}
+        pairs = [
+            (compare_names(column.name, field.name), ".".join(path), ".".join(other))
+            for (path, column), (other, field) in product(columns.items(), unseen.items())
+            if not (column.notes.hidden or field.notes.hidden or are_unrelated(column, field))
+        ]
+        likeness, name, other_name = max(pairs, key=itemgetter(0), default=(0, "", ""))
+        if name and (likeness or query.plan.wording.has_types):
+            reason = (
+                f"records of the format {form.name} ({form.id.hex()}) leave the column {name!r} null and bring the "
+                f"field {other_name!r}, and no step explains that"
+            )
+            entries = f"[{changes_to_json({'changes': {name: other_name}})}]"
+            hint = Remedies(
+                Remedy("if that is its new name, give {transforms}={}", entries),
+                Remedy("if they are unrelated, give {onUnfilled}=ignore"),
+                by="; or, ",
+            )
+            yield Doubt(DoubtKind.SPLIT_COLUMN, reason, hint, name)
+
+
+def _list_gaps(query: ReadQuery) -> Iterator[tuple[Format, Record, list[Path], SplitFinder]]:
+    """Yield each format that leaves needed columns null, with the type that it is read as and these columns."""
+    make_finder = cache(partial(_make_finder, query))
+    types = dict(query.request.reader.types)
+    for form in query.formats:
+        answer = query.planner.plan(form.id.hex()).answer
+        if isinstance(answer, Rejection):
+            continue
+        wanted = _COLUMNS if answer is None else answer.wanted
+        if empty := _list_empty(query, types[wanted], form.id.hex()):
+            yield form, types[wanted], empty, make_finder(wanted, form.name)
 
 
 def _list_empty(query: ReadQuery, wanted: Record, key: Key) -> list[Path]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 
 import pyarrow as pa
@@ -21,7 +21,7 @@ from pbio_spark.engine.reading.doubts.links import find_skipped_steps
 from pbio_spark.engine.reading.doubts.lost_values import check_lost_values
 from pbio_spark.engine.reading.doubts.meanings import find_two_meanings
 from pbio_spark.engine.reading.doubts.query import ReadQuery, is_among, list_columns
-from pbio_spark.engine.reading.doubts.reader_splits import find_reader_splits
+from pbio_spark.engine.reading.doubts.reader_splits import find_reader_splits, find_replaced_columns, to_split_query
 from pbio_spark.engine.reading.doubts.steps import find_rival_programs
 from pbio_spark.engine.reading.doubts.unlinked import find_unlinked_columns
 from pbio_spark.engine.reading.plan import ReadPlan
@@ -63,6 +63,8 @@ def check_meanings(
             _raise_first(find_errors(query))
         check_lost_values(query)
         report_doubts(plan, find_array_doubts(query))
+    if plan.wording.on_unfilled is None:
+        _report_splits(plan, formats, needed, find_replaced_columns)
     # A checkpoint keeps the units of its stream.
     if plan.wording.is_projection and not (plan.wording.has_types or plan.wording.is_stream):
         _raise_first(_find_implied_units(plan, formats, needed))
@@ -74,16 +76,16 @@ def _raise_first(errors: Iterable[PbioError]) -> None:
 
 
 def check_splits(plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema) -> None:
-    """Report the needed columns of `readerFormat` that some formats have renamed. A strict query raises the first."""
-    request, wording = plan.selection.request, plan.wording
-    is_asked = wording.has_types and wording.has_options and wording.on_unfilled != "ignore"
-    # A channel with a type admits only events that fill it.
-    if not is_asked or request is None or request.reader.channel is not None or plan.router is None:
-        return
-    if planner := plan.router.planner_for(formats):
-        query = ReadQuery(plan, request, planner, needed, formats, NO_FILES)
-        with suppress(MorphError):  # Types that are too complex to compare can still be read.
-            report_doubts(plan, find_reader_splits(query), _of_source)
+    """Report the needed columns that some formats have renamed, and others not. A strict query raises the first."""
+    _report_splits(plan, formats, needed, find_reader_splits)
+
+
+def _report_splits(
+    plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema, find: Callable[[ReadQuery], Iterable[Doubt]]
+) -> None:
+    with suppress(MorphError):  # Types that are too complex to compare can still be read.
+        if query := to_split_query(plan, formats, needed):
+            report_doubts(plan, find(query), _of_source)
 
 
 def _skip_repeated(plan: ReadPlan, doubts: Iterable[Doubt]) -> Iterator[Doubt]:

@@ -13,12 +13,12 @@ from ecode.support.remedies import Remedy
 from ecode.support.suggest import did_you_mean
 from ecode.types import Record
 from morph import Policy
-from morph.evolution.entry_ends import EntryEnds
 from morph.planning.reader import ReaderSpec
 from morph.policy import PAPER
 from morph.units import Path, record_to_fields
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.names import is_mentioned
+from pbio_spark.engine.reading.planning.entry_hints import find_entry_ends
 from pbio_spark.engine.reading.planning.own_transforms import bind_transforms
 from pbio_spark.engine.reading.planning.table_type import merge_formats
 from pbio_spark.engine.reading.request import BoundRequest, ReadRequest, records_to_targets
@@ -91,17 +91,11 @@ def bind_request(
         read=(*earlier, *read),
         table=_find_table_type(request) if columns is None and not targets else None,
         has_class_defaults=_has_class_defaults(request),
-        ends=find_entry_ends(request, (*earlier, *formats)),
+        ends=find_entry_ends(request.wording, (*earlier, *formats)),
     )
     if not has_program or targets or not formats or request.is_stream:
         return bound
     return _with_input_type(bound, formats, catalogue)
-
-
-def find_entry_ends(request: ReadRequest, formats: Sequence[Format]) -> EntryEnds:
-    """The order of the headers says which format is older, and then the order of some formats with records."""
-    headers = dict(request.headers)
-    return EntryEnds((*headers, *(form.id.hex() for form in formats)), headers)
 
 
 def _list_described(types: Sequence[Record], named: Iterable[Format], catalogue: Catalogue) -> list[Format]:

@@ -62,7 +62,7 @@ class PlanChecker:
         unsearched = [read for read in reads if self._needs_search(read, pushdown)]
         for summary, plan, _ in unsearched:  # A split explains an unfilled column, and its hint mends that.
             check_splits(plan, summary.formats, _find_needed(plan, pushdown))
-        if self._request.on_unfilled != "ignore":
+        if self._request.has_options and self._request.on_unfilled != "ignore":  # A subscriber checks its own types.
             self._report_unfilled(reads)
         for summary, plan, _ in unsearched:
             self._report_doubts(summary, plan, pushdown)

@@ -19,12 +19,18 @@ from morph.planning.reader import ReaderSpec
 from morph.transforms import Key
 from morph.units import record_to_fields
 from morph.versions import Version
-from pbio_spark.engine.reading.request import BoundRequest
+from pbio_spark.engine.reading.request import BoundRequest, Wording
 from pbio_spark.formats import Format
 from pbio_spark.versioning.catalogue import Catalogue
 
 _suggest_entry = lru_cache(maxsize=1 << 8)(suggest_entry)
 """The ways of many rejected formats share their steps."""
+
+
+def find_entry_ends(wording: Wording, formats: Sequence[Format]) -> EntryEnds:
+    """The order of the headers says which format is older, and then the order of some formats with records."""
+    headers = dict(wording.headers)
+    return EntryEnds((*headers, *(form.id.hex() for form in formats)), headers)
 
 
 def suggest_for_rejection(rejection: Rejection, planner: FormatPlanner, request: BoundRequest) -> str:

@@ -10,14 +10,12 @@ from __future__ import annotations
 import logging
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache
 
 from ecode.support.escaping import valid_text
 from ecode.support.remedies import Remedies, Remedy
 from ecode.support.suggest import did_you_mean
 from ecode.types import Record
 from morph import Rejection, edit_script
-from morph.evolution.renames import suspected_renames
 from morph.transforms import ComposedTransform, record_to_meaning
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.plan import ReadPlan
@@ -35,13 +33,9 @@ from pbio_spark.engine.reading.planning.column_paths import (
 from pbio_spark.engine.reading.planning.match import find_route
 from pbio_spark.engine.reading.request import ReadRequest, Selection
 from pbio_spark.formats import Format
-from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.versioning.catalogue import Catalogue, link_formats
 
 log = logging.getLogger("pbio_spark.source")
-
-_suspect_renames = lru_cache(maxsize=1 << 10)(suspected_renames)
-"""The check asks about each null column of each format, and one answer has all columns of a format."""
 
 
 @dataclass(slots=True)
@@ -118,15 +112,13 @@ class Unfilled:
         parent, _, own = path.rpartition(".")
         known = [name for name in names_at(records, parent) if name != own]
         what = f"columns {_quoted(paths)}" if len(paths) > 1 else f"column {_quoted(paths)}"
-        is_mistake = bool(mistake or self.request.transform)  # no sender fills what the reader's program does not
-        is_renamed = any(_renamed(path, form, selection) for path in paths for selection, form in readers)
-        if not (is_mistake or is_renamed or self.request.on_unfilled):
+        # No sender fills what the reader's program does not.
+        if not (mistake or self.request.transform or self.request.on_unfilled):
             return
         self._fail(
             f"no record can fill the {what}: no format has such a field, and no transform or default makes one",
             path,
             suggestion(own, known),
-            is_mistake=is_mistake,
         )
 
     def _check_names(self, plans: Sequence[ReadPlan], formats: Sequence[Format]) -> None:
@@ -186,10 +178,10 @@ class Unfilled:
                 what = f"{source.name} ({transform.source}) to {target.name} ({transform.target})"
                 self._fail(f"no record uses the transform from {what}", "", _why_unused(source, formats))
 
-    def _fail(self, reason: str, path: str, hint: str, *, is_mistake: bool = True) -> None:
+    def _fail(self, reason: str, path: str, hint: str) -> None:
         action = self.request.on_unfilled
         remedies = Remedies(hint, Remedy("{onUnfilled}=warn or {onUnfilled}=ignore accepts it"))
-        if action != "fail" and (action is not None or not is_mistake or self.is_open):
+        if action != "fail" and (action is not None or self.is_open):
             self._warn(reason, f"{reason}{f': {hint}' if hint else ''}")
         else:
             raise PbioError("PBIO_UNFILLED", reason, field=f"$.{path}" if path else None, hint=remedies)
@@ -229,17 +221,3 @@ def _is_inside(path: str, lacking: Mapping[str, Collection[Format]], having: Col
 def _target(selection: Selection, name: str | None) -> Record | None:
     targets = dict(selection.request.reader.types) if selection.request is not None else {}
     return targets.get(name) if name is not None else None
-
-
-def _renamed(path: str, form: Format, selection: Selection) -> str | None:
-    """What a missing column may be called in a format."""
-    targets = [record for _, record in selection.request.reader.types] if selection.request is not None else []
-    for record in targets:
-        if (name := _suspect_renames(form.record, record).get(path)) is not None:
-            return name
-    if targets:
-        return None
-    try:
-        return _suspect_renames(form.record, arrow_to_record(selection.data_schema, form.name)).get(path)
-    except PbioError:  # columns that no record can have
-        return None

@@ -79,7 +79,7 @@ FEES = pa.schema({"id": pa.int32(), "fee": pa.float64()})
     [
         ({"readerFormat": FEE}, "price"),
         ({"readerFormat": pbio.Format.of(FEE)}, "price"),
-        ({"schema": FEES}, "fee_eur"),
+        ({"schema": FEES}, "total_fee"),
     ],
 )
 def test_a_rename_without_a_step_is_a_doubt_whichever_files_remain(tmp_path, options, name, has_old_file):

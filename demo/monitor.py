@@ -49,7 +49,7 @@ def show(start: Callable[[], SparkSession]) -> SparkSession:
     print(table(("file", "machine", "version", "what changed"), sent), end="\n\n")
     title(f'spark.read.format("pbio").load("{DATA}"): every version in one DataFrame')
     spark = start()
-    source = spark.read.format("pbio").option("metadataColumn", "_pbio").option("strict", True)
+    source = spark.read.format("pbio").option("metadataColumn", "_pbio")
     measurements(source.load(str(DATA))).show()
     title('.option("readerFormat", "MonitoringMsg@1"): a reader of 1998 still gets every version')
     rows = source.option("readerFormat", "MonitoringMsg@1").load(str(DATA))
@@ -71,7 +71,7 @@ def write_files() -> Iterator[pbio.Format]:
     for sender in SENDERS:
         before, made = made, pbio.Format.of(sender.record, sender.machine)
         if before is not None and sender.back is not None:
-            made = pbio.evolve(before, made, sender.back, strict=True)
+            made = pbio.evolve(before, made, sender.back)
         path = DATA / f"monitor-{sender.year}.ffs"
         with pbio.FileWriter(path) as writer:
             for _ in range(SAMPLES):

@@ -7,46 +7,32 @@ from pbio_spark.base.doubt_kinds import DoubtKind, DoubtRow, DoubtSubject
 OPENING = """\
 # Doubts
 
-A *doubt* is a case in which a value may not mean what your job expects, or records may be left out. By default it is
-one warning for each query, and the job goes on. `strict=true` makes some doubts errors, and `strict=all` nearly all.
-The error comes before the rows are stored or delivered. Here a sender has changed from kilometres to metres, and the
-read does not say which it wants:
+A *doubt* is a suspicion that a right job can also raise. It is an error, which comes before the rows are stored or
+delivered, and its hint says how to settle it. [`strict=false`](versions.md#setting-strict) makes warnings of all
+doubts, for a first look at damaged data. Here a sender has dropped `fee` and added `price`, without `evolve`:
 
 ```python
 import pbio_spark as pbio
 
-v1 = {"trip": {"length": {"type": "float64", "units": "km"}}}
-v2 = pbio.evolve(v1, {"trip": {"length": {"type": "float64", "units": "m"}}}, changes={})
-with pbio.open_writer("trips.ffs", v2) as writer:
-    writer.write({"length": 500.0})
+old = {"trip": {"id": "int32", "fee": "float64"}}
+with pbio.open_writer("trips.ffs", {"trip": {"id": "int32", "price": "float64"}}) as writer:
+    writer.write({"id": 1, "price": 4.0})
 
 try:
-    pbio.read_arrow("trips.ffs", readerFormat="latest", strict="all")
+    pbio.read_arrow("trips.ffs", readerFormat=old)
 except pbio.PbioError as error:
     print(error.code)
-print(pbio.read_arrow("trips.ffs", readerFormat="trip@1", strict="all").to_pylist())
+print(*pbio.read("trips.ffs", readerFormat=old, transforms=[{"changes": {"fee": "price"}}]))
 ```
 
 ```text
-PBIO_TWO_MEANINGS
-[{'length': 0.5}]
+PBIO_SPLIT_COLUMN
+{'id': 1, 'fee': 4.0}
 ```
 
-This page lists every doubt. The column *error from* says which [value of `strict`](versions.md#setting-strict)
-makes it an error:
-
-| error from | it is an error under | after an upgrade |
-| --- | --- | --- |
-| `true` | `strict=true` and `strict=all` | No release adds to these, so no new doubt stops a job with `strict=true`. |
-| `true`† | the same, but only under `strict=all` if the change of meaning is merely *suspected* | the same |
-| `all` | `strict=all` | A release may add to these. |
-| never | no value; it stays a warning | |
-
-A change of meaning is suspected if it rests only on a step that resembles a copy, a conversion or a rollback, such as
-`x - 2e-12`, or on one that does not compile. Below `strict=all`, rows that fit both meanings are then stored.
-
 A column that the query does not select raises no doubt, where the source can see that. Nor does an expression in
-`transforms` that no selected column takes. The hint of each doubt spells out its remedy for the case at hand."""
+`transforms` that no selected column takes. A job that would have to guess a version has no doubt, but
+[an error that no option turns off](versions.md#the-six-rules)."""
 
 INTRODUCTIONS = {
     DoubtSubject.READING: "See [when a field keeps its meaning]"

@@ -457,8 +457,8 @@ class Options:
         *DECODES,
         doc="What happens to a column of `.schema()` or `readerFormat` that no record, transform or default can "
         "fill, a name in `defaults` or `fieldAliases` that matches nothing, and one of `transforms` that fits no "
-        "type. The default is [an error for likely mistakes](versions.md#unfilled-columns), else a "
-        "warning.",
+        "type; also to a value that a record would lose on its way. By default, [lost values and likely mistakes]"
+        "(versions.md#unfilled-columns) are errors.",
     )
     filter: str | None = option(
         values.text,

@@ -89,9 +89,7 @@ class RowVersions:
         earlier = versions.formats[: versions.number(self.own) - 1] if is_open else ()
         likely = (*(version for version in earlier if version.id.hex() not in info.skipped), self.own)
         self._preferred = Preferred(likely, by_id.get(binding.meant or ""), takes_fullest=True)
-        self._latest_first = VersionList(
-            versions.formats[::-1], lambda a, b, paths, *_: versions.list_redefined(a, b, paths)
-        )
+        self._latest_first = VersionList(versions.formats[::-1], versions.list_redefined)
         self._choose = lru_cache(maxsize=1024)(self._choose_for_keys)
         self._by_schema: dict[bytes, Format] = {}
 

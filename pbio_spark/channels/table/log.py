@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property, partial
 from typing import Literal
@@ -26,9 +27,12 @@ from pbio_spark.channels import (
 from pbio_spark.channels.presence.missed import LossPolicy
 from pbio_spark.channels.subscribe.early_start import check_start
 from pbio_spark.channels.table.backlog import StreamLag
+from pbio_spark.channels.versions import find_version
 from pbio_spark.formats import Format
+from pbio_spark.formats.store import FormatStore
 from pbio_spark.tables.options.options import Options
 from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.names.lookup import resolve_label
 
 SHOWN = 10
 """The most names of channels that an error lists."""
@@ -60,7 +64,11 @@ class ChannelLog(LogFollower):
             reinstate(self.space.folder, self.space.history, {info.id for info in infos}, options.subscriber, policy)
         if options.modulator is not None:
             (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
-            self.eager = EagerStream(self.space, parent, options_to_modulator(options), name, fail_on_loss=fail)
+            version = _find_reader_version(parent, options, self.space.formats)
+            # Kept code may see a later version than its reader gets, but not an earlier one than it has moved on to.
+            named = version if version == parent.lineage[-1] else None
+            modulator = options_to_modulator(options)
+            self.eager = EagerStream(self.space, parent.as_of(version), modulator, name, fail_on_loss=fail, named=named)
             infos = [self.eager.info]
         where = self.space.folder, self.space.history, infos
         pattern, known = options.channel_pattern, state.version if self.eager is None else self.eager.info.id
@@ -91,6 +99,16 @@ class ChannelLog(LogFollower):
         if isinstance(starting, tuple):
             return Position(*starting)
         return "latest" if (starting or default) == "latest" else "earliest"
+
+
+def _find_reader_version(info: ChannelInfo, options: Options, store: FormatStore) -> str | None:
+    """The ID of the version of a channel that `readerFormat` names, and that new code sees; None if it names none."""
+    if len(options.reader_format) != 1 or len(info.lineage) == 1:
+        return None
+    with suppress(PbioError):  # the type may be one of the reader's own, which the planner looks up
+        version = find_version(resolve_label(options.reader_format[0], store), info.lineage, store)
+        return None if version is None else version.id.hex()
+    return None
 
 
 def options_to_modulator(options: Options) -> Modulator:

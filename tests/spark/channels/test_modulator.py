@@ -14,6 +14,7 @@ import pytest
 from ecode.types import FLOAT64, Field, record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace, Modulator
+from pbio_spark.formats.evolve import evolve
 from pbio_spark.formats.record_json import record_to_json
 from tests.channels.derive.replay import check
 from tests.conftest import ROOT
@@ -271,3 +272,29 @@ def test_a_source_that_refuses_the_code_is_named_once(
     (said,) = [record.message for record in caplog.records if "this reader's code" in record.message]
     assert "has refused this reader's code on stocks" in said
     assert "clock" in said
+
+
+@pytest.mark.parametrize("is_stopped", [False, True], ids=["killed", "stopped"])
+def test_code_keeps_the_version_of_its_reader_at_a_restart(space: ChannelSpace, is_stopped: bool) -> None:
+    dollars = {"stock": {"price": "float64"}}
+    stocks = space.create_channel("stocks", dollars)
+    query = of(space, readerFormat="stock@1")
+    if is_stopped:
+        query.planner.stop()
+    space.evolve_channel("stocks", evolve(dollars, dollars, changes={"price": "price / 100.0"}))
+    restarted = of(space, query.offset, readerFormat="stock@1")
+    assert prices(restarted) == []
+    stocks.submit([{"price": 1.0}, {"price": 3.0}])
+    assert prices(restarted) == [3]
+
+
+def test_a_reader_of_a_later_meaning_does_not_get_kept_code(space: ChannelSpace) -> None:
+    dollars = {"stock": {"price": "float64"}}
+    space.create_channel("stocks", dollars)
+    of(space, subscriber="desk")
+    cents = space.evolve_channel("stocks", evolve(dollars, dollars, changes={"price": "price / 100.0"}))
+    with pytest.raises(PbioError, match="PBIO_TWO_MEANINGS"):
+        of(space, subscriber="desk", readerFormat="stock@2")
+    renamed = of(space, subscriber="desk in cents", readerFormat="stock@2")
+    cents.submit([{"price": 1.0}, {"price": 3.0}], format="stock@2")
+    assert prices(renamed) == [3]

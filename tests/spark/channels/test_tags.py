@@ -1,7 +1,8 @@
-"""Spark's columns keep their tags, so rows keep their meaning from a channel to a channel or a folder."""
+"""Spark's columns keep their tags, so no write from a channel changes the meaning of rows unasked."""
+
+import re
 
 import pytest
-from pyspark.sql import functions as sql
 
 import pbio_spark as pbio
 from tests.evolution.test_copies import FRACTION, PERCENT, loads
@@ -35,49 +36,60 @@ def percentages(space):
 
 
 @pytest.mark.more
-def test_a_stream_of_a_later_version_is_converted_for_its_output(spark, percentages, tmp_path):
+def test_a_stream_of_a_later_version_names_it_for_its_output(spark, percentages, tmp_path):
     rows = read(spark.readStream, percentages, readerFormat="node@2", **EARLIEST)
-    run(rows, percentages.root, tmp_path / "checkpoint", channel="out", strict=True)
+    with pytest.raises(Exception, match="PBIO_TAG_CONFLICT") as refusal:
+        run(rows, percentages.root, tmp_path / "checkpoint", channel="out")
+    as_read = re.search(r"writeFormat=(\w+)", str(refusal.value))[1]
+    run(rows, percentages.root, tmp_path / "checkpoint", channel="out", writeFormat=as_read)
     assert loads(percentages.root, channel="out") == [0.5]
 
 
-def test_a_computed_column_has_the_meaning_of_the_channel_or_of_write_format(spark, percentages):
+def test_a_computed_column_has_the_meaning_of_write_format(spark, percentages):
     rows = read(spark.read, percentages)
-    publish(rows.withColumn("load", rows.load / 100), percentages)
-    publish(rows.withColumn("load", rows.load / 2), percentages, writeFormat="node@2")
-    publish(rows.select("id", sql.lit(1.0).alias("load")), percentages)
-    assert loads(percentages.root, channel="out") == [0.5, 0.25, 1.0]
-
-
-@pytest.mark.more
-def test_a_batch_of_latest_is_refused_by_a_channel_of_another_meaning(spark, percentages):
+    fractions = rows.withColumn("load", rows.load / 100)
     with pytest.raises(Exception, match="PBIO_TAG_CONFLICT"):
-        publish(read(spark.read, percentages, readerFormat="latest"), percentages)
-    assert loads(percentages.root, channel="out") == []
+        publish(fractions, percentages)
+    publish(fractions, percentages, writeFormat="node@1")
+    publish(rows.withColumn("load", rows.load / 2), percentages, writeFormat="node@2")
+    assert loads(percentages.root, channel="out") == [0.5, 0.25]
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("target", ["channel", "folder"])
-def test_a_restarted_stream_of_latest_keeps_its_version_although_its_tags_move(spark, space, tmp_path, target):
-    space.create_channel("in", FRACTION).submit({"id": 1, "load": 0.5})
+def test_a_tag_that_contradicts_write_format_must_be_dropped(spark, percentages):
+    rows = read(spark.read, percentages)
+    with pytest.raises(Exception, match="PBIO_TAG_CONFLICT") as refusal:
+        publish(rows, percentages, writeFormat="node@1", strict=False)
+    dropping, version = re.search(r"(withMetadata\(.*\)) and writeFormat=(\w+)", str(refusal.value)).groups()
+    publish(eval(f"rows.{dropping}"), percentages, writeFormat=version)
+    assert loads(percentages.root, channel="out") == [50.0]
+
+
+@pytest.mark.more
+def test_a_running_stream_goes_on_with_its_tags_when_its_output_evolves(spark, space, tmp_path):
+    source = space.create_channel("in", FRACTION)
     space.create_channel("out", FRACTION)
-    path, options = (space.root, {"channel": "out"}) if target == "channel" else (tmp_path / "out", {})
-    for _ in range(2):
-        run(read(spark.readStream, space, readerFormat="latest", **EARLIEST), path, tmp_path / "checkpoint", **options)
-        space.evolve_channel("in", PERCENT).submit({"id": 2, "load": 25.0})
-    assert loads(path, **options) == [0.5, 0.25]
+    writer = read(spark.readStream, space, readerFormat="node@1", **EARLIEST).writeStream.format("pbio")
+    query = writer.options(checkpointLocation=str(tmp_path / "checkpoint"), channel="out").start(space.root)
+    try:
+        for load in (0.5, 0.25):
+            source.submit({"id": 1, "load": load})
+            query.processAllAvailable()
+            space.evolve_channel("out", PERCENT)
+    finally:
+        query.stop()
+    assert loads(space.root, channel="out", readerFormat="node@2") == [50, 25]
 
 
-def test_a_restart_reports_tags_that_have_moved(space, caplog):
+def test_a_restart_is_refused_if_latest_has_moved_to_another_meaning(space):
     space.create_channel("in", FRACTION).submit({"id": 1, "load": 0.5})
-    options = {"channel": "in", "readerFormat": "latest", **EARLIEST}
-    query = Query(space, **options)
+    options = {"channel": "in", **EARLIEST}
+    query = Query(space, readerFormat="latest", **options)
     query.batch()
     space.evolve_channel("in", PERCENT).submit({"id": 2, "load": 25.0})
-    assert Query(space, query.offset, **options).batch() == [{"id": 2, "load": 0.25}]
-    assert "[PBIO_TAG_CONFLICT]" in caplog.text
-    with pytest.raises(pbio.PbioError, match="readerFormat=node@1"):
-        Query(space, query.offset, strict=True, **options).batch()
+    with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_TAG_CONFLICT.*readerFormat=node@1"):
+        Query(space, query.offset, readerFormat="latest", strict=False, **options).batch()
+    assert Query(space, query.offset, readerFormat="node@1", **options).batch() == [{"id": 2, "load": 0.25}]
 
 
 def test_a_stream_of_a_pattern_keeps_its_meaning_when_channels_of_other_versions_join(space):
@@ -91,14 +103,3 @@ def test_a_stream_of_a_pattern_keeps_its_meaning_when_channels_of_other_versions
     with pytest.raises(pbio.PbioError, match="PBIO_CANNOT_MERGE"):
         Query(space, query.offset, **options).batch()
     assert Query(space, query.offset, columns, **options).batch() == [{"id": 3, "load": 75.0}]
-
-
-@pytest.mark.more
-def test_a_batch_that_was_published_unconverted_is_recognised_when_it_is_replayed(spark, space):
-    cents = pbio.evolve(FRACTION, {"node": {"id": "int64", "load": "int64"}}, changes={"load": "load / 100.0"})
-    space.create_channel("in", cents).submit({"id": 1, "load": 50})
-    space.create_channel("out", FRACTION)
-    rows, batch = read(spark.read, space), {"txnAppId": "job", "txnVersion": 0}
-    publish(spark.sql("SELECT 1L AS id, 50D AS load"), space, **batch)
-    publish(rows, space, **batch)
-    assert loads(space.root, channel="out") == [50.0]

@@ -59,11 +59,13 @@ class EagerStream:
         name: str | None = None,
         *,
         fail_on_loss: bool = True,
+        named: str | None = None,
     ) -> None:
         """
         Args:
             name: of a reader that returns, or has a name of its own; None for a new reader without a name.
             fail_on_loss: whether events that no source has derived are an error, or are skipped with a warning.
+            named: the ID of the version of the parent with which kept code must agree.
 
         Raises what `ChannelSpace.attach` raises.
         """
@@ -78,7 +80,7 @@ class EagerStream:
         last = None
         if name is not None and not name.startswith(ANONYMOUS):
             last = find_last_position(space.folder, space.history, parent.id, name)
-        self.info, self.name, self.is_new = space.attach(parent, modulator, name, self._expire_after)
+        self.info, self.name, self.is_new = space.attach(parent, modulator, name, self._expire_after, named=named)
         self.resumes = not self.is_new or last is not None
         if self.is_new and last is not None:
             why = "Spark runs code only at the sources"

@@ -20,9 +20,6 @@ if TYPE_CHECKING:
 class Bp5DataSource(TableSource):
     """ADIOS2's BP5 folders as a Spark data source: `spark.read.format("bp5")`, `spark.readStream`."""
 
-    follows_session = True
-    """`spark.pbio.strict` decides about doubts, since this source has no option `strict`."""
-
     @classmethod
     def name(cls) -> str:
         return "bp5"

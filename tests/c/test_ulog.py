@@ -98,7 +98,7 @@ def test_each_topic_equals_pyulog(tmp_path, options):
 def test_the_examples_of_the_page(flights, spark, pbio, monkeypatch):
     for name, latitude in (("a.ulg", OLD), ("c", NEW)):
         (flights / name).write_bytes(make_log(latitude, more="uint8_t satellites_used;"))
-    (flights / "b.ulg.gz").write_bytes(gzip.compress(make_log(tag=7, more="uint8_t satellites_used;uint8_t fix;")))
+    (flights / "b.ulg.gz").write_bytes(gzip.compress(make_log(tag=7, more="uint8_t satellites_used;")))
     monkeypatch.chdir(folder := flights.parent)
     page = (ROOT / "docs" / "c-logs.md").read_text(encoding="utf-8")
     page = page.partition("## PX4 flight logs")[2].partition("\n## ")[0]

@@ -36,7 +36,7 @@ class Folder:
         form = pbio.Format.of(history.to_json(version.fields, comment, suffix), machine)
         for parent, step in version.steps.items():
             old = history.to_json(parent.fields) if version in history.with_bare_parent else self.formats[parent]
-            form = pbio.evolve(old, form, **history.spell(spell_step(parent, step)))
+            form = pbio.evolve(old, form, **history.spell(spell_step(parent, step)), strict=False)
         return form
 
     @property

@@ -322,4 +322,5 @@ class Bp5ReadOptions(TypedDict, total=False):
     unsigned_long_as: Literal["decimal", "long", "unsigned", "binary"] | None
     onUnfilled: Literal["fail", "warn", "ignore"] | None
     on_unfilled: Literal["fail", "warn", "ignore"] | None
+    strict: StrictValue | None
     storage: Mapping[str, Any] | str | None

@@ -23,6 +23,7 @@ from typing import Any
 
 from ecode.support.remedies import Remedies, Remedy
 from ecode.support.suggest import suggest_names
+from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.option_values import WRONG, parse_option
 from pbio_spark.base.plugins import load_plugin
@@ -146,9 +147,14 @@ def parse_options(given: Mapping[str, str], *scopes: Scope) -> Options:
     elif set(scopes) <= set(DECODES):
         _check_without_header(parsed, given, scopes)
     if "strict" not in parsed:
-        parsed["strict"] = setting_to_strict(json.loads(given.get(HADOOP, "{}")).get(STRICT_SETTING))
+        parsed["strict"] = find_session_strict(given)
     options = Options(**parsed)  # type: ignore[arg-type]
     return options if options.reads_channels or options.writes_channels else with_session(options, parsed, given)
+
+
+def find_session_strict(given: Mapping[str, str]) -> Strict | None:
+    """Return the session's `spark.pbio.strict`, if it came with the options. Raises PBIO_BAD_OPTION."""
+    return setting_to_strict(json.loads(given.get(HADOOP, "{}")).get(STRICT_SETTING))
 
 
 def with_session[T](options: T, stated: Collection[str], given: Mapping[str, str]) -> T:

@@ -77,7 +77,7 @@ def test_the_storage_of_nulls_changes_no_value(run):
 def test_spark_gets_the_values_of_a_scan(spark, change):
     def load(path, reader):
         options = {"readerFormat": reader} if reader else {}
-        frame = spark.read.format("pbio").options(mode="DROPMALFORMED", **options).load(path)
+        frame = spark.read.format("pbio").options(mode="DROPMALFORMED", strict=False, **options).load(path)
         return [row.asDict(recursive=True) for row in frame.collect()]
 
     run = replace(Run.draw([*CHANGES].index(change)), place="map", door="scan")

@@ -1,5 +1,6 @@
 """A sink that is ahead of its checkpoint would drop new rows. With the adapter, that is a doubt."""
 
+import json
 import shutil
 from dataclasses import dataclass, field
 from itertools import count
@@ -188,9 +189,10 @@ def test_a_strict_source_stops_a_repeated_batch_with_more_rows_unless_the_sink_d
     job.land()
     job.write(job.load().where("n = 0"))
     job.forget_commit(0)
-    with stops("run this batch with the query that wrote it"):
-        job.run()
-    job.write(job.load(strict=of_source), **of_sink)
+    with setting(on, "spark.pbio.strict", "false"):
+        with stops("run this batch with the query that wrote it"):
+            job.run()
+        job.write(job.load(strict=of_source), **of_sink)
     assert job.stored() == [0]
 
 
@@ -208,13 +210,11 @@ def test_a_channel_stops_an_older_checkpoint_until_it_is_restored_with_it(on, tm
     assert job.stored() == [0, 1, 2]
 
 
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_strict_source_leaves_the_other_doubts_of_a_sink_warnings(tmp_path, caplog):
-    plain = typed(x="float64")
-    folder = Job(tmp_path)
-    folder.land(plain, {"x": 1})
-    folder.land(pbio.evolve(plain, plain, changes={"x": "x / 100.0"}), {"x": 100})
-    batch = pa.record_batch({"x": [2.0]})
-    with pytest.raises(pbio.PbioError, match="PBIO_AMBIGUOUS_VERSION"):
-        stage(tmp_path, 0, batch, strict="all")()
-    stage(tmp_path, 0, batch, **{STRICT_SOURCE: "all"})()
-    assert "PBIO_AMBIGUOUS_VERSION" in caplog.text
+    states = json.dumps({"pump": {"state": {"type": "enumeration32", "symbols": {"IDLE": 0}}}})
+    batch = pa.record_batch({"state": [7]})
+    with pytest.raises(pbio.PbioError, match="PBIO_BAD_VALUE"):
+        stage(tmp_path, 0, batch, writeFormat=states, strict="true")()
+    stage(tmp_path, 0, batch, writeFormat=states, **{STRICT_SOURCE: "true"})()
+    assert "PBIO_BAD_VALUE" in caplog.text

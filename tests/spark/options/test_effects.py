@@ -16,6 +16,7 @@ from pbio_spark.connectors.bp5.table.options import Bp5Options
 from pbio_spark.spark.bp5 import Bp5DataSource
 from pbio_spark.tables.options.options import Options, option_name
 from tests.connectors.bp5.made import Maker, make
+from tests.connectors.bp5.rows.test_differing_runs import write_depth
 from tests.connectors.bp5.series import write_series
 from tests.storage.webhdfs import serving
 
@@ -473,6 +474,15 @@ def test_choosing_datasets(spark, tmp_path):
 
 
 @pytest.mark.more
+@sees("strict", Bp5Options)
+def test_runs_of_different_units_are_read_only_if_strict_is_false(spark, tmp_path):
+    write_depth(tmp_path / "a.bp", 1.0, units="m")
+    write_depth(tmp_path / "b.bp", 100.0, units="cm")
+    with pytest.raises(Exception, match="PBIO_TWO_MEANINGS"):
+        spark.read.format("bp5").load(str(tmp_path)).collect()
+    assert len(spark.read.format("bp5").load(str(tmp_path), strict=False).collect()) == 2
+
+
 @sees("species mesh applyPositionOffset basePath ignoreCorruptFiles partitionTypeInference", Bp5Options)
 def test_a_series(spark, tmp_path):
     series = write_series(tmp_path / "seed=3", "file")

@@ -7,11 +7,12 @@ from dataclasses import dataclass, field, fields, replace
 from datetime import tzinfo
 from typing import Any, Literal
 
+from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.pushdown.predicates import Predicate
 from pbio_spark.tables.options import values
 from pbio_spark.tables.options.options import READS, Options, Scope, option, option_name
-from pbio_spark.tables.options.parse import parse_table, with_session
+from pbio_spark.tables.options.parse import find_session_strict, parse_table, with_session
 
 STEP, CORRUPT = "step", "_corrupt_record"
 
@@ -175,6 +176,7 @@ class Bp5Options:
         "batch if it looks misspelled or no column is a variable; a name in `where` fails a batch, and a stream if it "
         "is close to an existing one.",
     )
+    strict: Strict | None = option(values.strictness, None, *READS, doc=_SHARED["strict"].metadata["doc"])
     storage: Mapping[str, Any] = shared("storage")
     schema_inference: bool = shared("schema_inference")
     max_bytes_per_trigger: int | None = shared("max_bytes_per_trigger")
@@ -188,6 +190,8 @@ def is_strict(options: Bp5Options) -> bool:
 def parse_bp5_options(given: Mapping[str, str], *scopes: Scope) -> Bp5Options:
     """The options as given. Raises PBIO_UNKNOWN_OPTION and PBIO_BAD_OPTION."""
     parsed = parse_table(Bp5Options, given, *scopes)
+    if "strict" not in parsed:
+        parsed["strict"] = find_session_strict(given)
     options = Bp5Options(**parsed)  # type: ignore[arg-type]
     options = _with_series(with_session(options, parsed, given))
     if options.to_step is not None and options.to_step < options.from_step:

@@ -293,7 +293,7 @@ def _report_unnamed(paths: Sequence[str], options: Bp5Options) -> None:
         "read such runs by themselves, and name their columns with the option columns",
         outcome="The names of the first run that has some are used",
     )
-    report_doubt(doubt, None, place=paths[0])
+    report_doubt(doubt, options.strict, place=paths[0])
 
 
 @dataclass(frozen=True, slots=True)

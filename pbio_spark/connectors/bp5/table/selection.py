@@ -48,7 +48,7 @@ def scan_to_where(
 
     if not is_stream or source not in _checked:
         for doubt in suspects_to_doubts(check_text("where", source)):
-            report_doubt(doubt, None, log=log)
+            report_doubt(doubt, options.strict, log=log)
     if is_stream:
         _checked.add(source)
     given = list(_given(scan, index, parts))

@@ -21,6 +21,7 @@ class SeenUnits:
 
     def __init__(self, options: Bp5Options) -> None:
         self._converts = options.apply_unit_si
+        self._strict = options.strict
         self._places: dict[tuple[str, str], dict[str, str]] = {}
         """By variable and kind of attribute, each value and where it first occurs."""
         self._as_stored: set[str] = set()
@@ -70,7 +71,7 @@ class SeenUnits:
                     hint = f"{remedy}read the runs of each unit by themselves"
                     outcome = "The column mixes these units"
                     doubt = Doubt(DoubtKind.MIXED_UNITS, reason, hint, name, outcome=outcome)
-                    report_doubt(doubt, None, reported=self._reported)
+                    report_doubt(doubt, self._strict, reported=self._reported)
                     break
 
     def _add_conversion(self, variable: str, factors: Sequence[tuple[int, object]], path: str) -> None:

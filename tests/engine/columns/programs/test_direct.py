@@ -91,6 +91,7 @@ def write(path: Path, formats: list[pb.Format], rows: list[dict[str, Any]]) -> N
 
 @pytest.mark.more
 @pytest.mark.parametrize("seed", sample(range(200 if LONG else 6), in_ci=2))
+@pytest.mark.usefixtures("doubts_warn")
 def test_any_query_gives_what_the_whole_programs_give(seed: int, tmp_path: Path, pbio) -> None:
     rng = random.Random(seed)
     records = [version(rng, number) for number in range(rng.randint(2, 4))]

@@ -171,7 +171,7 @@ def test_a_pointer_past_the_end_is_not_followed(tmp_path: Path, program: str) ->
     space.derive_channel("strays", "events", transform=f"{{ {program} return 1; }}", type=type_)
     space.derive_channel("same", "events", transform="{ output.x = input.x + 1 - 1; return 1; }", type=type_)
     events.submit([{"x": 1.5, "y": 2.0}])
-    with space.channel("strays").subscribe(start="earliest") as strays:
+    with space.channel("strays").subscribe(start="earliest", fail_on_loss=False) as strays:
         assert not list(strays.events())
     with space.channel("same").subscribe(start="earliest") as same:
         assert [event.values["x"] for event in same.events()] == [1.5]

@@ -1,8 +1,8 @@
-"""The table of doubts is complete and closed, and alone decides what `strict` refuses."""
+"""The table of doubts is complete, and `strict` decides about doubts alone."""
 
 import ast
 import pickle
-from functools import cache
+from functools import cache, partial
 
 import pyarrow as pa
 import pytest
@@ -13,53 +13,12 @@ from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import CODES
 from pbio_spark.channels import Modulator
 from tests.evolution.test_meanings import make_probes
-from tests.evolution.test_right_guesses import probe, read, write
+from tests.evolution.test_right_guesses import probe, read
 from tests.pages.manual import DOCS, blocks, run_examples
 from tests.spark.channels.query import Query
 from tests.test_layers import SOURCES
 
 TABLE = "pbio_spark.base.doubt_kinds"
-
-REFUSED_BY_TRUE = {
-    "CIRCULAR_HISTORY",
-    "CORRECTION_LOST",
-    "CUT_HISTORY",
-    "DOUBTFUL_SCALE",
-    "END_LOST",
-    "FIRST_VERSION_WITHOUT_RECORDS",
-    "FLOATS_FOR_INTEGERS",
-    "FORMAT_FITS_TWO_VERSIONS",
-    "HANDLE_SUPERSEDED",
-    "HISTORY_DISTURBS_TARGET",
-    "HISTORY_LOST",
-    "IMPLIED_UNIT",
-    "KEPT_CODE_SEES_OTHER_MEANING",
-    "MEANING_CHANGED",
-    "MISSING_ANCESTOR",
-    "MIXED_TAGS",
-    "MODULATOR_SEES_OTHER_TYPE",
-    "NEW_CODE_SEES_OTHER_MEANING",
-    "NUMBER_SKIPS_IMPLIED_STEP",
-    "OUTDATED_CHANNEL_TAG",
-    "OUTDATED_FILE_TAG",
-    "PLAIN_CHAR",
-    "PLAIN_TYPE_FITS_TWO_VERSIONS",
-    "READ_BACK_DIFFERS",
-    "ROWS_FIT_TWO_VERSIONS",
-    "STALE_STATE",
-    "STEP_APPLIED_TWICE",
-    "STORED_ROWS_OF_UNKNOWN_VERSION",
-    "STORED_STEP_WINS",
-    "STRAY_TYPE",
-    "SUBSCRIBER_MOVED",
-    "TAG_CONFLICT",
-    "TWO_PROGRAMS",
-    "TYPE_WITHOUT_ENTRY",
-    "UNFIXED_NUMBER",
-    "UNNAMED_MEANING",
-    "UNNAMED_SYSTEM",
-}
-"""A release promises that `strict=true` refuses the same after an upgrade. Change this only to rename a kind."""
 
 
 @cache
@@ -79,20 +38,9 @@ def test_each_kind_is_used():
     assert used == set(DoubtKind.__members__)
 
 
-def test_only_the_table_gives_a_level():
-    keywords = [(module, node.arg) for module, node in list_nodes() if isinstance(node, ast.keyword)]
-    assert [module for module, name in keywords if name == "error_from"] == []
-    assert [name for name, path in SOURCES.items() if b"DoubtRow(" in path.read_bytes()] == [TABLE]
-
-
-def test_strict_true_refuses_a_fixed_set():
-    assert {kind.name for kind in DoubtKind if Doubt(kind, "", "").is_error(True)} == REFUSED_BY_TRUE
-
-
 def test_doubts_that_a_user_cannot_tell_apart_are_equal_also_in_a_worker():
     cut, padded = (Doubt(kind, "reason", "hint") for kind in (DoubtKind.ARRAY_CUT, DoubtKind.ARRAY_PADDED))
     assert len({cut, padded, pickle.loads(pickle.dumps(cut))}) == 1
-    assert Doubt(DoubtKind.STALE_STATE, "reason", "hint") != Doubt(DoubtKind.SUSPECTED_STALE_STATE, "reason", "hint")
 
 
 def test_the_example_of_the_manual_prints_what_is_shown(tmp_path, monkeypatch):
@@ -100,7 +48,24 @@ def test_the_example_of_the_manual_prints_what_is_shown(tmp_path, monkeypatch):
     run_examples(blocks(DOCS / "reference" / "doubts.md"))
 
 
-# Each job below rests on the step `x - 2e-12`, which resembles a copy. Its change of meaning is only suspected.
+@pytest.mark.parametrize(
+    ("variable", "option", "is_error"),
+    [("", None, True), ("", "all", True), ("", False, False), ("false", None, False), ("0", True, True)],
+)
+def test_a_doubt_is_an_error_unless_strict_is_false(tmp_path, monkeypatch, caplog, variable, option, is_error):
+    monkeypatch.setenv("PBIO_STRICT", variable)
+    with pbio.open_writer(tmp_path / "1.ffs", {"trip": {"id": "int32", "price": "float64"}}) as writer:
+        writer.write({"id": 1, "price": 4.0})
+    call = partial(pbio.read_arrow, tmp_path, readerFormat={"trip": {"id": "int32", "fee": "float64"}}, strict=option)
+    if is_error:
+        with pytest.raises(pbio.PbioError, match="PBIO_SPLIT_COLUMN"):
+            call()
+    else:
+        assert call().to_pylist() == [{"id": 1, "fee": None}]
+    assert [record.code for record in caplog.records] == ["PBIO_SPLIT_COLUMN"] * (not is_error)
+
+
+# Each job below rests on the step `x - 2e-12`, which resembles a copy, and counts as a change of meaning all the same.
 
 POSITIVE = "{ return input.x > 0; }"
 PEAKS = {"state": {"top": 0.0}, "filter": "{ if (input.x <= state.top) return 0; state.top = input.x; return 1; }"}
@@ -183,17 +148,6 @@ def restart_a_stream_of_latest(space, v1, v2):
         (restart_a_stream_of_latest, "PBIO_TAG_CONFLICT"),
     ],
 )
-def test_a_suspected_change_of_meaning_stops_only_strict_all(tmp_path, caplog, job, code):
-    job(pbio.ChannelSpace.create(tmp_path / "true", strict=True), *make_probes())
-    assert f"[{code}]" in caplog.text
+def test_a_change_that_resembles_a_copy_is_refused_whatever_strict_says(tmp_path, job, code):
     with pytest.raises(pbio.PbioError, match=code):
-        job(pbio.ChannelSpace.create(tmp_path / "all", strict="all"), *make_probes())
-
-
-def test_a_copy_whose_first_version_is_only_suspected_to_differ_stops_only_strict_all(tmp_path, caplog):
-    v1 = {"record": probe()["probe"]}
-    write(tmp_path, (pbio.evolve(v1, v1, changes={"x": "x - 2e-12"}), {"x": 2e-12}))
-    assert read(tmp_path, "record@1", strict=True) == [0.0]
-    assert "[PBIO_UNSTABLE_NUMBER]" in caplog.text
-    with pytest.raises(pbio.PbioError, match="PBIO_UNSTABLE_NUMBER"):
-        read(tmp_path, "record@1", strict="all")
+        job(pbio.ChannelSpace.create(tmp_path / "space", strict=False), *make_probes())

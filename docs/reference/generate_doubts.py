@@ -35,24 +35,18 @@ A column that the query does not select raises no doubt, where the source can se
 [an error that no option turns off](versions.md#the-six-rules)."""
 
 INTRODUCTIONS = {
-    DoubtSubject.READING: "See [when a field keeps its meaning]"
-    "(../internals/versions.md#when-a-field-keeps-its-meaning), "
-    "[stored schemas](streams.md#stored-schemas) and [unfilled columns](versions.md#unfilled-columns).",
-    DoubtSubject.NUMBERS: "See [naming a version](../versions.md#naming-a-version) and "
-    "[adding a column](../python.md#adding-a-column).",
-    DoubtSubject.WRITING: "A *tag* is [the version in a column's metadata](versions.md#version-tags). For Delta and "
-    "Iceberg, see [appending and merging](../lakehouse.md#appending-and-merging).",
+    DoubtSubject.READING: "See [when a column would be null](../versions.md#when-a-column-would-be-null) and "
+    "[stored schemas](streams.md#stored-schemas).",
     DoubtSubject.STEPS: "An *entry* is [one step in the option `transforms`](versions.md#entries-of-transforms). See "
     "also [expressions](versions.md#expressions) and [warnings about code](../code.md#warnings-about-code).",
-    DoubtSubject.VALUES: "A doubt about a single value arises when a job reaches that value, so in Spark its warning "
-    "is in an executor's log. See [what is checked](../internals/versions.md#checks-of-values).",
+    DoubtSubject.VALUES: "A doubt about a single value arises when a job reaches that value, so in Spark a task "
+    "raises it. See [what is checked](../internals/versions.md#checks-of-values).",
     DoubtSubject.STREAMS: "See [batches and restarts](streams.md#batches-and-restarts).",
     DoubtSubject.ARRIVALS: "See [the rules of completeness](completeness.md), and those of "
     "[C logs in a stream](c-logs.md#in-a-stream).",
     DoubtSubject.C_LOGS: "See [the machine that wrote the log](../c-logs.md#the-machine-that-wrote-the-log) and "
     "[a wrong header](c-logs.md#a-wrong-header-or-machine).",
-    DoubtSubject.CHANNELS: "See [versions on a channel](channels.md#versions-on-a-channel) and "
-    "[code and versions](code.md#code-and-versions).",
+    DoubtSubject.CHANNELS: "See [the rules of completeness](completeness.md#channels-and-connectors).",
     DoubtSubject.BP5: "See [runs that differ](bp5.md#runs-that-differ).",
 }
 """What stands between the heading of a group and its table."""

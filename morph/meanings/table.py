@@ -21,15 +21,14 @@ note INTERRUPTED
 Fields with different roots may still be one, as after `x * x` and `sqrt(x)`. Where release 1.5.0 took them for one
 (`frozen`), that claim is tried on values (`trials`). The table adds no claim of its own.
 
-The methods that begin with `seems` give such a claim untried. They keep the choices of that release, and the levels of
-its doubts; no value may pass on their word alone.
+The methods that begin with `seems` give such a claim untried. They keep the choices of that release; no value
+may pass on their word alone.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterable, Mapping
 from dataclasses import dataclass, field
-from enum import IntEnum, auto
 from itertools import count
 from typing import NamedTuple
 
@@ -66,17 +65,6 @@ class FieldVerdict(NamedTuple):
 
     equivalence: Equivalence
     is_partial: bool = False
-
-
-class Certainty(IntEnum):
-    """How firm a change of meaning is. Only an established one may refuse a job that has no `strict=all`."""
-
-    POSSIBLE = auto()
-    """The steps change only some values, or cannot be analysed."""
-    SHOWN = auto()
-    """The table shows it, and the guess in `frozen` misses it."""
-    ESTABLISHED = auto()
-    """The guess in `frozen` sees it too. That guess never changes, so no upgrade refuses more jobs."""
 
 
 UNREFUTED = (Equivalence.SAME, Equivalence.INTERRUPTED, Equivalence.REBUILT)
@@ -123,32 +111,25 @@ class MeaningTable:
 
     def find_changes(
         self, route: Route, paths: Iterable[Path] | None = None, unchanged: Collection[Equivalence] = UNREFUTED
-    ) -> dict[Path, Certainty]:
-        """Find the fields at both ends of a route, all or among some, that are not shown to keep their meaning.
+    ) -> list[Path]:
+        """List the fields at both ends of a route, all or among some, that are not shown to keep their meaning.
 
         Args:
             unchanged: the equivalences that count as the same meaning.
         """
         if not route:
-            return {}
+            return []
         first = record_to_leaves(self.graph.known(route[0].source))
         last = record_to_leaves(self.graph.known(route[-1].target))
         shared = [path for path in (last if paths is None else paths) if path in first and path in last]
         if not shared:
-            return {}
-        changes = {}
+            return []
         try:
-            meanings = self.along(route)
-            for path in shared:
-                equivalence, is_partial = meanings.compare(path)
-                if equivalence not in unchanged:
-                    was_known = guess_equivalence(self.graph, route, path) not in unchanged
-                    changes[path] = Certainty.ESTABLISHED if was_known else Certainty.SHOWN
-                elif is_partial:
-                    changes[path] = Certainty.POSSIBLE
+            verdicts = map(self.along(route).compare, shared)
+            pairs = zip(shared, verdicts, strict=True)
+            return [path for path, verdict in pairs if verdict.is_partial or verdict.equivalence not in unchanged]
         except MorphError:
-            return dict.fromkeys(shared, Certainty.POSSIBLE)
-        return changes
+            return shared
 
     def find_links(self, step: Transform) -> Mapping[Path, FieldLink]:
         """Return the proven links of a step, and the seeming changes of storage that a trial confirms."""

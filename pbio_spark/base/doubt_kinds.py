@@ -21,11 +21,9 @@ class DoubtSubject(Enum):
     """The groups of the table, each with its heading in the manual."""
 
     READING = "Reading versions"
-    NUMBERS = "Names and numbers"
-    WRITING = "Writing"
     STEPS = "Steps and code"
     VALUES = "Values"
-    STREAMS = "Restarts and sinks of streams"
+    STREAMS = "Sinks of streams"
     ARRIVALS = "Files that arrive in a stream"
     C_LOGS = "C headers and logs"
     CHANNELS = "Channels"
@@ -56,257 +54,15 @@ class DoubtKind(Enum):
         return getattr, (DoubtKind, self.name)
 
     # Reading versions
-    UNNAMED_MEANING = DoubtRow(
-        DoubtSubject.READING,
-        "PBIO_TWO_MEANINGS",
-        "A column has had two meanings, and is read as `latest`, without `readerFormat`, or as a type that states no "
-        "unit and fits both.",
-        "Name the version by a number, an ID or `oldest`, or state the unit. A stream's checkpoint and "
-        "`pbio.schemaLocation` also settle it.",
-    )
-    FORMAT_FITS_TWO_VERSIONS = DoubtRow(
-        DoubtSubject.READING,
-        "PBIO_TWO_MEANINGS",
-        "A format without history fits two versions in which a column has different meanings.",
-        "Give the entry of `transforms` in the hint, or let the sender make its type with `evolve`.",
-    )
-    CIRCULAR_HISTORY = DoubtRow(
-        DoubtSubject.READING,
-        "PBIO_TWO_MEANINGS",
-        "The steps of a history lead in a circle, so the order of its versions is unknown.",
-        "Evolve each format from the one before it.",
-    )
-    MISSING_ANCESTOR = DoubtRow(
-        DoubtSubject.READING,
-        "PBIO_TWO_MEANINGS",
-        "No file describes an older format that a step names, so fields match by name.",
-        "Give a file or a `formatStore` that has the format.",
-    )
-    IMPLIED_UNIT = DoubtRow(
-        DoubtSubject.READING,
-        "PBIO_TWO_MEANINGS",
-        "A batch read converts a column to a unit that the given schema does not state.",
-        "State the unit in the column's metadata, or give `readerFormat`.",
-    )
-    UNLINKED_MEANING = DoubtRow(
-        DoubtSubject.READING,
-        "PBIO_TWO_MEANINGS",
-        "No step leads from a format to the version of a stored column or of `readerFormat`, so a field whose meaning "
-        "has changed is copied by name.",
-        "Link the versions with the entries of `transforms` in the hint.",
-    )
-    ASSUMED_INVERSE = DoubtRow(
-        DoubtSubject.READING,
-        "PBIO_TWO_MEANINGS",
-        "An old field fills a newer column, although the steps between them have no inverse and may keep only a range "
-        "of values.",
-        "Give those steps an `upgrade`.",
-    )
     SPLIT_COLUMN = DoubtRow(
         DoubtSubject.READING,
         "PBIO_SPLIT_COLUMN",
-        "A format leaves a stored column, or one of `readerFormat`, null and brings another field, and no step "
-        "explains that.",
-        "Give either list of `transforms` in the hint. With `readerFormat`, also `fieldAliases`, `defaults` or "
+        "A format leaves a column null and brings another field, and no step explains that.",
+        "Give either list of `transforms` in the hint. Without a stored schema, also `fieldAliases`, `defaults` or "
         "`onUnfilled=ignore`.",
-    )
-    UNFILLED_IN_MAP = DoubtRow(
-        DoubtSubject.READING,
-        "PBIO_UNFILLED",
-        "No record fills a field inside a map, where that would be an error for other fields.",
-        "Correct the name, or give `onUnfilled=warn` or `ignore`.",
-    )
-
-    # Names and numbers
-    UNFIXED_NUMBER = DoubtRow(
-        DoubtSubject.NUMBERS,
-        "PBIO_UNSTABLE_NUMBER",
-        "A job names a number that no history fixes, as among unlinked types, so other files may change what it means.",
-        "Name the type or its ID.",
-    )
-    CUT_HISTORY = DoubtRow(
-        DoubtSubject.NUMBERS,
-        "PBIO_UNSTABLE_NUMBER",
-        "A read names a number or `oldest`, and some files lack the start of the history, so it shifts when the "
-        "others expire.",
-        "Name the ID, or give a `formatStore` that has the whole history.",
-    )
-    FIRST_VERSION_WITHOUT_RECORDS = DoubtRow(
-        DoubtSubject.NUMBERS,
-        "PBIO_UNSTABLE_NUMBER",
-        "The records are called `record`, and `record@1` or `oldest` has none, and other names or meanings than the "
-        "stored rows. The folder may be a copy that brought its history, or have lost its first files.",
-        "Name an ID, or the copy's own number.",
-    )
-    NUMBER_SKIPS_IMPLIED_STEP = DoubtRow(
-        DoubtSubject.NUMBERS,
-        "PBIO_UNSTABLE_NUMBER",
-        "No declared step leads to a channel's first type, so its number has passed to a later type, in which a field "
-        "has another meaning.",
-        "Name the ID.",
-    )
-    NUMBER_OUTSIDE_READ = DoubtRow(
-        DoubtSubject.NUMBERS,
-        "PBIO_UNSTABLE_NUMBER",
-        "A write, a handler, a handle or a Kafka serializer names a number that a read would doubt, or would take for "
-        "another type. A write to a folder whose number no history fixes has the first doubt of this group instead.",
-        "Name the type or its ID.",
-    )
-    ROOT_BEFORE_CHANNEL = DoubtRow(
-        DoubtSubject.NUMBERS,
-        "PBIO_UNSTABLE_NUMBER",
-        "Another channel of the space has stored a predecessor of this channel's first type, so numbers and `oldest` "
-        "count from that.",
-        "Name the type or its ID.",
-    )
-    STEP_TO_LATEST = DoubtRow(
-        DoubtSubject.NUMBERS,
-        "PBIO_UNSTABLE_NUMBER",
-        "A written step leads to `latest`, which gives a column a unit or a changed meaning that the rows do not "
-        "state.",
-        "Name the type or its ID in `to`.",
-    )
-    TABLE_TAKES_SENDERS_NUMBER = DoubtRow(
-        DoubtSubject.NUMBERS,
-        "PBIO_UNSTABLE_NUMBER",
-        "A written step only adds columns, under its parent's name, in a folder without the parent's records.",
-        "Give the rows a `formatName` of their own.",
-    )
-
-    # Writing
-    ROWS_FIT_TWO_VERSIONS = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_AMBIGUOUS_VERSION",
-        "Written rows fit two versions in which a column has different meanings.",
-        "Say which they have, with `writeFormat` or `transforms`.",
-    )
-    STORED_ROWS_OF_UNKNOWN_VERSION = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_AMBIGUOUS_VERSION",
-        "Rows of a channel that was read without a number or ID are appended to a folder without a history. A column "
-        "has had two meanings, and the stored rows do not say which they have.",
-        "Read as the version that they have, or confirm the new one once with `writeFormat`.",
-    )
-    READ_BACK_DIFFERS = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_AMBIGUOUS_VERSION",
-        "A column without a tag or a unit is written in another meaning than a read without `readerFormat` gives it.",
-        "Read with `readerFormat`, or confirm the version with `writeFormat`.",
-    )
-    STEP_APPLIED_TWICE = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_AMBIGUOUS_VERSION",
-        "The changes of a written step have already led to its parent, and would apply once more.",
-        "Name the version in `to`.",
-    )
-    TAG_CONFLICT = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_TAG_CONFLICT",
-        "A column's tag names a version in which it has another meaning than in the version that is written, and the "
-        "write neither [converts nor refuses it](versions.md#version-tags).",
-        "Give the same version as `readerFormat` and `writeFormat`.",
-    )
-    MIXED_TAGS = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_TAG_CONFLICT",
-        "Columns that were read as several versions overwrite a whole folder, or go to a format store, as a version "
-        "of it in which one has another meaning. An append fails instead.",
-        "Read them as one version, with `readerFormat`.",
-    )
-    CONVERTED_BY_TAG = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_TAG_CONFLICT",
-        "A write [converts a column by its tag](versions.md#version-tags), although the job may have converted it "
-        "already.",
-        "Follow the remedy in the hint that fits the rows.",
-    )
-    HISTORY_LOST = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_HISTORY_LOST",
-        "A write loses a history or a unit of its rows, or of the rows that it replaces.",
-        "Give `writeFormat` or `transforms`.",
-    )
-    STRAY_TYPE = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_HISTORY_LOST",
-        "Written rows share most of their field names with a version in the target, but become an unlinked type.",
-        "Link them with `writeFormat` or `transforms`.",
-    )
-    COMPUTED_WITHOUT_UNIT = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_HISTORY_LOST",
-        "A computed column has the name of one that was read with a unit, and neither it nor the target states a unit.",
-        "State the unit in `writeFormat`, or rename the column.",
-    )
-    HISTORY_DISTURBS_TARGET = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_HISTORY_CHANGED",
-        "The history of written rows changes what stored rows or a number mean in the target, or is left out for that "
-        "reason.",
-        "Give `writeFormat` or `transforms`.",
-    )
-    FLOATS_FOR_INTEGERS = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_HISTORY_CHANGED",
-        "A written column has floats where the stored rows have integers.",
-        "Cast it by giving the stored version as `writeFormat`.",
-    )
-    END_LOST = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_HISTORY_CHANGED",
-        "After a write, `latest` or `oldest` would no longer resolve in the target.",
-        "Link the rows with `writeFormat` or `transforms`.",
-    )
-    NEW_PREDECESSOR = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_HISTORY_CHANGED",
-        "A write or an evolution puts a version before a known one, whose number then moves.",
-        "Convert the older records in their read, or make that one call without `strict=all`.",
-    )
-    SECOND_SUCCESSOR = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_HISTORY_CHANGED",
-        "A write or an evolution gives a version a second successor of the same name.",
-        "Evolve from the latest version, or make that one call without `strict=all`.",
-    )
-    CORRECTION_LOST = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_TWO_PROGRAMS",
-        "Rows were read with an entry that replaces a stored program, and would bring that program to another target.",
-        "Give the corrected result of `evolve` as `writeFormat`.",
-    )
-    OTHER_UNIT_IN_TABLE = DoubtRow(
-        DoubtSubject.WRITING,
-        "PBIO_UNIT_CONFLICT",
-        "A field goes into a Delta or Iceberg column of another unit.",
-        "Read all sources with the same `readerFormat`, or with the table's schema.",
     )
 
     # Steps and code
-    TWO_PROGRAMS = DoubtRow(
-        DoubtSubject.STEPS,
-        "PBIO_TWO_PROGRAMS",
-        "Two stored programs for one step give a column different values.",
-        "Choose one, by an entry with `from` and `to`.",
-    )
-    STORED_STEP_WINS = DoubtRow(
-        DoubtSubject.STEPS,
-        "PBIO_UNUSED_TRANSFORM",
-        "An entry of `transforms` is not used, since a stored step fills its column.",
-        "Give the entry `from` and `to`.",
-    )
-    TYPE_WITHOUT_ENTRY = DoubtRow(
-        DoubtSubject.STEPS,
-        "PBIO_TWO_MEANINGS",
-        "`transforms` changes the meaning of a field, and has no entry for another type with that field.",
-        "Add an entry with that type as `from` or `to`.",
-    )
-    ENTRY_SKIPS_STEP = DoubtRow(
-        DoubtSubject.STEPS,
-        "PBIO_TWO_MEANINGS",
-        "An entry without `from` and `to` copies a column past a step that changes its meaning.",
-        "Give the entry `from` and `to`.",
-    )
     DOUBTFUL_SCALE = DoubtRow(
         DoubtSubject.STEPS,
         "PBIO_DOUBTFUL_SCALE",
@@ -403,26 +159,7 @@ class DoubtKind(Enum):
         "Correct the value, add the name, or make the field binary.",
     )
 
-    # Restarts and sinks of streams
-    MEANING_CHANGED = DoubtRow(
-        DoubtSubject.STREAMS,
-        "PBIO_MEANING_CHANGED",
-        "A restart gives a stream's column another unit or meaning.",
-        "Give the earlier `readerFormat`, or state the unit. To change the meaning, renew the checkpoint and the "
-        "table.",
-    )
-    OUTDATED_FILE_TAG = DoubtRow(
-        DoubtSubject.STREAMS,
-        "PBIO_MEANING_CHANGED",
-        "A stream of files keeps the meaning of a column, but its tag names a version with another.",
-        "Give `readerFormat`, or use `pbio.schemaLocation`.",
-    )
-    OUTDATED_CHANNEL_TAG = DoubtRow(
-        DoubtSubject.STREAMS,
-        "PBIO_TAG_CONFLICT",
-        "A stream of a channel keeps the meaning of a column, but its tag names a version with another.",
-        "Give `readerFormat`.",
-    )
+    # Sinks of streams
     CHECKPOINT_BEHIND_TABLE = DoubtRow(
         DoubtSubject.STREAMS,
         "PBIO_OTHER_BATCH",
@@ -569,95 +306,6 @@ class DoubtKind(Enum):
     )
 
     # Channels
-    CHANNELS_DIFFER = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_TWO_MEANINGS",
-        "Several channels are read together, and their types differ in the meaning of a column.",
-        "Give `readerFormat`.",
-    )
-    UNNAMED_SUBSCRIPTION = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_TWO_MEANINGS",
-        "A subscription names no version, and a field had another meaning before the channel evolved.",
-        "Subscribe on a handle from `create_channel` with the version, or give the handler its type.",
-    )
-    MODULATOR_SEES_OTHER_TYPE = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_TWO_MEANINGS",
-        "The type of a modulator's handler is no version of the channel, and has other units or meanings than the "
-        "version that the modulator sees.",
-        "Give the handler that version, or use `filter` in place of the modulator.",
-    )
-    NEW_CODE_SEES_OTHER_MEANING = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_TWO_MEANINGS",
-        "New code reads a field that had another meaning in the version which its program, or the code that it "
-        "replaces, has used.",
-        "Derive under a new name, from a handle that names the version.",
-    )
-    CODE_OF_OLD_HANDLE = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_TWO_MEANINGS",
-        "New code sees a later version than that of its handle, and reads a field that has another meaning there.",
-        "Derive under a new name, from a handle that names the version.",
-    )
-    KEPT_CODE_SEES_OTHER_MEANING = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_TWO_MEANINGS",
-        "Code at the sources keeps its version, and reads a field that has another meaning for the program that now "
-        "gives it.",
-        "Give the code a new name, or use a handle of the kept version.",
-    )
-    STALE_STATE = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_STALE_STATE",
-        "Replaced code keeps its state, which comes from a field whose meaning has changed.",
-        "Declare other state, or derive under a new name.",
-    )
-    HANDLE_SUPERSEDED = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_VERSION_MOVED",
-        "A subscription gets other meanings than its handle names, as after another program's evolution.",
-        "Give the handler its type, or open the channel again with `create_channel` and the version that you mean.",
-    )
-    SUBSCRIBER_MOVED = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_VERSION_MOVED",
-        "The handle from `evolve_channel` moves a named subscriber to other names or meanings.",
-        "Give the handler its type, or subscribe on a handle that names the version.",
-    )
-    PLAIN_TYPE_FITS_TWO_VERSIONS = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_VERSION_MOVED",
-        "`evolve_channel` is given a type without history that fits two meanings.",
-        "Leave the type out, and take the handle from `create_channel` with the version.",
-    )
-    EVENTS_MAY_FIT_TWO_VERSIONS = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_AMBIGUOUS_VERSION",
-        "Published rows fit two versions, between which a change of meaning is only suspected.",
-        "Name their version with `format=` or `writeFormat`, or give the columns their units.",
-    )
-    EVENT_BEYOND_TYPE = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_VALUE_BEYOND_TYPE",
-        "An event of an earlier version or another format has a value that the channel's type cannot hold.",
-        "Correct the value, or evolve the channel to a type that holds it.",
-    )
-    KEPT_EVENT_BEYOND_TYPE = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_CANNOT_EVOLVE",
-        "A channel evolves to a type that cannot hold a kept value, as in an unsigned field, an enumeration or a "
-        "`float32`.",
-        "Keep the field's type, give an `upgrade` that replaces such values, or let the events expire.",
-    )
-    STEP_WITHOUT_INVERSE = DoubtRow(
-        DoubtSubject.CHANNELS,
-        "PBIO_CANNOT_EVOLVE",
-        "A channel with events evolves by a step that only resembles a copy or a conversion, and has no inverse. "
-        "Subscribers of the new version get null for old events.",
-        "Give the step an `upgrade`.",
-    )
     EVENTS_MISSED = DoubtRow(
         DoubtSubject.CHANNELS,
         "PBIO_EVENTS_GONE",

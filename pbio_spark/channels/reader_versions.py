@@ -106,7 +106,7 @@ def find_modulator_input(
     if not (is_filter and isinstance(handlers, Mapping)):
         return seen, channel.binding.named
     check_handlers(handlers)
-    types = [resolve_label(type_, space.formats) for type_ in handlers if type_ is not None]
+    types = [resolve_label(type_, space.formats, channel.format) for type_ in handlers if type_ is not None]
     versions = {find_version(type_, seen.lineage, space.formats) for type_ in types} - {None}
     if len(versions) == 1 and (version := versions.pop()) is not None:
         is_skipped = version.id.hex() not in seen.lineage and seen.derivation is None

@@ -88,7 +88,6 @@ class SubscriberPlanner:
                     formats,
                     partial(self._unfilled, type_[0], own),
                     is_strict=is_strict,
-                    strict=options.strict,
                 )
                 for type_ in self.types.items()
             ]
@@ -110,7 +109,8 @@ class SubscriberPlanner:
 
     def _as_version(self, given: AnyType) -> Record | Format:
         """A bare type is the channel's earliest version that has it, and a format with transforms is its own."""
-        type_ = given if isinstance(given, Record) else event_format(resolve_label(given, self._formats))
+        own = channel_format(self.channel, self._formats)
+        type_ = given if isinstance(given, Record) else event_format(resolve_label(given, self._formats, own))
         if isinstance(type_, Format) and carries_transforms(type_):
             return type_
         record = type_.record if isinstance(type_, Format) else type_

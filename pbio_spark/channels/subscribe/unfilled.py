@@ -8,14 +8,12 @@ from typing import NoReturn
 from ecode.support.remedies import recall_hint
 from ecode.types import Record
 from morph import Rejection
-from pbio_spark.base.doubts import Strict, resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.rejections import reject_events
 from pbio_spark.engine.reading.planning.column_paths import (
     NAMES_SHOWN,
     first_mistake,
     is_below,
-    list_map_parts,
     names_at,
     schema_to_paths,
     suggestion,
@@ -33,7 +31,6 @@ def refuse_unfilled(
     unfilled_by: Callable[[Format], frozenset[str] | Rejection],
     *,
     is_strict: bool,
-    strict: Strict | None,
 ) -> PbioError | None:
     """Raise PBIO_UNFILLED if a type has fields that events of no format can fill; returns the error if none reaches it.
 
@@ -42,11 +39,8 @@ def refuse_unfilled(
         formats: of the space; an event may have more fields than its channel's type.
         unfilled_by: the fields that events of a format leave null; or why they do not reach the type.
         is_strict: whether every such field is refused, or only one that looks like a mistake.
-        strict: the space's setting of that name.
     """
-    schema = record_to_arrow(type_)
-    unchecked = set() if resolve_strict(strict) else list_map_parts(schema)
-    columns = [path for path in schema_to_paths(schema) if path not in unchecked]
+    columns = list(schema_to_paths(record_to_arrow(type_)))
     reaching: list[Record] = []
     lacking: list[str] | None = None
     rejection: Rejection | None = None

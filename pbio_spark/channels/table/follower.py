@@ -11,7 +11,6 @@ from typing import Any
 import msgspec
 
 from pbio_spark.base.checkpoint_hints import OF_ANOTHER_QUERY
-from pbio_spark.base.doubts import report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import (
     ANONYMOUS,
@@ -26,8 +25,8 @@ from pbio_spark.channels.table.kept_types import (
     KeptTypes,
     bound_to_json,
     check_inferred,
+    check_restart,
     find_input_types,
-    find_restart_doubts,
     keep_bound,
     keep_types,
     report_dropped,
@@ -153,14 +152,13 @@ class ChannelFollower(Follower):
         return {**offset_to_json(offset, log.space.id), "channelTypes": kept.channel_types, **reader, **types}
 
     def _compare_meanings(self, stored: Mapping[str, Any]) -> None:
-        """Report, once in a run, the columns that it gives another meaning than they have at a stored offset."""
+        """Check, once in a run, that its columns have the meanings that they have at a stored offset."""
         if not self._has_compared:
             log, *_ = self._open()
             now, columns = self._to_json(json_to_offset(stored, log.space.id)), self._request.selection.data_schema
             known = (*self._options.format_bodies, *(() if self._tracker is None else self._tracker.schema.formats))
             before = read_types(log, stored, self._request)
-            for doubt in find_restart_doubts(log, before, KeptTypes.of(now), columns, known):
-                report_doubt(doubt, self._options.strict, place=self._root)
+            check_restart(log, before, KeptTypes.of(now), columns, known)
             self._has_compared = True
 
     def _admit(self, start: LogOffset, end: LogOffset) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import cache
 from typing import Annotated, Any, TypeAlias
@@ -13,7 +13,6 @@ import pyarrow as pa
 from ecode.support.remedies import Remedies, Remedy
 from morph.units import Units, record_to_leaves
 from pbio_spark.base.checkpoint_hints import OF_ANOTHER_QUERY, RENEW_TOGETHER
-from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.refusal import refusal
 from pbio_spark.base.stored_formats import CHANNEL_OFFSET, reading_offset
@@ -27,7 +26,7 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.stored_schema.tracker import InputTypes
 from pbio_spark.versioning.catalogue import Catalogue
-from pbio_spark.versioning.columns.restart import StreamMeanings, find_changes, json_to_paths
+from pbio_spark.versioning.columns.restart import StreamMeanings, check_unchanged, json_to_paths
 from pbio_spark.versioning.implied import link_aliases
 from pbio_spark.versioning.known import KnownVersions
 
@@ -158,10 +157,10 @@ def check_inferred(kept: Format, inferred: Format, catalogue: Catalogue) -> None
         raise refusal("PBIO_TAG_CONFLICT", reason, hint, column, change.labels)
 
 
-def find_restart_doubts(
+def check_restart(
     log: ChannelLog, before: KeptTypes, after: KeptTypes, columns: pa.Schema, known: Sequence[Format]
-) -> Iterator[Doubt]:
-    """The columns to which a run gives another unit or scale than they have at an offset."""
+) -> None:
+    """Raise PBIO_MEANING_CHANGED if a run gives a column another unit or scale than it has at an offset."""
 
     def read(types: KeptTypes) -> StreamMeanings:
         units_alone = StreamMeanings({}, Units(json_to_paths(types.units)))
@@ -175,7 +174,7 @@ def find_restart_doubts(
     old, new = read(before), read(after)
     if old != new:
         formats = link_aliases(Catalogue(known, log.space.formats).list_all())
-        yield from find_changes(old, new, leaves(columns), formats)
+        check_unchanged(old, new, leaves(columns), formats)
 
 
 def report_dropped(log: ChannelLog, types: KeptTypes) -> None:

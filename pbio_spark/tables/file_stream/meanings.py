@@ -17,7 +17,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.nesting import find_element, list_parts, nested_fields
 from pbio_spark.formats.arrow.tags import list_carried, list_tags
 from pbio_spark.tables.file_stream.progress import Progress
-from pbio_spark.versioning.columns.restart import StreamMeanings, find_changes, with_parents
+from pbio_spark.versioning.columns.restart import StreamMeanings, check_unchanged, with_parents
 
 log = logging.getLogger("pbio_spark.source")
 
@@ -62,8 +62,7 @@ def warn_of_changed_types(before: Progress, after: Progress) -> None:
 
 def check_restart(before: Progress, after: Progress, known: Sequence[Format]) -> None:
     """Raise PBIO_MEANING_CHANGED if the first batch of a run gives a column another unit or scale."""
-    for doubt in find_changes(find_meanings(before, known), find_meanings(after, known), after.columns, known):
-        raise doubt.to_error()
+    check_unchanged(find_meanings(before, known), find_meanings(after, known), after.columns, known)
 
 
 def check_tags(schema: pa.Schema, progress: Progress, known: Sequence[Format]) -> None:

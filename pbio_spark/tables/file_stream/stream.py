@@ -68,8 +68,8 @@ from pbio_spark.tables.query.request import (
 from pbio_spark.tables.query.schema import formats_with_records, is_wanted, new_format
 from pbio_spark.tables.stored_schema.tracker import InputTypes, SchemaTracker, stream_hints
 from pbio_spark.versioning.catalogue import Catalogue, order_versions
-from pbio_spark.versioning.names.doubts import FileHistories, counts_from_root, find_name_error
 from pbio_spark.versioning.names.renames import is_renamed
+from pbio_spark.versioning.names.stability import FileHistories, counts_from_root, find_name_error
 
 log = logging.getLogger("pbio_spark.source")
 

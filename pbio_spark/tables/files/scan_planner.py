@@ -15,7 +15,7 @@ from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.tables.files.partitions import folder_names, with_tested_folders
 from pbio_spark.tables.files.planning import FileScan
 from pbio_spark.tables.query.request import options_to_catalogue, options_to_request
-from pbio_spark.versioning.names.doubts import FileHistories
+from pbio_spark.versioning.names.stability import FileHistories
 
 
 class ScanPlanner:

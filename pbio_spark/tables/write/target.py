@@ -18,7 +18,7 @@ from pbio_spark.tables.files.listing import ListedFile, list_files
 from pbio_spark.tables.options.options import Options
 from pbio_spark.tables.query.schema import check_names, formats_with_records, infer_schema
 from pbio_spark.tables.write.write_format import find_label, is_there
-from pbio_spark.versioning.names.doubts import FileHistories
+from pbio_spark.versioning.names.stability import FileHistories
 from pbio_spark.versioning.origins import CopyOrigin, comment_to_origin
 from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 from pbio_spark.wire import ItemKind, Scanner

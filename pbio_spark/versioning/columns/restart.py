@@ -3,18 +3,20 @@
 A restarted stream chooses its columns anew, and may by then know a later version of its records. If that version has
 turned `load` from a fraction into a percentage, the sink would get both in one column. So streams over files and over
 channels store in their offsets which version and unit each column has. They read that into a `StreamMeanings`, and ask
-here at a restart. The answers are `Doubt`s: warnings that the option `strict` can turn into errors.
+here at a restart.
 
-The rule: a column is doubted if its unit changes, or if the *steps* between its old and its new version, the stored
+The rule: a column is refused if its unit changes, or if the *steps* between its old and its new version, the stored
 programs that convert one to the other, change its meaning. Here both columns move to version 2, and only
-`load` is doubted, since the step divides it by 100 for readers of version 1:
+`load` is refused, since the step divides it by 100 for readers of version 1:
 
 >>> from pbio_spark.formats.evolve import evolve
 >>> v1 = Format.of({"node": {"id": "int32", "load": "float64"}})
 >>> v2 = evolve(v1, v1, changes={"load": "load / 100.0"})
 >>> columns = [("id",), ("load",)]
->>> [doubt.reason for doubt in find_changes(StreamMeanings.of([v1]), StreamMeanings.of([v2]), columns, [v2])]
-["the column 'load' has meant the field of node@1 in this stream; that of node@2 has another scale or meaning"]
+>>> check_unchanged(StreamMeanings.of([v1]), StreamMeanings.of([v2]), [("id",)], [v2])
+>>> check_unchanged(StreamMeanings.of([v1]), StreamMeanings.of([v2]), columns, [v2])  # doctest: +ELLIPSIS
+Traceback (most recent call last):
+pbio_spark.base.errors.PbioError: [PBIO_MEANING_CHANGED] the column 'load' has meant the field of node@1 ...
 
 A column is given by its *path*, the tuple of names that leads to it.
 """
@@ -32,8 +34,7 @@ from ecode.support.remedies import Remedies, Remedy
 from morph.planning.columns import fold
 from morph.units import NO_UNITS, Path, Units, record_to_leaves, units_differ
 from pbio_spark.base.checkpoint_hints import RENEW_TOGETHER
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
+from pbio_spark.base.refusal import refusal
 from pbio_spark.formats import Format
 from pbio_spark.versioning.known import KnownVersions
 
@@ -49,20 +50,6 @@ class Redefinition(NamedTuple):
     old: Format
     new: Format
     labels: tuple[str, str]
-
-    def doubt_tag(self, kind: DoubtKind, hint: str) -> Doubt:
-        """Return the doubt about a column whose values keep the meaning of `old`, while its metadata names `new`.
-
-        Spark infers the columns of a stream without its checkpoint. So the *version tag* in a column's metadata, which
-        a write may believe, can name a later version than the one that the checkpoint keeps.
-        """
-        column = ".".join(self.path)
-        kept_label, tagged_label = self.labels
-        reason = (
-            f"the column {column!r} keeps the meaning of {kept_label} in this stream, but its metadata names "
-            f"another version, {tagged_label}, which a write may believe"
-        )
-        return Doubt(kind, reason, hint, column, self.labels)
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,12 +121,10 @@ def json_to_paths(stored: object) -> tuple[tuple[Path, str], ...]:
     return tuple((tuple(path), value) for *path, value in msgspec.convert(stored, list[list[str]]))
 
 
-def find_changes(
+def check_unchanged(
     before: StreamMeanings, after: StreamMeanings, columns: Iterable[Path], known: Sequence[Format]
-) -> Iterator[Doubt]:
-    """Yield a doubt for each column to which a run gives another unit or meaning than the run before it.
-
-    Changes of unit come first. A column that has both changes gets only the doubt about its unit.
+) -> None:
+    """Raise PBIO_MEANING_CHANGED if a run gives a column another unit or meaning than the run before it.
 
     Args:
         before: The meanings that the earlier run has stored.
@@ -167,8 +152,7 @@ def find_changes(
                 f"the column {column!r} has meant the field of {labels[0]} in this stream; that of {labels[1]} has "
                 "another scale or meaning"
             )
-        kind = DoubtKind.MEANING_CHANGED
-        yield Doubt(kind, reason, _suggest_remedies(before.versions.get(path)), column, labels)
+        raise refusal("PBIO_MEANING_CHANGED", reason, _suggest_remedies(before.versions.get(path)), column, labels)
 
 
 def _suggest_remedies(old: Format | None) -> str:

@@ -11,7 +11,7 @@ What it means:
 
 Whether it lasts:
 
-    doubts        a number or `oldest` that may mean another version than a job was written for
+    stability     a number or `oldest` that may mean another version than a job was written for
     forks         a new format that would move a number, or share it
     spaces        both of these among the channels of a space
     renames       records that `formatName` misses under their new name

@@ -100,12 +100,17 @@ def find_among(name: str, formats: Iterable[Format], read: Iterable[Format] = ()
     return find_format(name, Catalogue(formats), read)
 
 
-def resolve_label[T](type_: T, store: FormatStore) -> T | Format:
+def resolve_label[T](type_: T, store: FormatStore, channel: Format | None = None) -> T | Format:
     """Return the format that `name@N` or an ID means in a store, and any other type as it is.
 
-    Raises PBIO_UNKNOWN_FORMAT.
+    Args:
+        channel: the type of the channel on which the name is used.
+
+    Raises PBIO_UNKNOWN_FORMAT, PBIO_UNSTABLE_NUMBER.
     """
-    return with_history(find_format(type_, Catalogue.of_store(store)), store.get) if is_label(type_) else type_
+    if not is_label(type_):
+        return type_
+    return with_history(find_format(type_, Catalogue(store=store, channel=channel)), store.get)
 
 
 def check_lasting(name: str, catalogue: Catalogue, lasting: Collection[str] = ()) -> None:

@@ -30,9 +30,9 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.lineage import ChannelVersions, load_versions
-from pbio_spark.versioning.names.doubts import check_number, counts_from_root
 from pbio_spark.versioning.names.forks import check_fork
 from pbio_spark.versioning.names.numbers import suggest_ids
+from pbio_spark.versioning.names.stability import check_number, counts_from_root
 
 
 def check_in_store(name: str, chosen: Format, store: FormatStore) -> None:
@@ -40,8 +40,7 @@ def check_in_store(name: str, chosen: Format, store: FormatStore) -> None:
 
     That is so if the store has two types of that name, and no conversion between them fixes their order.
     """
-    if doubt := check_number(name, chosen, Catalogue.of_store(store)):
-        raise doubt.to_error()
+    check_number(name, chosen, Catalogue.of_store(store))
 
 
 @lru_cache(maxsize=256)
@@ -61,8 +60,7 @@ def check_on_channel(name: str, chosen: Format, lineage: tuple[str, ...], store:
     versions = load_versions(lineage, store)
     current = versions.formats[-1]
     as_read = Catalogue(versions.describe(), store)  # the formats that a reader of the channel knows
-    if doubt := check_number(name, chosen, as_read, [current], channel=current):
-        raise doubt.to_error()
+    check_number(name, chosen, as_read, [current], channel=current)
     check_root(name, lineage, store)
 
 

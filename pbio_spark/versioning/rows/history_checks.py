@@ -58,8 +58,8 @@ from pbio_spark.formats.merge import extends
 from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.spellings import with_name
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.doubts import check_number
 from pbio_spark.versioning.names.forks import check_fork
+from pbio_spark.versioning.names.stability import check_number
 from pbio_spark.versioning.rows.candidates import Candidates
 from pbio_spark.versioning.rows.evidence import read_as
 from pbio_spark.versioning.rows.placement import Placement, is_same_type
@@ -143,8 +143,7 @@ def check_numbers(request: WriteRequest, placement: Placement, form: Format) -> 
         named[request.label] = form if request.steps else model
     of_reader = request.catalogue.with_formats(target.described)  # A reader lacks the formats of this write's options.
     for name, chosen in named.items():
-        if doubt := check_number(name, chosen, of_reader, target.stored, target.files):
-            raise doubt.to_error(target.path)
+        check_number(name, chosen, of_reader, target.stored, target.files, place=target.path)
 
 
 def check_branches(request: WriteRequest, form: Format) -> None:

@@ -33,7 +33,7 @@ from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.history import are_one_history
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.versioning.known import KnownVersions
-from pbio_spark.versioning.names.doubts import NO_FILES, FileHistories
+from pbio_spark.versioning.names.stability import NO_FILES, FileHistories
 from pbio_spark.versioning.origins import CopyOrigin
 
 if TYPE_CHECKING:

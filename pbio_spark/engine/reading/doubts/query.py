@@ -23,8 +23,8 @@ from pbio_spark.engine.reading.planning.entry_hints import find_exact, find_miss
 from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
 from pbio_spark.versioning.catalogue import Catalogue
-from pbio_spark.versioning.names.doubts import FileHistories, find_name_error
 from pbio_spark.versioning.names.lookup import find_format
+from pbio_spark.versioning.names.stability import FileHistories, find_name_error
 
 
 @dataclass(frozen=True)

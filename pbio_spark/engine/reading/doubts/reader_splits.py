@@ -39,7 +39,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
 from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.columns.splits import SplitFinder, are_unrelated, list_names, list_sources
-from pbio_spark.versioning.names.doubts import NO_FILES
+from pbio_spark.versioning.names.stability import NO_FILES
 
 _COLUMNS = "columns"
 """The name under which the columns of a schema count as a reader's type."""

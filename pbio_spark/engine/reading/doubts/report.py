@@ -27,7 +27,7 @@ from pbio_spark.engine.reading.doubts.unlinked import find_unlinked_columns
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planning.implied_units import find_implied_conversions
 from pbio_spark.formats import Format
-from pbio_spark.versioning.names.doubts import NO_FILES, FileHistories
+from pbio_spark.versioning.names.stability import NO_FILES, FileHistories
 
 _FINDERS = find_rival_programs, find_gaps, find_unlinked_columns, find_two_meanings, find_skipped_steps
 """Each yields the errors of a query. The earlier ones explain those of the later ones."""

@@ -28,7 +28,7 @@ from pbio_spark.engine.reading.planning.unfilled import Unfilled
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.versioning.catalogue import Catalogue
-from pbio_spark.versioning.names.doubts import find_name_error
+from pbio_spark.versioning.names.stability import find_name_error
 
 log = logging.getLogger("pbio_spark.source")
 

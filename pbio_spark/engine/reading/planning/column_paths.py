@@ -10,7 +10,7 @@ from ecode.support.suggest import did_you_mean, misspelled
 from ecode.types import Record, Struct, references
 from morph.evolution.names import compare_names
 from morph.units import unwrap_items
-from pbio_spark.formats.arrow.nesting import find_element, list_parts, nested_fields
+from pbio_spark.formats.arrow.nesting import nested_fields
 
 NAMES_SHOWN = 8
 """Names that a message lists."""
@@ -19,12 +19,6 @@ NAMES_SHOWN = 8
 def schema_to_paths(columns: Iterable[pa.Field]) -> Iterator[str]:
     """The paths of all columns, each before those of its parts."""
     return (".".join(path) for path, _ in nested_fields(columns))
-
-
-def list_map_parts(columns: Iterable[pa.Field]) -> set[str]:
-    """The paths inside maps. Releases up to 1.6.0 did not check them, so they fail only `strict=all`."""
-    maps = ((path, field) for path, field in nested_fields(columns) if pa.types.is_map(find_element(field.type)))
-    return {".".join(part) for path, field in maps for part, _ in nested_fields(list_parts(field.type), path)}
 
 
 def is_below(path: str, paths: Collection[str]) -> bool:

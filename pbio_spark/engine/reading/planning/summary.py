@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from morph.units import Path, Units
 from pbio_spark.formats import Format
-from pbio_spark.versioning.names.doubts import NO_FILES, FileHistories
+from pbio_spark.versioning.names.stability import NO_FILES, FileHistories
 
 
 @dataclass(frozen=True, slots=True)

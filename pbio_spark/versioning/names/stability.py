@@ -35,8 +35,6 @@ from functools import cached_property
 from ecode.support.remedies import Remedies, Remedy
 from morph.history import History
 from morph.versions import Version
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.refusal import refusal
 from pbio_spark.formats import Format
@@ -104,13 +102,14 @@ def check_number(
     read: Sequence[Format] = (),
     files: FileHistories = NO_FILES,
     channel: Format | None = None,
-) -> Doubt | None:
-    """Return the doubt about a name by which a writer or a subscriber has got the format `chosen`.
+    place: str | None = None,
+) -> None:
+    """Check a name by which a writer or a subscriber has got the format `chosen`.
 
-    It has the reason for which a read would stop, or else says that a read would get another version.
+    Raises PBIO_UNSTABLE_NUMBER if a read would stop at that name, or would get another version by it.
     """
     if not counts_from_root(name):
-        return None
+        return
     catalogue = catalogue.with_formats((*catalogue.formats, chosen))
     as_read = _as_read(catalogue, channel)
     history, _ = as_read.history_of_names([chosen])
@@ -118,7 +117,7 @@ def check_number(
         found = find_format(name, as_read, read)
     except PbioError as error:
         if error.code != "PBIO_UNSTABLE_NUMBER":
-            return None
+            return
         reason = error.reason
     else:
         if of_read := find_name_error(name, catalogue, read, files, channel):
@@ -126,9 +125,9 @@ def check_number(
         elif history.version_of(found.id.hex()).stem is not history.version_of(chosen.id.hex()).stem:
             reason = f"{name} means another type here than in a read, which gets {found.id.hex()}"
         else:
-            return None
+            return
     # A read's hint names the options of reads, which do not suit a writer or a subscriber.
-    return Doubt(DoubtKind.NUMBER_OUTSIDE_READ, reason, suggest_ids(chosen.id.hex(), history), versions=(name,))
+    raise refusal("PBIO_UNSTABLE_NUMBER", reason, suggest_ids(chosen.id.hex(), history), versions=(name,), place=place)
 
 
 def _as_read(catalogue: Catalogue, channel: Format | None) -> Catalogue:

@@ -14,9 +14,12 @@ from itertools import product
 import pyarrow as pa
 from cachetools import LRUCache
 
+from ecode.support.remedies import Remedy
+from ecode.types import Record
 from morph import MorphError
 from pbio_spark.base.doubts import HeldDoubt, hold_doubts
 from pbio_spark.base.errors import PbioError
+from pbio_spark.base.refusal import refusal
 from pbio_spark.channels import (
     ChannelInfo,
     ChannelSpace,
@@ -42,8 +45,10 @@ from pbio_spark.storage.locations import arguments_of
 from pbio_spark.storage.reconnect import reconnect
 from pbio_spark.tables.options.options import Options, machine_of, nulls_of, options_to_key
 from pbio_spark.tables.query.request import options_to_catalogue, store_of
+from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.names.lookup import find_format
 from pbio_spark.versioning.rows.parents import find_parent
+from pbio_spark.versioning.rows.taken_steps import find_taken
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,7 +180,10 @@ class ChannelPlanner:
 
         def find(text: TransformText) -> Format:
             if not own or any(text.target in (form.name, form.id.hex()) for form in own):
-                return find_format(text.target, options_to_catalogue(options, own or store), own)
+                parent = find_format(text.target, options_to_catalogue(options, own or store), own)
+                if text.target == parent.name:
+                    _check_not_taken(text, columns_to_record(fields, parent.name), parent)
+                return parent
             known = options_to_catalogue(options, store).all_versions()
             return find_parent(text, columns_to_record(fields, own[0].name), known, own)
 
@@ -206,6 +214,19 @@ class ChannelPlanner:
         no_rows = pa.Table.from_batches([], self._schema)  # `empty_table` would import pandas
         submission = Submission(options.channel, no_rows, producer=options.producer, columns=self._columns)
         return TaskWriter(publisher, preparer, submission)
+
+
+def _check_not_taken(step: TransformText, record: Record, parent: Format) -> None:
+    """Raise PBIO_UNSTABLE_NUMBER if a step leads to a channel's type by name, and has led to an earlier version of it.
+
+    The channel has then evolved to the result of the step, which would apply twice.
+    """
+    known = KnownVersions.of_format(parent)
+    for earlier in find_taken(step, record, known):
+        labels = known.label(earlier), known.label(parent)
+        reason = f"the step has led to {labels[0]}, and {step.target!r} now means {labels[1]}"
+        hint = Remedy('in the option {transforms}, let "to" be "{}", which is {}', earlier.id.hex(), labels[0])
+        raise refusal("PBIO_UNSTABLE_NUMBER", reason, hint, versions=labels)
 
 
 def find_deriver(space: ChannelSpace, options: Options) -> Deriver:

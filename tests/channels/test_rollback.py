@@ -34,7 +34,7 @@ def test_an_earlier_type_becomes_a_new_version(tmp_path, added, kept, changes, f
     first.submit({"id": 4, "a": 4.0})
     assert read_column(first, "a") == read_column(wide, "a") == [1, 2, 3, 4]
     assert read_column(small, "id") == [2, 3]
-    table = pbio.read_arrow(space.root, channel="c")
+    table = pbio.read_arrow(space.root, channel="c", readerFormat=last)
     assert read_column(new, "a") == table["a"].to_pylist() == [number * factor for number in (1, 2, 3, 4)]
 
 
@@ -87,7 +87,7 @@ def check_scales(space, factors):
         handle = pbio.ChannelSpace.open(space.root).create_channel("c", type_, exist_ok=True)
         assert read_column(handle, "a") == expected
         assert pbio.read_arrow(space.root, channel="c", readerFormat=type_)["a"].to_pylist() == expected
-    assert pbio.read_arrow(space.root, channel="c")["a"][0].as_py() == max(factor for _, factor in factors)
+    assert read_column(space.channel("c"), "a")[0] == max(factor for _, factor in factors)
 
 
 @pytest.mark.more

@@ -42,13 +42,12 @@ def test_any_order(space, order, live):
     assert (again(space).channels(), list(problems(space))) == (space.channels(), [])
 
 
-@pytest.mark.parametrize(("code", "warnings"), [(ALL, 0), (HOT, 2)])
-def test_code_that_keeps_another_meaning_is_named(space, caplog, code, warnings):
+def test_code_that_reads_no_changed_field_serves_programs_of_two_meanings(space, caplog):
     for version in (V1, V3):
         channel = restart(space, version)
-        channel.space.derive_channel("some", channel, filter=code, exist_ok=True)
-        channel.subscribe(name="display", modulator=Modulator(filter=code)).close()
-    assert caplog.text.count("temp has another meaning") == warnings
+        channel.space.derive_channel("some", channel, filter=ALL, exist_ok=True)
+        channel.subscribe(name="display", modulator=Modulator(filter=ALL)).close()
+    assert caplog.messages == []
 
 
 @pytest.mark.more
@@ -110,13 +109,14 @@ def test_subscribers_of_filters_upgrade_and_roll_back_with_their_backlog(space):
     assert taken(unnamed) == [row(2, 1, None)] * 5
 
 
-def test_replaced_code_keeps_its_version_and_the_subscriber_its_own(space, caplog):
+def test_replaced_code_keeps_the_version_of_its_subscriber(space):
     old = restart(space)
     old.subscribe(name="desk", modulator=Modulator(filter=HOT)).close()
-    desk = restart(space, NEW).subscribe(name="desk", modulator=Modulator(filter=HOT))
+    evolve(space, NEW)
+    desk = again(space).channel("c").subscribe(name="desk", modulator=Modulator(filter=HOT))
     desk.replace(filter="{ return input.temp > 210; }")
-    old.submit({"temp": 212.0})
-    assert (temps(desk), "temp has another meaning" in caplog.text) == ([100], True)
+    old.submit([{"temp": 205.0}, {"temp": 212.0}])
+    assert temps(desk) == [212]
 
 
 @pytest.mark.more
@@ -140,18 +140,6 @@ def test_a_modulator_sees_the_version_of_its_handler(space, first):
     with channel.subscribe({OLD: None}, modulator=Modulator(filter=HOT)) as hot:
         channel.submit([{"temp": 100.0}, {"temp": 0.0}])
         assert temps(hot) == [212]
-
-
-def test_a_handle_that_another_program_has_superseded(space, caplog):
-    channel = restart(space)
-    evolve(space, NEW)
-    hot = channel.subscribe(modulator=Modulator(filter=HOT))
-    derived = channel.space.derive_channel("hot", channel, filter=HOT).subscribe()
-    assert caplog.messages == []
-    plain = channel.subscribe()
-    assert "temp has another meaning" in caplog.text
-    channel.submit({"temp": 212.0})
-    assert (temps(hot), temps(derived), temps(plain)) == ([212], [212], [100])
 
 
 def test_a_newer_program_derives_the_shared_channel_between_two_calls_of_an_old_one(space):

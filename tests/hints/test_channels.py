@@ -26,7 +26,8 @@ def run(code):
     names |= {"UTC": UTC, "path": "in", "pbio_spark": pbio, "PLAIN": PLAIN, "table": pa.table}
     names |= {"ecode": ecode, "function": abs, "warn": logging.getLogger().warning, "uuid4": uuid4}
     exec(code, names)
-    return read(channel="d" if "d" in [info.name for info in space.channels()] else "c", readerFormat="oldest")["x"]
+    name = "d" if "d" in [info.name for info in space.channels()] else "c"
+    return read(channel=name, readerFormat="oldest", failOnDataLoss=False)["x"]  # a mistaken source loses events
 
 
 def receive(arguments):
@@ -70,8 +71,8 @@ def evolve_to_net_prices(arguments):
     path = uuid4().hex
     pbio.ChannelSpace.create(path).create_channel("c", gross).submit({"id": 1, "x": 119})
     step = pbio.evolve(gross, net, changes={"x": "round((long) x * 1.19 / 100)"}, **eval(f"dict({arguments})"))
-    pbio.ChannelSpace.open(path, strict="all").evolve_channel("c", step)
-    return read(path=path, channel="c")["x"]
+    pbio.ChannelSpace.open(path).evolve_channel("c", step)
+    return read(path=path, channel="c", readerFormat="r@2")["x"]
 
 
 def of_code(code, wrong, pattern, expected=(1, 500), remedy=""):

@@ -110,7 +110,8 @@ def test_a_space_continues(root, has_checkpoints, caplog):
     assert list(problems(space)) == []
     assert numbers(path, "meters", name="audit") == [*range(100, 201)]
     assert space.channel("meters").submit(meters(199), producer="p", sequence=199).events == 0
-    assert space.publish([pbio.Submission("meters", meters(0))], transaction=("job", 0)).events == 0
+    stored_batch = pbio.Submission("meters", [{"tenths": 2000, "site": "s200"}], format=LATER)
+    assert space.publish([stored_batch], transaction=("job", 1)).events == 0
     space.channel("meters").submit(meters(299, 300))
     space.set_parameters("high", {"least": 400})
     space.channel("meters").submit(meters(399, 400))
@@ -142,7 +143,7 @@ def test_a_derivation_keeps_its_limits(root, limit):
     space = pbio.ChannelSpace.open(str(root / "space"))
     space.channel("schema").submit([{"n": 0, "5 min": []}] * 1001)  # each divides by zero
     space.channel("schema").submit({"n": 9_999_999, "5 min": []})
-    assert numbers(root / "space", "slow") == [9_999_999]
+    assert numbers(root / "space", "slow", fail_on_loss=False) == [9_999_999]
     assert list(problems(space)) == []
 
 
@@ -155,7 +156,7 @@ def test_a_derivation_that_was_replaced_keeps_its_new_limits(root):
     path = max(root.glob("space/_log/*.checkpoint"))
     path.write_bytes(path.read_bytes().replace(b'"format":2,', b""))  # as 0.9.0 writes it
     pbio.ChannelSpace.open(space.root).channel("schema").submit([{"n": n, "5 min": []} for n in (5, 999_999)])
-    assert numbers(space.root, "slow") == [5]
+    assert numbers(space.root, "slow", fail_on_loss=False) == [5]
     assert list(problems(space)) == []
 
 

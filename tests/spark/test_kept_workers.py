@@ -2,7 +2,6 @@
 
 import json
 import shutil
-import time
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -12,13 +11,11 @@ import pytest
 
 import pbio_spark as pbio
 from pbio_spark.spark import channel_plan
-from pbio_spark.spark.datasource import PbioDataSource
 from pbio_spark.storage.locations import locate
 from tests.channels.sensors import V1, C, row
 from tests.channels.spaces import values
-from tests.spark.by_hand import run_task, stream_writer, task, write, write_stream, writer
-from tests.spark.local import batches, load, plan, source
-from tests.spark.schemas import convert_with_metadata
+from tests.spark.by_hand import run_task, stream_writer, write, write_stream, writer
+from tests.spark.local import batches, load, plan
 from tests.storage.conftest import s3, watched_server
 from tests.storage.watched import file_of
 
@@ -132,19 +129,21 @@ def test_only_the_running_stream_keeps_its_version(space, later):
     assert list_temperatures(sensors) == [100, 100, 100]
 
 
-def test_a_name_moves_with_a_restart_and_not_within_a_run(space):
-    options = {"channel": "sensors", "transforms": json.dumps([{"to": "sensor", "changes": {}}])}
-    in_celsius = pa.RecordBatch.from_pylist([row(1, 1) | {"temp": 100.0}])
-    write_stream(space, 0, ROWS, conf=as_run("first"), **options)
-    sensors = evolve_to_celsius(space)
-    stored = set(space.formats)
+def test_a_step_to_a_name_does_not_apply_twice_once_the_channel_has_its_result(space):
+    def options(parent):
+        return {"channel": "sensors", "transforms": json.dumps([{"to": parent, "changes": {"rh": "rh / 100.0"}}])}
+
+    percent = pa.RecordBatch.from_pylist([row(1, 1) | {"rh": 50.0}])
+    first = space.channel("sensors")
+    write_stream(space, 0, percent, conf=as_run("first"), **options("sensor"))
+    space.evolve_channel("sensors", "sensor@2")
     for cache in (channel_plan._spaces, channel_plan._named, channel_plan._task_writers):
         cache.clear()  # as in another worker
-    write_stream(space, 1, ROWS, conf=as_run("first"), **options)
-    assert set(space.formats) == stored
-    for number in (2, 3):
-        write_stream(space, number, in_celsius, conf=as_run("second"), **options)
-    assert list_temperatures(sensors) == [100, 100, 100, 100]
+    write_stream(space, 1, percent, conf=as_run("first"), **options("sensor"))
+    with pytest.raises(pbio.PbioError, match=f"(?s)PBIO_UNSTABLE_NUMBER.*{V1.id.hex()}"):
+        write_stream(space, 2, percent, conf=as_run("second"), **options("sensor"))
+    write_stream(space, 2, percent, conf=as_run("second"), **options(V1.id.hex()))
+    assert [event["rh"] for event in values(first)] == [0.5] * 3
 
 
 def test_a_stream_keeps_the_version_of_each_channel_that_its_rows_have_named(space):
@@ -158,64 +157,59 @@ def test_a_stream_keeps_the_version_of_each_channel_that_its_rows_have_named(spa
     assert list(map(list_temperatures, channels)) == [[100, 100]] * 3
 
 
-def test_a_job_has_no_version_of_a_channel_that_it_has_not_written_to(space):
+def test_a_stream_has_no_version_of_a_channel_that_it_has_not_written_to(space):
     space.create_channel("other", IN_CELSIUS)
-    write(space, pa.RecordBatch.from_pylist([row(1, 1) | {"to": "other"}]), channelColumn="to")
+    write_stream(space, 0, pa.RecordBatch.from_pylist([row(1, 1) | {"to": "other"}]), channelColumn="to")
     evolve_to_celsius(space)
     with pytest.raises(pbio.PbioError, match="PBIO_REJECTED"):
-        write(space, pa.RecordBatch.from_pylist([row(1, 1) | {"to": "sensors"}]), channelColumn="to")
+        write_stream(space, 1, pa.RecordBatch.from_pylist([row(1, 1) | {"to": "sensors"}]), channelColumn="to")
 
 
 def test_a_write_to_a_copy_of_a_space_does_not_inherit_a_version_from_the_original(space, tmp_path):
     copy = pbio.ChannelSpace.open(shutil.copytree(space.root, tmp_path / "copy"))
     evolve_to_celsius(copy)
-    write(space, ROWS, channel="sensors")
+    write_stream(space, 0, ROWS, channel="sensors")
     with pytest.raises(pbio.PbioError, match="PBIO_REJECTED"):
-        write(copy, ROWS, channel="sensors")
+        write_stream(copy, 0, ROWS, channel="sensors")
 
 
-def test_a_doubtful_expression_stops_each_attempt_of_a_strict_session(space):
+def test_a_doubtful_expression_stops_each_attempt(space):
     space.create_channel("counts", {"count": {"whole": "int64"}})
     rows = pa.RecordBatch.from_pylist([{"part": 3}])
     transforms = json.dumps([{"to": "count", "changes": {"whole": "part * 0.7"}}])
     for _ in range(4):
-        made = writer(space, rows.schema, channel="counts", transforms=transforms)
         with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
-            task(made, 0, [rows], {"spark.pbio.strict": "all"})
-
-
-def test_a_batch_after_a_pause_does_not_inherit_the_version_of_earlier_ones(space, monkeypatch):
-    def wait(seconds):
-        monkeypatch.setattr("pbio_spark.spark.job_notes.time", lambda: time.time() + seconds)
-
-    space.create_channel("busy", V1)
-    write(space, ROWS, channel="sensors")
-    sensors = evolve_to_celsius(space)
-    for seconds, channel in [(50, "sensors"), (100, "sensors"), (150, "busy")]:
-        wait(seconds)
-        write(space, ROWS, channel=channel)
-    wait(200)
-    with pytest.raises(pbio.PbioError, match="PBIO_REJECTED"):
-        write(space, ROWS, channel="sensors")
-    assert list_temperatures(sensors) == [100, 100, 100]
+            write(space, rows, channel="counts", transforms=transforms)
 
 
 @pytest.mark.parametrize("is_stream", [False, True])
-@pytest.mark.parametrize("about", ["option", "tags"])
-def test_each_job_meets_its_doubts(space, caplog, is_stream, about):
-    schema, options = convert_with_metadata(ROWS.schema), TO_LATEST
-    if about == "tags":
-        scaled = pbio.evolve(V1, V1.record, changes={"rh": "rh * 100"})
-        space.evolve_channel("sensors", scaled)
-        schema = source(space.root, channel="sensors", readerFormat=V1.id.hex()).schema()
-        options = {"channel": "sensors", "writeFormat": scaled.id.hex()}
-    make = PbioDataSource.streamWriter if is_stream else PbioDataSource.writer
+def test_each_lenient_job_warns_of_its_doubts(space, caplog, is_stream):
+    space.create_channel("counts", {"count": {"whole": "int64"}})
+    rows = pa.RecordBatch.from_pylist([{"part": 3}])
+    transforms = json.dumps([{"to": "count@1", "changes": {"whole": "part * 0.7"}}])
+    options = {"channel": "counts", "transforms": transforms, "strict": False}
     for number, run in enumerate(["first", "first", "second"]):
-        made = make(source(space.root, **options), schema, False)
-        with pytest.raises(pbio.PbioError) as raised:
-            task(made, 0, [ROWS], {**as_run("strict"), "spark.pbio.strict": "all"})
-        made.commit([task(made, 0, [ROWS], as_run(run))], *[number][:is_stream])
-    assert caplog.text.count(f"[{raised.value.code}]") == (2 if is_stream else 3)
+        if is_stream:
+            write_stream(space, number, rows, conf=as_run(run), **options)
+        else:
+            write(space, rows, **options)
+    assert caplog.text.count("[PBIO_DOUBTFUL_SCALE]") == (2 if is_stream else 3)
+
+
+def test_a_batch_does_not_inherit_the_version_of_earlier_ones(space):
+    write(space, ROWS, channel="sensors")
+    sensors = evolve_to_celsius(space)
+    with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_REJECTED.*sensor@1"):
+        write(space, ROWS, channel="sensors")
+    write(space, ROWS, channel="sensors", writeFormat="sensor@1")
+    assert list_temperatures(sensors) == [100, 100]
+
+
+def test_a_step_to_latest_is_refused(space):
+    with pytest.raises(pbio.PbioError, match=f"(?s)PBIO_UNSTABLE_NUMBER.*writeFormat={V1.id.hex()}"):
+        write(space, ROWS, **TO_LATEST, strict=False)
+    write(space, ROWS, channel="sensors", writeFormat=V1.id.hex())
+    assert values(space.channel("sensors")) == [row(1, 1)]
 
 
 def test_a_stream_publishes_nothing_if_it_cannot_note_its_version(space, driver_folder):

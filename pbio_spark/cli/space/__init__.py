@@ -114,11 +114,11 @@ def evolve(
         current = channel.format
         priors = (prior for prior in current.history if prior.id in prior_ids(current))
         is_same = (new.record if isinstance(new, Format) else new) == current.record
-        if not (
-            is_same
-            and (text.is_idle or {*priors} & {*find_taken(text, current.record, KnownVersions.of_format(current))})
-        ):
-            new = evolve_format(channel.format, new, text.ecode, changes=text.changes, upgrade=text.upgrade)
+        taken = find_taken(text, current.record, KnownVersions.of_format(current)) if is_same else ()
+        if is_same and (text.is_idle or {*priors} & {*taken}):
+            new = current  # the command is repeated
+        else:
+            new = evolve_format(current, new, text.ecode, changes=text.changes, upgrade=text.upgrade)
     info = channel.space.evolve_channel(channel, new, keep=keep).info
     outcome = "unchanged" if (info.format, info.keep) == (before.format, before.keep) else "changed"
     print(f"{printable(name)}: {outcome}; keeps {_keep_to_text(info.keep)}; version {len(info.types)} of its type is")

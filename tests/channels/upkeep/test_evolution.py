@@ -158,7 +158,7 @@ def test_an_unlinked_type_joins_the_version_that_it_fills(space, sensors):
     space.evolve_channel(sensors, V2)
     sensors.submit(row(2, 3) | {"more": 7}, format={"probe": PLAIN_V2["sensor"] | {"more": "int32"}})
     assert taken(old) == values(hot) == [row(1, 2), row(1, 3)]
-    table = pbio.read_arrow(space.root, channel="sensors")
+    table = pbio.read_arrow(space.root, channel="sensors", readerFormat=V2)
     assert current(sensors) == table.to_pylist() == [row(2, 1, None), row(2, 2, None), row(2, 3)]
 
 

@@ -30,7 +30,7 @@ def test_producers_are_told_apart_by_their_units(space):
             assert "different meanings" in await archive(address, "c", unstated, [{"temp": 100.0}])
 
     asyncio.run(main())
-    assert values(channel) == [{"temp": 100.0}] * 7
+    assert values(space.channel(channel)) == [{"temp": 100.0}] * 7
 
 
 def test_a_renamed_element_arrives_although_the_first_event_lacks_it(space):
@@ -71,4 +71,4 @@ def test_thin_senders_and_stones_keep_their_versions(space):
         sender.run()
         source.submit(row(1, 4))
         ThinSender(again(space).channel("source"), gateway.address, 1, filter="{ return input.temp > 200; }").run()
-    assert values(target) == [{"id": n, "rh": n / 2, "temp": 100.0} for n in (2, 4)]
+    assert values(space.channel(target)) == [{"id": n, "rh": n / 2, "temp": 100.0} for n in (2, 4)]

@@ -12,7 +12,7 @@ from ecode.types import FLOAT64, INT64, Field, record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import Channel, ChannelSpace
 from tests.channels.derive.replay import check
-from tests.channels.spaces import everything, values
+from tests.channels.spaces import everything, surviving, values
 from tests.spark.by_hand import run_task, stream_writer, write, write_stream, writer
 from tests.spark.local import load
 
@@ -38,11 +38,11 @@ def changed(space: ChannelSpace, stocks: Channel) -> Channel:
 def test_a_service_is_granted_to_the_tasks_by_name(space: ChannelSpace, stocks: Channel) -> None:
     stamped = space.derive_channel("stamped", "stocks", transform=STAMPED, type=STAMP, services=["clock"])
     write(space, rows("a", 0, 1.0), **ORDER)
-    assert values(stamped) == []
+    assert surviving(stamped, "price") == []
     assert "does not grant the service 'clock'" in stamped.status
     write(space, rows("a", 1, 2.0, 3.0), rows("b", 0, 4.0), **ORDER, services="clock, load")
-    assert [row["price"] for row in values(stamped)] == [2.0, 3.0, 4.0]
-    assert all(row["at"] > 1_600_000_000 for row in values(stamped))
+    assert surviving(stamped, "price") == [2.0, 3.0, 4.0]
+    assert all(at > 1_600_000_000 for at in surviving(stamped, "at"))
     with pytest.raises(PbioError, match=r"(?s)PBIO_BAD_OPTION.*hint.*'clock'") as caught:
         writer(space, rows("a", 0, 1.0).schema, **ORDER, services="clok")
     assert caught.value.code == "PBIO_BAD_OPTION"
@@ -120,18 +120,18 @@ def test_the_metadata_say_under_which_version_an_event_was_made(space: ChannelSp
 
 @pytest.mark.usefixtures("driver_folder")
 @pytest.mark.parametrize("told", [{}, {"producer": "p"}])
-def test_what_has_no_order_is_refused_and_said_once(
+def test_what_has_no_order_is_refused_and_said_once_in_a_stream(
     space: ChannelSpace, changed: Channel, caplog: pytest.LogCaptureFixture, told: dict[str, str]
 ) -> None:
     with caplog.at_level(logging.WARNING, "pbio_spark.source"):
-        for _ in range(2):
+        for number in range(2):
             plain = [rows("a", 0, 1.0).select(["name", "price"]), rows("b", 0, 2.0).select(["name", "price"])]
-            write(space, *plain, channel="stocks", **told)
+            write_stream(space, number, *plain, channel="stocks", **told)
     said = [one.getMessage() for one in caplog.records if "'changed'" in one.getMessage()]
     assert len(said) == 1
     assert "2 tasks write events" in said[0]
     assert "sequenceColumn" in said[0]
-    assert values(changed) == []
+    assert surviving(changed, "price") == []
     assert "refused" in changed.status
     write(space, rows("a", 0, 7.0).select(["name", "price"]), channel="stocks", **told)
-    assert [row["price"] for row in values(changed)] == [7.0]
+    assert surviving(changed, "price") == [7.0]

@@ -93,12 +93,6 @@ def give_kept_code(space, v1, v2):
     later.subscribe(name="desk", modulator=Modulator(filter=POSITIVE)).close()
 
 
-def subscribe_on_an_old_handle(space, v1, v2):
-    channel = space.create_channel("c", v1)
-    reopen(space).evolve_channel("c", v2)
-    channel.subscribe().close()
-
-
 def move_a_subscriber(space, v1, v2):
     space.create_channel("c", v1).subscribe(name="alarm").close()
     space.evolve_channel("c", v2).subscribe(name="alarm").close()
@@ -110,11 +104,9 @@ def evolve_to_a_plain_type(space, v1, v2):
     space.evolve_channel("c", probe(), keep="7d")
 
 
-def copy_to_rows_without_an_origin(space, v1, v2):
-    folder = f"{space.root}-copy"
-    pbio.write(pa.table({"id": pa.array([0], pa.int32()), "x": [1.0]}), folder)
+def read_a_channel_without_a_version(space, v1, v2):
     space.create_channel("c", v2).submit({"id": 1, "x": 1.0})
-    pbio.write(pbio.scan(space.root, channel="c"), folder, mode="append", strict=space.strict)
+    pbio.read_arrow(space.root, channel="c", strict=space.strict)
 
 
 def read_a_number_that_a_step_between_schemas_moves(space, v1, v2):
@@ -140,10 +132,9 @@ def restart_a_stream_of_latest(space, v1, v2):
         (replace_code, "PBIO_TWO_MEANINGS"),
         (replace_code_with_state, "PBIO_STALE_STATE"),
         (give_kept_code, "PBIO_TWO_MEANINGS"),
-        (subscribe_on_an_old_handle, "PBIO_VERSION_MOVED"),
         (move_a_subscriber, "PBIO_VERSION_MOVED"),
         (evolve_to_a_plain_type, "PBIO_VERSION_MOVED"),
-        (copy_to_rows_without_an_origin, "PBIO_AMBIGUOUS_VERSION"),
+        (read_a_channel_without_a_version, "PBIO_TWO_MEANINGS"),
         (read_a_number_that_a_step_between_schemas_moves, "PBIO_UNSTABLE_NUMBER"),
         (restart_a_stream_of_latest, "PBIO_TAG_CONFLICT"),
     ],

@@ -77,9 +77,9 @@ class Catalogue:
         self._formats = dict.fromkeys(append_histories((*self.declared, *formats)))
 
     @classmethod
-    def of_store(cls, store: FormatStore) -> Catalogue:
-        """Return the catalogue of a job that knows nothing but a store."""
-        return cls(store=store)
+    def of_store(cls, store: FormatStore, channel: Format | None = None) -> Catalogue:
+        """Return the catalogue of a job that knows nothing but a store, and perhaps the type of its channel."""
+        return cls(store=store, channel=channel)
 
     @property
     def formats(self) -> tuple[Format, ...]:

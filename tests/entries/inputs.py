@@ -12,15 +12,15 @@ import pbio_spark as pbio
 from tests.connectors.bp5.made import make
 
 V1 = {"sensor": {"id": "int64", "rh": "float64", "temp": {"type": "float64", "units": "degF"}}}
-V2 = {"sensor": {"id": "int64", "humidity": "float64", "temp": {"type": "float64", "units": "degC"}, "site": "string"}}
+V2 = {"sensor": {"id": "int64", "humidity": "float64", "air": {"type": "float64", "units": "degC"}, "site": "string"}}
 OLD = pbio.Format.of(pbio.parse_record(V1))
 NEW = pbio.evolve(
     OLD,
     pbio.Format.of(pbio.parse_record(V2)),
-    "{ old.id = new.id; old.rh = new.humidity; old.temp = new.temp * 1.8 + 32; }",
+    "{ old.id = new.id; old.rh = new.humidity; old.temp = new.air * 1.8 + 32; }",
 )
 OLD_RECORD = (OLD, {"id": 1, "rh": 30.0, "temp": 50.0})
-NEW_RECORD = (NEW, {"id": 2, "humidity": 40.0, "temp": 20.0, "site": "north"})
+NEW_RECORD = (NEW, {"id": 2, "humidity": 40.0, "air": 20.0, "site": "north"})
 OLD_COLUMNS, AS_OLD = "id bigint, rh double, temp double", [(1, 30.0, 50.0), (2, 40.0, 68.0)]
 
 LOAD = pbio.Format.of(pbio.parse_record({"load": {"host": "string", "load": "float64"}}))
@@ -105,6 +105,8 @@ def reader(type_):
 
 
 BOTH = [OLD_RECORD, NEW_RECORD]
+IN_CELSIUS = pbio.evolve(OLD, {"sensor": V1["sensor"] | {"temp": V2["sensor"]["air"]}}, changes={})
+TWO_UNITS = [OLD_RECORD, (IN_CELSIUS, {"id": 2, "rh": 40.0, "temp": 20.0})]
 STRANGER = {"sensor": {"id": "int64", "x": "float64", "y": "float64", "z": "float64"}}
 BP5 = Input(store_bp5, "step bigint, time double", [(0, 0.5), (1, 1.5)], kind="bp5")
 
@@ -116,13 +118,13 @@ INPUTS = {
     ),
     "versions": files(
         BOTH,
-        f"{OLD_COLUMNS}, humidity double, site string",
-        [(1, 30.0, 50.0, 30.0, None), (2, 40.0, 68.0, 40.0, "north")],
+        f"{OLD_COLUMNS}, humidity double, air double, site string",
+        [(1, 30.0, 50.0, 30.0, 10.0, None), (2, 40.0, 68.0, 40.0, 20.0, "north")],
     ),
     "versions as the old type": files(BOTH, OLD_COLUMNS, AS_OLD, options=reader(V1)),
     "versions with a schema": files(BOTH, OLD_COLUMNS, AS_OLD, is_projection=True),
     "newest file": files(
-        [NEW_RECORD], "id bigint, humidity double, temp double, site string", [(2, 40.0, 20.0, "north")]
+        [NEW_RECORD], "id bigint, humidity double, air double, site string", [(2, 40.0, 20.0, "north")]
     ),
     "newest file as the old type": files([NEW_RECORD], OLD_COLUMNS, AS_OLD[1:], options=reader(V1)),
     "partition folders": files(
@@ -150,6 +152,9 @@ INPUTS = {
     "rejected": files(
         [OLD_RECORD], "id bigint, x double, y double, z double", error="PBIO_REJECTED", options=reader(STRANGER)
     ),
+    "two meanings": files(TWO_UNITS, OLD_COLUMNS, error="PBIO_TWO_MEANINGS"),
+    "two meanings with a schema": files(TWO_UNITS, OLD_COLUMNS, error="PBIO_TWO_MEANINGS", is_projection=True),
+    "two meanings as the old type": files(TWO_UNITS, OLD_COLUMNS, AS_OLD, options=reader(V1)),
     "unknown option": files(LOADS, LOAD_COLUMNS, error="PBIO_UNKNOWN_OPTION", options={"readerFormt": "load"}),
     "unknown column": files(LOADS, LOAD_COLUMNS, error="PBIO_UNKNOWN_COLUMN", options={"predicate": "lode > 1"}),
     "unknown channel": channel(BOTH, OLD_COLUMNS, error="PBIO_UNKNOWN_CHANNEL", options={"channel": "censors"}),

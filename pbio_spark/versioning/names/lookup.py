@@ -110,7 +110,7 @@ def resolve_label[T](type_: T, store: FormatStore, channel: Format | None = None
     """
     if not is_label(type_):
         return type_
-    return with_history(find_format(type_, Catalogue(store=store, channel=channel)), store.get)
+    return with_history(find_format(type_, Catalogue.of_store(store, channel)), store.get)
 
 
 def check_lasting(name: str, catalogue: Catalogue, lasting: Collection[str] = ()) -> None:

@@ -37,7 +37,7 @@ from pbio_spark.engine.reading.planning.own_transforms import select_named
 from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.arrow_to_record import arrow_to_record
-from pbio_spark.versioning.catalogue import Catalogue
+from pbio_spark.versioning.catalogue import link_formats
 from pbio_spark.versioning.columns.splits import SplitFinder, are_unrelated, list_names, list_sources
 from pbio_spark.versioning.names.stability import NO_FILES
 
@@ -65,8 +65,7 @@ def to_split_query(plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema)
     except PbioError:  # No record type has such columns.
         return None
     if planner is None:
-        history = Catalogue((*plan.formats, *formats), plan.store).history_of_routes()
-        planner = FormatPlanner(history, ReaderSpec(columns=columns))
+        planner = FormatPlanner(link_formats((*plan.formats, *formats)), ReaderSpec(columns=columns))
         request = replace(request, ends=find_entry_ends(wording, formats))
     return ReadQuery(plan, request.with_reader(types=((_COLUMNS, columns),)), planner, needed, formats, NO_FILES)
 

@@ -57,9 +57,7 @@ def bind_request(
     targets = records_to_targets(type_.record for type_ in wanted)
     versions = {name: type_.format for (name, _), type_ in zip(targets, wanted, strict=True) if type_.format}
     types = [record for _, record in targets]
-    carries = channel is not None or any(map(carries_transforms, catalogue.formats))
-    is_noted = columns is not None and has_notes(columns)
-    if not (targets or has_program or request.transforms or carries or is_noted or request.pins):
+    if not (targets or has_program or channel is not None or _needs_routes(request, catalogue)):
         return None
     _check_weights(request, [*types, *(form.record for form in formats)])
     own = bind_transforms(request, catalogue, formats, types or _find_unwritten(request, formats))
@@ -96,6 +94,12 @@ def bind_request(
     if not has_program or targets or not formats or request.is_stream:
         return bound
     return _with_input_type(bound, formats, catalogue)
+
+
+def _needs_routes(request: ReadRequest, catalogue: Catalogue) -> bool:
+    """Whether steps, a stored schema or the notes of the columns decide how fields fill the columns."""
+    is_noted = request.is_projection and has_notes(request.selection.data_schema)
+    return bool(request.transforms or request.pins) or is_noted or any(map(carries_transforms, catalogue.formats))
 
 
 def _list_described(types: Sequence[Record], named: Iterable[Format], catalogue: Catalogue) -> list[Format]:

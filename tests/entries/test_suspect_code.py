@@ -148,12 +148,12 @@ def enter(entry: str, folder: Path, strict: Any) -> object:
 @pytest.mark.parametrize(
     "entry", ["ecode", "upgrade", "filter", "entry", "step", "cSync", "derive", "replace", "modulator", "subscriber"]
 )
-def test_each_entry_warns_once_and_fails_only_under_all(
+def test_each_entry_fails_or_without_strict_warns_once(
     entry: str, tmp_path_factory: pytest.TempPathFactory, caplog: Log
 ) -> None:
-    enter(entry, tmp_path_factory.mktemp("true"), True)
+    enter(entry, tmp_path_factory.mktemp("false"), False)
     assert caplog.text.count(CODE) == 1
-    assert "&&" in hint_of(CODE, lambda: enter(entry, tmp_path_factory.mktemp("all"), "all"))
+    assert "&&" in hint_of(CODE, lambda: enter(entry, tmp_path_factory.mktemp("default"), None))
 
 
 @pytest.mark.parametrize(
@@ -166,7 +166,7 @@ def test_the_hint_for_an_assignment_or_a_fraction_in_a_filter_selects_what_was_m
 
 
 def test_a_stored_step_keeps_its_meaning_and_its_readers_hear_nothing(tmp_path: Path, caplog: Log) -> None:
-    path = write(tmp_path / "1.ffs", pbio.evolve(OLD, NEW, changes={"v": "10 < x < 20"}), ROWS)
+    path = write(tmp_path / "1.ffs", pbio.evolve(OLD, NEW, changes={"v": "10 < x < 20"}, strict=False), ROWS)
     caplog.clear()
     assert pbio.scan(path, readerFormat=OLD, strict="all").to_arrow()["v"].to_pylist() == [1] * 4
     assert not caplog.messages
@@ -188,7 +188,7 @@ def test_the_hint_for_another_unit_converts(
     tmp_path: Path, caplog: Log, text: str, x: str, y: str, unit: str, type_: str, meant: float
 ) -> None:
     old, new = with_units(type_, v=unit), with_units(x=x, y=y)
-    pbio.evolve(old, new, changes={"v": text})
+    pbio.evolve(old, new, changes={"v": text}, strict=False)
     (warning,) = (message for message in caplog.messages if UNITS in message)
     path = write(tmp_path / "1.ffs", pbio.evolve(old, new, changes={"v": follow(warning, text)}), {"x": 4e3, "y": 3e3})
     assert caplog.text.count(UNITS) == 1
@@ -236,7 +236,7 @@ def test_right_and_converted_units_are_quiet(caplog: Log, text: str, x: str, y: 
     ],
 )
 def test_units_are_followed_through_statements(caplog: Log, body: str, is_doubted: bool) -> None:
-    pbio.evolve(with_units(v="km"), with_units(v="m"), body, strict=True)
+    pbio.evolve(with_units(v="km"), with_units(v="m"), body, strict=False)
     assert (UNITS in caplog.text) == is_doubted
 
 
@@ -338,7 +338,7 @@ def test_an_expression_for_a_field_in_two_units_is_doubted_until_its_entry_names
 
     entry = {"changes": {"e": expression}}
     assert "`from`" in hint_of(UNITS, lambda: read(entry))
-    assert read(entry, strict=True)[:2] == [1.0, 2.0]
+    assert read(entry, strict=False)[:2] == [1.0, 2.0]
     named = entry | {"from": third, "to": first if "1000" in expression else second}
     assert read(named, {"from": second, "to": first, "changes": {}}) == [1.0, 2.0, 3.0]
 

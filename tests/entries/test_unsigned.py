@@ -65,7 +65,7 @@ def from_kafka(folder, old, new, row):
         (pa.map_("string", "uint8"), pa.map_("string", "int16"), {"a": 1}, {"a": -1}),
     ],
 )
-def test_a_value_beyond_the_type_is_a_new_doubt(
+def test_a_value_beyond_the_type_is_a_doubt(
     tmp_path_factory, monkeypatch, caplog, read, narrow, wide, fitting, beyond
 ):
     old = pbio.Format.of(pa.schema({"n": narrow}))
@@ -77,7 +77,7 @@ def test_a_value_beyond_the_type_is_a_new_doubt(
         return dict(delivered) if isinstance(value, dict) else delivered
 
     assert deliver(fitting, "all") == fitting
-    assert deliver(beyond, "true") == beyond
+    assert deliver(beyond, "false") == beyond
     assert caplog.text.count(CODE) == 1
     with pytest.raises(pbio.PbioError, match=CODE):
         deliver(beyond, "all")

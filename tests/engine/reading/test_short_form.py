@@ -48,7 +48,7 @@ def test_a_rejection_names_the_version_and_the_changes_that_mend_it(tmp_path) ->
     assert "from sensor@2 to sensor" in caught.value.hint
     changes, _ = json.JSONDecoder().raw_decode(caught.value.hint.partition('"changes": ')[2])
     assert changes == {"rh": "humidity"}
-    transforms = [{"from": "sensor@2", "to": "sensor", "changes": {"rh": "humidity"}}]
+    transforms = [{"from": form.id.hex(), "to": V1, "changes": {"rh": "humidity"}}]
     assert pbio.read_arrow(tmp_path, readerFormat=V1, transforms=transforms).to_pylist() == [OLD_ROW] * 2
 
 

@@ -43,6 +43,7 @@ class Doors:
         for form in (sent, wanted):
             self.store.put(form)
         self.like = f"{self.file([])}#{sent.id.hex()}"
+        self._as_sent = "--reader-format", sent.id.hex()
         self.reading = {"readerFormat": pbio.record_to_json(wanted.record), "formatStore": self.space.root}
 
     def command(self, *arguments):
@@ -137,11 +138,11 @@ class Doors:
         return self.read(self.writer(map(pbio.PbioDeserializer(self.store), records_of(self.writer(rows)))))
 
     def json_lines(self, rows):
-        self.command("convert", self.writer(rows), "-o", path := self.path(".jsonl"))
+        self.command("convert", self.writer(rows), "-o", path := self.path(".jsonl"), *self._as_sent)
         return self.of_lines([path.read_text()])
 
     def parquet(self, rows):
-        self.command("convert", self.writer(rows), "-o", path := self.path(".parquet"))
+        self.command("convert", self.writer(rows), "-o", path := self.path(".parquet"), *self._as_sent)
         return self.read(self.writer(pq.read_table(path)))
 
     def tail(self, rows):

@@ -153,7 +153,7 @@ def test_spark_gives_the_same_values(doors, rng, spark):
 
     given, meant = drawn(rng, 40)
     path, schema = doors.writer(given), schema_of_pbio([doors.wanted])
-    frame = spark.read.format("pbio").load(str(path)).cache()
+    frame = spark.read.format("pbio").load(str(path), readerFormat=doors.sent.id.hex()).cache()
     frame.write.format("pbio").mode("append").save(folder := str(doors.path("")), writeFormat=doors.like)
     channel = doors.channel(doors.sent)
     frame.write.format("pbio").mode("append").save(doors.space.root, channel=channel.name)

@@ -3,7 +3,7 @@
 Step by step, the rows of a version are read as its neighbour, stored as that version, and read on. A row ends where a
 step gives no value: it makes a bad record, a null of a value, or a value that the neighbour's type cannot store.
 Up to there, a read across the steps must give the same. So must the table of all versions, in which a column is that
-of the oldest version with its path. `Reads._is_excepted` has the exceptions.
+of the oldest version with its path, unless it is refused for two meanings. `Reads._is_excepted` has the exceptions.
 
 A fault of one step would be the same in both. So each single step must also compile, and leave nulls and empty
 containers in place.
@@ -73,7 +73,8 @@ class Reads:
         try:
             self._compare_read(None, oldest.values())
         except pbio.PbioError as error:
-            if error.code != "PBIO_CANNOT_MERGE" or not any(map(self._has_three_kinds, numbers)):
+            cannot_merge = error.code == "PBIO_CANNOT_MERGE" and any(map(self._has_three_kinds, numbers))
+            if not cannot_merge and error.code != "PBIO_TWO_MEANINGS":
                 raise
         return self
 
@@ -97,7 +98,8 @@ class Reads:
 
     def _read(self, name, reader):
         with collect_warnings() as warnings:
-            table = pbio.read_arrow(self._folder / name, readerFormat=reader, mode="DROPMALFORMED", onUnfilled="ignore")
+            options = {"mode": "DROPMALFORMED", "onUnfilled": "ignore", "strict": False}
+            table = pbio.read_arrow(self._folder / name, readerFormat=reader, **options)
         # The limit of a kernel is no failure. If a value is lost by it, the comparison says so.
         warnings = [text for text in warnings if "of compiled code, more than" not in text]
         if failures := [text for text in warnings if re.search("does not compile|cannot be compiled", text)]:

@@ -191,7 +191,7 @@ class Chain:
         """Return the format of each version."""
         formats = [pbio.Format.of(self.versions[0].to_record())]
         for old, new in zip(self.versions, self.versions[1:], strict=False):
-            formats.append(pbio.evolve(formats[-1], new.to_record(), **declare_step(old, new)))
+            formats.append(pbio.evolve(formats[-1], new.to_record(), **declare_step(old, new), strict=False))
         return formats
 
     def __str__(self):

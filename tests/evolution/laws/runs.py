@@ -223,9 +223,10 @@ class Run:
         if self.door != "subscriber":
             return pbio.read_arrow(path, readerFormat=reader, mode="DROPMALFORMED", **options).to_pylist()
         rows = []
+        on_unfilled = options.pop("onUnfilled", None)
         channel = pbio.ChannelSpace.open(path, concentrator="off", **options).channel("events")
         handlers = {reader: lambda event: rows.append(event.values)}
-        with channel.subscribe(handlers, start="earliest", mode="DROPMALFORMED") as subscription:
+        with channel.subscribe(handlers, start="earliest", mode="DROPMALFORMED", on_unfilled=on_unfilled) as subscription:
             subscription.run()
         return rows
 

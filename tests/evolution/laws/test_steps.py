@@ -5,15 +5,22 @@ from functools import cache
 
 import pytest
 
+import pbio_spark as pbio
 from tests.evolution.laws.changes import CHANGES
 from tests.evolution.laws.runs import NEIGHBOURS, PLACES, Run, find_breaches, without_compiler
 from tests.selection import LONG, marked, sample
 
 
+def observe(run, read=None):
+    """Doubts and lost values only warn. A table of all versions is refused if any of its fields has had two meanings."""
+    results = run.observe(read, strict=False, onUnfilled="warn")
+    return {key: value for key, value in results.items() if (key, value) != ("table: error", "PBIO_TWO_MEANINGS")}
+
+
 @cache
 def observe_plain(change):
     with without_compiler():
-        results = Run(change).observe()
+        results = observe(Run(change))
     assert not any(key.endswith(("refused", "error")) for key in results), results
     return results
 
@@ -29,7 +36,7 @@ def assert_lawful(run, results):
 
 def check(run):
     with without_compiler():
-        assert_lawful(run, run.observe())
+        assert_lawful(run, observe(run))
 
 
 REGRESSIONS = marked(pytest.mark.more, (572, 582, 589, 698, 714, 1070, 1200, 1445))
@@ -75,10 +82,11 @@ def test_the_storage_of_nulls_changes_no_value(run):
 @pytest.mark.more
 @pytest.mark.parametrize("change", ["float32 to float64", "float64 to decimal(10,2)", "float64 from km to m"])
 def test_spark_gets_the_values_of_a_scan(spark, change):
-    def load(path, reader):
-        options = {"readerFormat": reader} if reader else {}
-        frame = spark.read.format("pbio").options(mode="DROPMALFORMED", strict=False, **options).load(path)
+    def load(path, reader, **options):
+        options |= {"readerFormat": reader} if reader else {}
+        pbio.read_arrow(path, mode="DROPMALFORMED", **options)  # raises a refusal as a PbioError
+        frame = spark.read.format("pbio").options(mode="DROPMALFORMED", **options).load(path)
         return [row.asDict(recursive=True) for row in frame.collect()]
 
     run = replace(Run.draw([*CHANGES].index(change)), place="map", door="scan")
-    assert_lawful(run, run.observe(load))
+    assert_lawful(run, observe(run, load))

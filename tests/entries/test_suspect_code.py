@@ -190,7 +190,8 @@ def test_the_hint_for_another_unit_converts(
     old, new = with_units(type_, v=unit), with_units(x=x, y=y)
     pbio.evolve(old, new, changes={"v": text}, strict=False)
     (warning,) = (message for message in caplog.messages if UNITS in message)
-    path = write(tmp_path / "1.ffs", pbio.evolve(old, new, changes={"v": follow(warning, text)}), {"x": 4e3, "y": 3e3})
+    followed = pbio.evolve(old, new, changes={"v": follow(warning, text)}, strict=False)
+    path = write(tmp_path / "1.ffs", followed, {"x": 4e3, "y": 3e3})
     assert caplog.text.count(UNITS) == 1
     assert float(pbio.scan(path, readerFormat="r@1").to_arrow()["v"][0].as_py()) == pytest.approx(meant)
 

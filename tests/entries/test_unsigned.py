@@ -65,9 +65,7 @@ def from_kafka(folder, old, new, row):
         (pa.map_("string", "uint8"), pa.map_("string", "int16"), {"a": 1}, {"a": -1}),
     ],
 )
-def test_a_value_beyond_the_type_is_a_doubt(
-    tmp_path_factory, monkeypatch, caplog, read, narrow, wide, fitting, beyond
-):
+def test_a_value_beyond_the_type_is_a_doubt(tmp_path_factory, monkeypatch, caplog, read, narrow, wide, fitting, beyond):
     old = pbio.Format.of(pa.schema({"n": narrow}))
     new = pbio.evolve(old, pa.schema({"n": wide}), changes={})
 

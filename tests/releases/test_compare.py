@@ -3,7 +3,7 @@
 import pytest
 
 from tests.releases.against.hints import list_remedies
-from tests.releases.against.outcomes import Outcome
+from tests.releases.against.outcomes import CRASH, Outcome
 from tests.releases.against.reads import Read
 from tests.releases.against.verdicts import Trial, find_breach
 
@@ -21,6 +21,8 @@ ERROR = Outcome(code="PBIO_TWO_MEANINGS")
         (RIGHT, ERROR, ERROR, None),
         (RIGHT, ERROR, RIGHT, None),
         (ERROR, ERROR, RIGHT, None),
+        (WRONG, ERROR, Outcome([0.5], is_noticed=True), None),
+        (ERROR, ERROR, Outcome(code=CRASH), "1"),
         (RIGHT, RIGHT, WRONG, "1"),
         (WRONG, ERROR, RIGHT, "1"),
         (RIGHT, RIGHT, ERROR, "3"),

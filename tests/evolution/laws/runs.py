@@ -226,7 +226,9 @@ class Run:
         on_unfilled = options.pop("onUnfilled", None)
         channel = pbio.ChannelSpace.open(path, concentrator="off", **options).channel("events")
         handlers = {reader: lambda event: rows.append(event.values)}
-        with channel.subscribe(handlers, start="earliest", mode="DROPMALFORMED", on_unfilled=on_unfilled) as subscription:
+        with channel.subscribe(
+            handlers, start="earliest", mode="DROPMALFORMED", on_unfilled=on_unfilled
+        ) as subscription:
             subscription.run()
         return rows
 

@@ -127,7 +127,9 @@ def test_programs_see_a_default_as_a_value(tmp_path, name, place):
 def test_upgrades_see_a_default_as_a_value(tmp_path, name, place):
     version, lacking, stored = store_both(tmp_path, name, place)
     later = pbio.evolve(version, type_with(place, VALUES[name][3]), changes={})
-    assert read(lacking, readerFormat=later) == read(stored, readerFormat=later)
+    assert read(lacking, readerFormat=later, onUnfilled="ignore") == read(
+        stored, readerFormat=later, onUnfilled="ignore"
+    )
 
 
 @pytest.mark.more
@@ -252,6 +254,7 @@ def test_the_defaults_of_a_dataclass_serve_its_readers_and_change_no_id(tmp_path
 
 @pytest.mark.more
 @pytest.mark.parametrize("is_nested", [False, True])
+@pytest.mark.usefixtures("doubts_warn")
 def test_the_default_of_a_dataclass_stands_for_names_of_all_later_versions(tmp_path, is_nested):
     def make_type(*names):
         state = IntEnum("State", names)

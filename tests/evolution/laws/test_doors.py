@@ -96,10 +96,10 @@ def test_all_doors_take_and_refuse_the_same_values(tmp_path, name, place):
     ("kind", "column", "place"),
     [(STATES, pa.array([7]), "map"), ("char[5]", NO_TEXT, "list"), ("string", NO_TEXT.view(pa.string()), "pointer")],
 )
-def test_a_value_that_is_stored_intact_fails_only_strict_all(tmp_path, caplog, kind, column, place):
+def test_a_value_that_is_stored_intact_is_a_doubt(tmp_path, caplog, kind, column, place):
     given = type_with(place, kind), None, table_with(place, column)
     assert all(try_doors(tmp_path / "all", *given, "all").values())
-    assert not any(try_doors(tmp_path / "true", *given, True).values())
+    assert not any(try_doors(tmp_path / "false", *given, False).values())
     assert "PBIO_BAD_VALUE" in caplog.text
 
 
@@ -156,11 +156,11 @@ def test_an_evolution_judges_kept_and_later_events_as_dicts(tmp_path, name, plac
 @pytest.mark.parametrize(
     ("name", "place"), [("uint32", "top"), ("float32", "map"), ("symbol", "list"), ("code", "top")]
 )
-def test_an_evolution_that_was_accepted_fails_only_strict_all(tmp_path, caplog, name, place):
+def test_an_evolution_to_a_type_that_cannot_hold_a_kept_value_is_a_doubt(tmp_path, caplog, name, place):
     beyond = RANGES[name][2]
     assert outcome(narrow, tmp_path / "all", name, place, beyond, "all") == "PBIO_CANNOT_EVOLVE"
-    earlier = narrow(tmp_path / "true", name, place, beyond, True)
-    assert "PBIO_CANNOT_EVOLVE" in caplog.text
+    earlier = narrow(tmp_path / "false", name, place, beyond, False)
+    assert "PBIO_VALUE_BEYOND_TYPE" in caplog.text
     earlier.submit(row_with(place, beyond))
     assert receive(earlier, "r@1") == [row_with(place, beyond)] * 2
 
@@ -194,8 +194,8 @@ def test_a_write_with_a_step_keeps_the_other_columns(tmp_path, name, place):
     store(tmp_path / "1.ffs", type_with(place, kind), row_with(place, value))
     rows = pbio.read_arrow(tmp_path)
     renamed = rows.rename_columns({"id": "key"})
-    for parent in ("r@1", "r@1", "latest"):
-        pbio.write(renamed, tmp_path, mode="append", transforms=[{"to": parent, "changes": {"id": "key"}}])
+    for _ in range(3):
+        pbio.write(renamed, tmp_path, mode="append", transforms=[{"to": "r@1", "changes": {"id": "key"}}])
     assert list(pbio.read(tmp_path, readerFormat="r@1")) == rows.to_pylist() * 4
     assert list(pbio.read(tmp_path, readerFormat="r@2")) == renamed.to_pylist() * 4
     assert outcome(pbio.read_arrow, tmp_path, readerFormat="r@3") == "PBIO_UNKNOWN_FORMAT"

@@ -24,11 +24,11 @@ def time_in(unit, kind="int64"):
 
 
 def read_all_ways(folder, old, new, rows, name, **step):
-    """Store some rows in both versions. Return a column for the older reader, the newer one, and the whole table."""
+    """Store some rows in both versions. Return a column for the older reader, the newer one, and `oldest`."""
     evolved = pbio.evolve(old, new, **{"changes": {}} | step)
     store(folder / "1.ffs", old, rows)
     store(folder / "2.ffs", evolved, rows)
-    return [pbio.read_arrow(folder, readerFormat=reader)[name].to_pylist() for reader in (old, evolved, None)]
+    return [pbio.read_arrow(folder, readerFormat=reader)[name].to_pylist() for reader in (old, evolved, "oldest")]
 
 
 @pytest.mark.parametrize("member", ["*stop", "*(stop[])", MAP], ids=["structure", "list", "map"])

@@ -40,7 +40,7 @@ def folder(tmp_path):
     ],
 )
 def test_a_step_gives_the_values_that_the_manual_states(change, expected):
-    results = Run(change).observe()
+    results = Run(change).observe(strict=False)
     assert {key: results[key] for key in expected} == expected
 
 
@@ -60,7 +60,7 @@ def test_a_step_gives_the_values_that_the_manual_states(change, expected):
 )
 def test_only_a_half_that_rounds_is_no_offset(folder, expression, upgrade, value):
     folder.send([{"id": 1, "x": 30}], typed("int32"))
-    new = pbio.evolve(typed("int32"), typed("float64"), changes={"x": expression}, upgrade=upgrade)
+    new = pbio.evolve(typed("int32"), typed("float64"), changes={"x": expression}, upgrade=upgrade, strict=False)
     assert read_x(folder, new) == [value]
 
 
@@ -92,7 +92,9 @@ def test_a_half_that_rounds_is_no_offset_wherever_the_cast_stands(folder, expres
     step = {"changes": {"x": expression.replace("$", "x")}}
     if is_own:
         step = {"ecode": own_program(f"old.x = {expression.replace('$', 'new.x')};")}
-    assert read_x(folder, pbio.evolve(typed("int32"), typed("float64"), **step)) == pytest.approx(values)
+    assert read_x(folder, pbio.evolve(typed("int32"), typed("float64"), **step), onUnfilled="ignore") == pytest.approx(
+        values
+    )
 
 
 @pytest.mark.parametrize(
@@ -108,7 +110,7 @@ def test_a_half_that_rounds_is_no_offset_wherever_the_cast_stands(folder, expres
 def test_a_program_that_always_rounds_is_inverted_unless_it_has_an_upgrade(folder, type_, statement, upgrade, value):
     folder.send([{"id": 1, "x": 403}], typed("int32"))
     new = pbio.evolve(typed("int32"), typed(type_), own_program(statement), upgrade=upgrade)
-    assert read_x(folder, new) == [value]
+    assert read_x(folder, new, onUnfilled="ignore") == [value]
 
 
 @pytest.mark.more
@@ -137,7 +139,7 @@ def test_a_decimal_that_becomes_cents_keeps_its_amount(folder, step):
 def test_an_integer_keeps_its_amount_in_a_decimal_of_the_same_unit(folder):
     old, new = (typed({"type": type_, "units": "m"}) for type_ in ("int32", "decimal(12,2)"))
     folder.send([{"id": 1, "x": 115}], old)
-    assert read_x(folder, pbio.evolve(old, new, changes={"x": "(long) x"})) == [115]
+    assert read_x(folder, pbio.evolve(old, new, changes={"x": "(long) x"}, strict=False)) == [115]
 
 
 def rename_and_change(folder, value, old, new, **step):
@@ -184,8 +186,10 @@ def test_a_change_of_storage_keeps_old_values_between_renames(folder, value, old
     ],
 )
 def test_only_more_decimals_that_hold_each_old_value_get_an_inverse(folder, new, expression, upgrade, value):
-    step = {"changes": {"x": expression}, "upgrade": upgrade}
-    assert read_x(folder, rename_and_change(folder, Decimal("1.25"), "decimal(12,2)", new, **step)) == [value]
+    step = {"changes": {"x": expression}, "upgrade": upgrade, "strict": False}
+    assert read_x(
+        folder, rename_and_change(folder, Decimal("1.25"), "decimal(12,2)", new, **step), onUnfilled="ignore"
+    ) == [value]
 
 
 @pytest.mark.more
@@ -197,7 +201,7 @@ def test_more_decimals_keep_the_values_and_nulls_of_a_renamed_list(folder, expre
     items = [{"price": Decimal("1.25")}, {"price": None}, None]
     folder.write(pa.table({"items": [items, None]}, schema=sale("items", 12, 2)))
     second = pbio.evolve(sale("items", 12, 2), sale("x", 12, 2), changes={"items": "x"})
-    third = pbio.evolve(second, sale("x", 14, 4), changes={"x.price": expression.replace("$", "x.price")})
+    third = pbio.evolve(second, sale("x", 14, 4), changes={"x.price": expression.replace("$", "x.price")}, strict=False)
     folder.send([], third)
     assert read_x(folder, "latest") == [items, None]
 
@@ -218,13 +222,13 @@ def test_a_decimal_that_is_split_into_two_fields_is_not_filled_from_one(folder):
 
 
 @pytest.mark.more
-def test_a_float_becomes_the_nearest_decimal_and_only_a_null_is_warned_of(folder, caplog):
+def test_a_float_becomes_the_nearest_decimal_and_only_a_null_is_a_doubt(folder, caplog):
     new = pbio.evolve(typed("float64[]"), typed("decimal(4,2)[]"), changes={})
     folder.send([{"id": 1, "x": [19.99, -0.126]}], typed("float64[]"))
     assert read_x(folder, new, strict="all") == [[Decimal("19.99"), Decimal("-0.13")]]
     assert not caplog.messages
     folder.send([{"id": 2, "x": [nan, 99.994, 99.996, -inf]}], typed("float64[]"))
-    assert read_x(folder, new, strict="all")[1] == [None, Decimal("99.99"), None, None]
+    assert read_x(folder, new, strict=False)[1] == [None, Decimal("99.99"), None, None]
     assert "too large for the decimal 'x'" in caplog.text
 
 
@@ -279,21 +283,21 @@ def test_the_unit_of_a_map_is_converted_beside_any_expression(folder):
     assert folder.read("record@1") == [{"id": 2, "x": [("a", 2.0), ("b", None)], "n": -1}]
 
 
-def test_units_of_a_map_that_do_not_convert_are_a_new_doubt_of_evolve():
+def test_units_of_a_map_that_do_not_convert_are_a_doubt_of_evolve():
     old, new = (with_map(pa.float64(), units) for units in ("kg", "l"))
-    pbio.evolve(old, new, changes={}, strict=True)
+    pbio.evolve(old, new, changes={}, strict=False)
     with pytest.raises(pbio.PbioError, match="PBIO_UNIT_CONFLICT"):
         pbio.evolve(old, new, changes={}, strict="all")
     pbio.evolve(old, new, changes={"x.value": "x.value * 0.8"}, strict="all")
 
 
-def test_an_unfilled_field_in_a_map_fails_only_the_strictest_job(folder, caplog):
+def test_an_unfilled_field_in_a_map_is_an_error(folder, caplog):
     folder.write(pa.table({"id": [1], "x": [{"a": {"count": 1}}]}, with_map(pa.struct({"count": pa.int32()}))))
-    options = {"schema": with_map(pa.struct({"cuont": pa.int32()})), "onUnfilled": "fail"}
-    assert read_x(folder, None, strict=True, **options) == [[("a", {"cuont": None})]]
+    options = {"schema": with_map(pa.struct({"cuont": pa.int32()}))}
+    assert read_x(folder, None, onUnfilled="warn", **options) == [[("a", {"cuont": None})]]
     assert "x.value.cuont" in caplog.text
     with pytest.raises(pbio.PbioError, match="PBIO_UNFILLED"):
-        read_x(folder, None, strict="all", **options)
+        read_x(folder, None, **options)
 
 
 @pytest.mark.more

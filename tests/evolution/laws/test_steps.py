@@ -12,7 +12,7 @@ from tests.selection import LONG, marked, sample
 
 
 def observe(run, read=None):
-    """Doubts and lost values only warn. A table of all versions is refused if any of its fields has had two meanings."""
+    """Doubts and lost values only warn. A table of all versions is refused if a field has had two meanings."""
     results = run.observe(read, strict=False, onUnfilled="warn")
     return {key: value for key, value in results.items() if (key, value) != ("table: error", "PBIO_TWO_MEANINGS")}
 

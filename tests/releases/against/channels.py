@@ -2,6 +2,7 @@
 
 import pbio_spark as pbio
 from tests.releases.against.jobs import Job
+from tests.releases.against.outcomes import Outcome
 from tests.releases.against.trips import by_id, describe, list_meant
 
 USES = ("subscribe", "subscribe", "filter", "submit", "resume", "resume", "derive", "feed")
@@ -108,13 +109,13 @@ class ChannelUse(Job):
             meant = list_meant(self.versions, self.version, name)
         else:
             meant = [self.version if self.is_handle_named or self.use == "resume" else self.stored[-1]]
-        return by_id(rows), any(one.accepts(rows, ids) for one in meant)
+        return Outcome(by_id(rows), any(one.accepts(rows, ids) for one in meant))
 
     def _read_back(self, folder, channel, ids):
         first = self.versions[0]
         options = {"readerFormat": first.format, "strict": False, "onUnfilled": "ignore"}
         rows = pbio.read_arrow(folder, channel=channel, **options).to_pylist()
-        return by_id(rows), first.accepts(rows, ids)
+        return Outcome(by_id(rows), first.accepts(rows, ids))
 
     def __str__(self):
         handle = "named" if self.is_handle_named else "plain"

@@ -11,8 +11,7 @@ from tests.releases.against.trips import draw_history, find_changes
 class Job:
     """A program that a user runs on what the release has stored.
 
-    A subclass draws its particulars when it is made. Its `run` takes the options of a hint, and returns the values,
-    whether they are right, and the IDs that it has stored.
+    A subclass draws its particulars when it is made. Its `run` takes the options of a hint, and returns an `Outcome`.
 
     Attributes:
         version_options: those for an ID that a hint lists by itself.

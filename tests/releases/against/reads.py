@@ -2,6 +2,7 @@
 
 import pbio_spark as pbio
 from tests.releases.against.jobs import Job, spell_for_spark
+from tests.releases.against.outcomes import Outcome
 from tests.releases.against.trips import NAMINGS, by_id, describe, draw_some, list_meant, store
 from tests.spark import local
 
@@ -29,7 +30,7 @@ class Read(Job):
             rows = pbio.read_arrow(folder, columns=self.columns, **options).to_pylist()
         ids = range(1, len(self.stored) + 1)
         meant = list_meant(self.versions, self.version, name)
-        return by_id(rows), any(one.accepts(rows, ids, self.columns) for one in meant)
+        return Outcome(by_id(rows), any(one.accepts(rows, ids, self.columns) for one in meant))
 
     def __str__(self):
         door = "Spark" if self.is_in_spark else "Python"

@@ -6,6 +6,7 @@ import pyarrow as pa
 
 import pbio_spark as pbio
 from tests.releases.against.jobs import Job, spell_for_spark
+from tests.releases.against.outcomes import Outcome
 from tests.releases.against.trips import by_id, describe, store
 from tests.spark.channels.query import columns
 from tests.spark.ingest import job as daily
@@ -54,7 +55,7 @@ class Restart(Job):
         rows = stream.run(self._schema)
         ids = range(1, len(self.earlier) + len(self.later) + 1)
         known = [one for end in self.versions for one in end.lineage]
-        return by_id(rows), any(one.accepts(before + rows, ids) for one in known)
+        return Outcome(by_id(rows), any(one.accepts(before + rows, ids) for one in known))
 
     @property
     def _schema(self):

@@ -29,7 +29,7 @@ class HardHistory(Survey):
         jobs = _ObservedJobs(folder, self.seed)
         labels = formats_to_history(tuple(jobs.history.formats)).labels
         reads = dict((*jobs.read_versions(), *jobs.read_table()))
-        return {"IDs and numbers": observe(lambda: (labels, True)), **reads}
+        return {"IDs and numbers": observe(lambda: Outcome(labels, is_right=True)), **reads}
 
     def __str__(self):
         return "hard steps"
@@ -40,7 +40,7 @@ class _ObservedJobs(HardJobs):
         def read():
             result = Result(label, columns, is_table=is_table)
             rows = {row["id"]: row for row in job(None)}
-            return sorted(rows.items()), not self.list_wrong(replace(result, rows=rows))
+            return Outcome(sorted(rows.items()), not self.list_wrong(replace(result, rows=rows)))
 
         return label, observe(read)
 

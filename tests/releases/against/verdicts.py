@@ -9,7 +9,7 @@
 
 from dataclasses import dataclass
 
-from tests.releases.against.outcomes import Outcome
+from tests.releases.against.outcomes import CRASH, Outcome
 
 
 @dataclass(frozen=True)
@@ -29,11 +29,13 @@ def find_breach(trial):
     """Return the rule that a trial breaks, or None. Rule 2 is left to the caller, who can run the job again."""
     default, strict, now = trial.default, trial.strict, trial.now
     was_right = strict.is_right and not strict.code
+    if now.code == CRASH:
+        return "1: an exception without a code"
     if now.code:
         return "3: a right job now fails" if was_right else None
     if not default.code and now.values != default.values:
         return "1: other values"
-    if strict.code and not now.is_right:
+    if strict.code and not (now.is_right or now.is_noticed):
         return "4: a wrong value in silence"
     if was_right and now.ids != strict.ids:
         return "5: other IDs"

@@ -6,7 +6,7 @@ import pyarrow.compute as pc
 
 import pbio_spark as pbio
 from tests.releases.against.jobs import Job
-from tests.releases.against.outcomes import ERRORS
+from tests.releases.against.outcomes import ERRORS, Outcome
 from tests.releases.against.trips import FIRST, by_id, describe, draw_some, find_changes, store
 
 NEW_ID = 11
@@ -107,18 +107,16 @@ class Write(Job):
         return pd.DataFrame(rows) if self.rows == "fresh frame" else pa.Table.from_pylist(rows)
 
     def _read_back(self, target, place):
-        """What was stored must be readable, so an error here is a wrong result and no refusal."""
+        """Read the target as the version that it had, and as the first one."""
         kept = self.held if self.mode == "append" else []
         reader = kept[0] if kept else self.version
-        try:
-            rows = _read_as(reader, target, place)
-            as_first = _read_as(FIRST, target, place)
-        except ERRORS as error:
-            return f"unreadable: {error.code}", False
+        rows = _try_reading(reader, target, strict=False, onUnfilled="ignore", **place)
+        as_first = _try_reading(FIRST, target, strict=False, onUnfilled="ignore", **place)
         columns = SOME_COLUMNS if self.rows == "some columns" else None
-        is_right = reader.accepts(rows, [*range(1, len(kept) + 1), NEW_ID], columns)
+        is_right = rows is not None and reader.accepts(rows, [*range(1, len(kept) + 1), NEW_ID], columns)
+        is_noticed = not is_right and _try_reading(reader, target, **place) is None
         ids = {one.id.hex() for path in target.rglob("*.ffs") for one in pbio.read_formats(path)}
-        return [by_id(rows), by_id(as_first)], is_right, *sorted(ids)
+        return Outcome([rows, as_first], is_right, is_noticed, sorted(ids))
 
     def __str__(self):
         naming = f"{'a step to ' * self.is_step}{self.naming}"
@@ -126,15 +124,15 @@ class Write(Job):
         return f"{self.mode} {self.rows} of {self.version} by {naming} to {target}, nulls={self.nulls}"
 
 
-def _read_as(version, target, place):
-    """Rows that have become a new type are called `record`."""
-    options = {"strict": False, "onUnfilled": "ignore", **place}
-    try:
-        return pbio.read_arrow(target, readerFormat=version.format, **options).to_pylist()
-    except pbio.PbioError as error:
-        if error.code != "PBIO_REJECTED":
-            raise
-    return pbio.read_arrow(target, readerFormat={"record": version.type["trip"]}, **options).to_pylist()
+def _try_reading(version, target, **options):
+    """Return the rows of a target as a version, or None if that is refused. Rows of a new type are called `record`."""
+    for reader in (version.format, {"record": version.type["trip"]}):
+        try:
+            return by_id(pbio.read_arrow(target, readerFormat=reader, **options).to_pylist())
+        except ERRORS as error:
+            if error.code != "PBIO_REJECTED":
+                break
+    return None
 
 
 class Copy(Write):

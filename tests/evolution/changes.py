@@ -28,6 +28,13 @@ class Change:
     plain: object = field(default_factory=dict)
 
 
+TWO_MEANINGS = (
+    *("3 wider marker", "5 marker to null", "16 renumbered byte", "17 renamed state", "21 speed in place"),
+    *("33 another epoch", "36 renamed metric"),
+)
+"""The changes after which a read of the changed field must name a version."""
+
+
 def states(*names, default=None):
     symbols = {name: number for number, name in enumerate(names)}
     return {"r": {"s": {"type": "enumeration32", "symbols": symbols, "default": default}}}

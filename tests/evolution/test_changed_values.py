@@ -28,7 +28,7 @@ def states(**symbols):
 def evolve_by(program, old, new):
     """Return both versions of a step whose program fills `x`."""
     old = pbio.Format.of(old)
-    return old, pbio.evolve(old, new, f"{{ old.id = new.id; {program} }}")
+    return old, pbio.evolve(old, new, f"{{ old.id = new.id; {program} }}", strict=False)
 
 
 def send(folder, values, version):
@@ -36,17 +36,17 @@ def send(folder, values, version):
 
 
 def read_x(place, reader, **options):
-    """Return the values and the codes of the doubts. `strict=true` must agree, and `strict=all` fail at a doubt."""
+    """Return the values and the codes of the doubts. A read with default settings must agree, or fail at a doubt."""
     with collect_warnings() as warnings:
-        values = [row["x"] for row in place.read(reader, strict=True, **options)]
+        values = [row["x"] for row in place.read(reader, strict=False, **options)]
     codes = [doubt[1:].partition("]")[0] for doubt in list_doubts(warnings)]
     if codes:
         with pytest.raises(pbio.PbioError) as raised:
-            place.read(reader, strict="all", **options)
+            place.read(reader, **options)
         assert raised.value.code in codes
         assert raised.value.hint
     else:
-        assert [row["x"] for row in place.read(reader, strict="all", **options)] == values
+        assert [row["x"] for row in place.read(reader, **options)] == values
     return values, codes
 
 
@@ -163,7 +163,7 @@ def test_a_value_that_wraps_in_the_middle_of_a_chain_names_its_step_and_column(f
     folder.send([{"id": 1, "y": 70000}], fourth)
     with pytest.raises(pbio.PbioError, match=r"probe@3 -> probe@2 changes the column 'n'.* x \(int16\).*70000"):
         folder.read(first, strict="all")
-    assert folder.read(first) == [{"id": 1, "n": 8928}]
+    assert folder.read(first, strict=False) == [{"id": 1, "n": 8928}]
     assert folder.read(third, strict="all") == [{"id": 1, "x": 70000}]
 
 
@@ -187,7 +187,7 @@ def test_each_column_warns_once_and_names_its_file(folder):
     for x, y in ((1, 1), (70000, 1), (70001, 1), (1, 300)):
         folder.send([{"id": 1, "x": x, "y": y}], new)
     with collect_warnings() as warnings:
-        folder.read(old)
+        folder.read(old, strict=False)
     first, second = warnings
     assert all(word in first for word in ("1.ffs", "'x'", "70000"))
     assert all(word in second for word in ("3.ffs", "'y'", "300"))
@@ -207,7 +207,7 @@ def test_a_long_file_is_probed_to_its_end(folder, monkeypatch, predicate):
     with pytest.raises(pbio.PbioError, match="such as 70000"):
         pbio.read_arrow(folder.path, strict="all", **options)
     with collect_warnings() as warnings:
-        table = pbio.read_arrow(folder.path, **options)
+        table = pbio.read_arrow(folder.path, strict=False, **options)
     assert (table.num_rows, table["x"][550_000].as_py(), len(warnings)) == (2 * len(ids), 4464, 1)
 
 
@@ -215,7 +215,7 @@ def test_a_long_file_is_probed_to_its_end(folder, monkeypatch, predicate):
 def test_a_task_of_spark_has_the_doubt(folder):
     _, new = evolve_by(COPY, typed("int16"), typed("int32"))
     send(folder, [70000], new)
-    assert folder.load("probe@1", strict="true")["x"].to_pylist() == [4464]
+    assert folder.load("probe@1", strict="false")["x"].to_pylist() == [4464]
     with pytest.raises(Exception, match=BEYOND):
         folder.load("probe@1", strict="all")
 
@@ -223,6 +223,7 @@ def test_a_task_of_spark_has_the_doubt(folder):
 @pytest.mark.more
 @pytest.mark.parametrize("count", [1, 100])
 @pytest.mark.parametrize("kind", [Channel, LiveChannel])
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_subscriber_has_the_doubt(tmp_path, kind, count):
     old, new = evolve_by(COPY, typed("int16"), typed("int32"))
     channel = kind(tmp_path / "space", old)
@@ -275,6 +276,7 @@ def test_a_stated_default_is_an_order_for_names_and_the_option_is_not(folder):
 
 
 @pytest.mark.more
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_handler_of_a_class_hears_of_its_default(tmp_path):
     channel = Channel(tmp_path / "space", Pump)
     evolved = pbio.evolve(Pump, WITH_FAULT, **RENAME)
@@ -300,14 +302,14 @@ def test_a_default_for_a_large_float_is_doubted_unless_the_option_orders_it(fold
 
 
 @pytest.mark.more
-def test_a_float_that_becomes_null_is_warned_of_and_an_ordinary_null_is_not(folder):
+def test_a_float_that_becomes_null_is_a_doubt_and_an_ordinary_null_is_not(folder):
     old = typed("*float64")
     new = pbio.evolve(old, typed("*decimal(6,2)"), changes={})
 
     def list_warnings(*values):
         send(folder, values, old)
         with collect_warnings() as warnings:
-            assert folder.read(new, strict="all")[-1]["x"] is None
+            assert folder.read(new, strict=False)[-1]["x"] is None
         return ["too large" if "too large" in text else "NaN" if "NaN" in text else text for text in warnings]
 
     assert list_warnings(1.5, None) == []
@@ -325,14 +327,14 @@ NULLABLE_PLACES = {
 
 @pytest.mark.more
 @pytest.mark.parametrize("place", NULLABLE_PLACES)
-def test_a_large_float_is_warned_of_among_the_nulls_of_a_collection(folder, place):
+def test_a_large_float_is_a_doubt_among_the_nulls_of_a_collection(folder, place):
     to_type, to_value = NULLABLE_PLACES[place]
     old, new = (pa.schema({"x": to_type(type_)}) for type_ in (pa.float64(), pa.decimal128(6, 2)))
     evolved = pbio.evolve(old, new, changes={})
     for x, expected in ((1.5, []), (1e9, [True])):
         folder.write(pa.table({"x": [None, to_value(x)]}, schema=old))
         with collect_warnings() as warnings:
-            folder.read(evolved, strict="all")
+            folder.read(evolved, strict=False)
         assert ["too large for the decimal" in warning for warning in warnings] == expected
 
 
@@ -359,7 +361,7 @@ def test_a_copy_of_numbers_with_another_meaning_is_doubted_by_evolve_and_by_read
     with pytest.raises(pbio.PbioError, match=code):
         pbio.evolve(*types, "{ old.id = new.id; old.x = new.x; }", strict="all")
     old = pbio.Format.of(types[0])
-    new = pbio.evolve(old, types[1], "{ old.id = new.id; old.x = new.x; }", strict=True)
+    new = pbio.evolve(old, types[1], "{ old.id = new.id; old.x = new.x; }", strict=False)
     send(folder, [same], new)
     assert read_x(folder, old) == ([same], [])
     send(folder, [sent], new)
@@ -378,7 +380,7 @@ def test_a_conversion_or_a_cast_is_no_such_copy(folder, code, step):
     old_type, new_type, _, sent, _ = COPIES[code]
     old = pbio.Format.of(typed(old_type))
     with collect_warnings() as warnings:
-        new = pbio.evolve(old, typed(new_type), **step)
+        new = pbio.evolve(old, typed(new_type), **step, strict=False)
     assert not any("gets the" in warning for warning in warnings)
     send(folder, [sent], new)
     send(folder, [sent], old)

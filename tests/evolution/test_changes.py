@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 import pbio_spark as pbio
-from tests.evolution.changes import BAD, CHANGES, spell
+from tests.evolution.changes import BAD, CHANGES, TWO_MEANINGS, spell
 from tests.selection import LONG, sample
 
 UNCHANGED = ("16 renumbered byte", "33 another epoch")
@@ -27,6 +27,7 @@ def read(folder, **options):
     ("name", "by"),
     [(name, by) for name in CHANGES for by in ("evolve", "option") if by == "evolve" or name not in UNCHANGED],
 )
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_change_works_in_every_direction(tmp_path, caplog, name, by):
     change = CHANGES[name]
     old, new = types = spell(change.old), spell(change.new)
@@ -45,16 +46,20 @@ def test_a_change_works_in_every_direction(tmp_path, caplog, name, by):
     )
     with pbio.open_writer(tmp_path / "1.ffs", old) as writer:
         writer.write(as_old[:count])
-    with pbio.open_writer(tmp_path / "2.ffs", new if options else pbio.evolve(old, new, **step)) as writer:
+    sent = new if options else pbio.evolve(old, new, **step)
+    with pbio.open_writer(tmp_path / "2.ffs", sent) as writer:
         writer.write(as_new[count:])
 
-    for version, rows in (("oldest", as_old), ("latest", as_new)):
+    for version, rows in (("oldest", as_old), (sent if name in TWO_MEANINGS else "latest", as_new)):
         if not all(rows):
             with pytest.raises(pbio.PbioError, match=BAD):
                 read(tmp_path, readerFormat=version, **options)
         mode = "FAILFAST" if all(rows) else "DROPMALFORMED"
         assert read(tmp_path, readerFormat=version, mode=mode, **options) == comparable([*filter(None, rows)])
-    if change.plain == "oldest":
+    if name in TWO_MEANINGS:
+        with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS"):
+            read(tmp_path, **options)
+    elif change.plain == "oldest":
         assert read(tmp_path, **options) == comparable(as_old)
     elif isinstance(change.plain, str):
         with pytest.raises(pbio.PbioError, match=change.plain):
@@ -83,6 +88,7 @@ def draw_changes(chance):
 
 @pytest.mark.more
 @pytest.mark.parametrize("seed", sample(range(60) if LONG else range(40, 44), in_ci=4))
+@pytest.mark.usefixtures("doubts_warn")
 def test_changes_follow_each_other(tmp_path, seed):
     """Each version holds the same record, so a read as a version gives that version's record every time."""
     drawn, rows, form = draw_changes(chance := Random(seed)), [], None
@@ -99,10 +105,13 @@ def test_changes_follow_each_other(tmp_path, seed):
     for number in (0, 2, len(drawn)):
         assert read(tmp_path, readerFormat=f"r@{number + 1}") == [rows[number]] * len(rows)
     own = {name for change, _ in drawn for name in change.plain}
+    with_two_meanings = [CHANGES[name] for name in TWO_MEANINGS]
+    own |= {name for change, sides in drawn if change in with_two_meanings for name in sides[0]}
     table = {name: value for row in reversed(rows) for name, value in row.items() if name not in own}
-    assert [{name: row[name] for name in table} for row in read(tmp_path)] == [table] * len(rows)
+    assert read(tmp_path, columns=list(table)) == [table] * len(rows)
 
 
+@pytest.mark.usefixtures("doubts_warn")
 def test_only_steps_that_earlier_releases_would_skip_make_them_refuse_the_format():
     def is_refused(change):
         form = pbio.evolve(

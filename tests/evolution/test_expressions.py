@@ -93,7 +93,7 @@ def test_integers_agree_with_python(seed):
     ids=str,
 )
 def test_values(target, source, text, values):
-    form = pbio.evolve(typed(x=target), typed(a=source), changes={"x": text})
+    form = pbio.evolve(typed(x=target), typed(a=source), changes={"x": text}, strict=False)
     assert [run(form, a=value) for value in values] == [x if x == "trap" else {"x": x} for x in values.values()]
 
 
@@ -103,7 +103,8 @@ def test_values(target, source, text, values):
     [("float64", "a * 1e7", "{}e-7"), ("float32", "a * 100", "{}e-2"), ("float64", "(a - 273.15) / 0.01", None)],
 )
 def test_no_integer_is_missed_by_rounding(tmp_path, source, text, store):
-    form, wanted = pbio.evolve(typed(x="int32"), typed(a=source), changes={"x": text}), range(-9000, 9000)
+    form = pbio.evolve(typed(x="int32"), typed(a=source), changes={"x": text}, strict=False)
+    wanted = range(-9000, 9000)
     rows = [{"a": float(store.format(x)) if store else (27315 + x) / 100} for x in wanted]
     assert [row["x"] for row in read_as_old(tmp_path, form, rows)] == [*wanted]
 
@@ -127,9 +128,11 @@ def test_no_integer_is_missed_by_rounding(tmp_path, source, text, store):
     ],
 )
 def test_right_text_stays_so_that_format_ids_do(target, source, text):
-    (down,) = pbio.evolve(typed(x=target), typed(a=source), changes={"x": text}).transforms
+    (down,) = pbio.evolve(typed(x=target), typed(a=source), changes={"x": text}, strict=False).transforms
     assert (down.ecode.splitlines()[-2], down.upgrade) == (f"    old.x = {text.replace('a', 'new.a')};", ())
-    (up,) = pbio.evolve(typed(a=source), typed(x=target), changes={"a": None}, upgrade={"x": text}).transforms
+    (up,) = pbio.evolve(
+        typed(a=source), typed(x=target), changes={"a": None}, upgrade={"x": text}, strict=False
+    ).transforms
     assert up.upgrade == (("x", text),)
 
 
@@ -138,7 +141,7 @@ def test_right_text_stays_so_that_format_ids_do(target, source, text):
     [("a * 100", "cut off"), ("-1", "never fits uint32"), ("round(a) * 2", ""), ("floor(a)", ""), ("(int)a", "")],
 )
 def test_doubts_are_warned_of(caplog, text, warning):
-    pbio.evolve(typed(x="uint32"), typed(a="float64"), changes={"x": text})
+    pbio.evolve(typed(x="uint32"), typed(a="float64"), changes={"x": text}, strict=False)
     assert [warning in message for message in caplog.messages] == [True] * bool(warning)
 
 

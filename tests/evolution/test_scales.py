@@ -47,7 +47,7 @@ ROW = {"price": Decimal("2.5"), "weight": Decimal(4), "fee": Decimal("0.25"), "s
     ],
 )
 def test_the_corrected_expression_gives_what_was_meant(tmp_path, caplog, type_, text, meant):
-    pbio.evolve(typed(x=type_), SALE, changes={"x": text})
+    pbio.evolve(typed(x=type_), SALE, changes={"x": text}, strict=False)
     (corrected,) = re.findall("did you mean '(.*)'", caplog.text)
     caplog.clear()
     write(tmp_path / "1.ffs", pbio.evolve(typed(x=type_), SALE, changes={"x": corrected}), ROW | {"big": Decimal(1)})
@@ -94,16 +94,16 @@ def test_matching_scales_give_no_warning(caplog, type_, text):
         ("float64", "(double) price"),
     ],
 )
-def test_a_doubtful_scale_is_one_warning_or_with_strict_an_error(caplog, monkeypatch, type_, text):
+def test_a_doubtful_scale_is_an_error_or_without_strict_one_warning(caplog, monkeypatch, type_, text):
     evolve = partial(pbio.evolve, typed(x=type_), SALE, changes={"x": text})
-    lenient = evolve()
+    lenient = evolve(strict=False)
     assert caplog.text.count("PBIO_DOUBTFUL_SCALE") == 1
     with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
-        evolve(strict=True)
-    monkeypatch.setenv("PBIO_STRICT", "1")
-    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
         evolve()
-    assert evolve(strict=False) == lenient
+    monkeypatch.setenv("PBIO_STRICT", "0")
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE"):
+        evolve(strict=True)
+    assert evolve() == lenient
 
 
 def test_an_upgrade_is_doubted_too_but_no_conversion_that_evolve_writes():
@@ -114,7 +114,9 @@ def test_an_upgrade_is_doubted_too_but_no_conversion_that_evolve_writes():
 
 
 def test_a_factor_that_depends_on_other_units_is_not_guessed(caplog):
-    pbio.evolve(typed(x={"type": "float64", "units": "km/h"}), SALE, changes={"x": "(double) n / (end - start)"})
+    pbio.evolve(
+        typed(x={"type": "float64", "units": "km/h"}), SALE, changes={"x": "(double) n / (end - start)"}, strict=False
+    )
     assert "microseconds" in caplog.text
     assert "did you mean" not in caplog.text
 
@@ -128,7 +130,7 @@ def test_wide_decimals_have_no_arithmetic(type_, text):
 @pytest.mark.more
 def test_check_warns_of_a_given_step_and_of_a_stored_one(tmp_path, capsys):
     old, step = typed(x=MONEY), {"changes": {"x": "price * weight"}}
-    write(tmp_path / "1.ffs", pbio.evolve(old, SALE, **step), ROW | {"big": Decimal(1)})
+    write(tmp_path / "1.ffs", pbio.evolve(old, SALE, **step, strict=False), ROW | {"big": Decimal(1)})
     for new in ([json.dumps(SALE), "--transform", json.dumps(step)], [str(tmp_path / "1.ffs")]):
         with patch("sys.argv", ["pbio", "check", json.dumps(old), *new]), pytest.raises(SystemExit):
             cli.main()
@@ -141,7 +143,7 @@ def test_a_date_becomes_a_timestamp_and_a_temperature_loses_its_prefix(tmp_path)
     write(tmp_path / "1.ffs", old, {"at": START.date(), "t": 2500})
     write(tmp_path / "2.ffs", new, *({"at": END.replace(year=year), "t": 212.0} for year in (2024, 1960)))
     assert as_oldest(tmp_path)[1:] == [{"at": date(year, 5, 1), "t": 10000} for year in (2024, 1960)]
-    assert read(tmp_path, readerFormat="latest")[0] == {"at": START.replace(hour=0), "t": pytest.approx(77)}
+    assert read(tmp_path, readerFormat=new)[0] == {"at": START.replace(hour=0), "t": pytest.approx(77)}
     assert b'{"version":3' in new.body
 
 

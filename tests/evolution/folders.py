@@ -26,6 +26,7 @@ class Folder:
     def __init__(self, path, history, chance):
         self.path, self.history, self._chance = path, history, chance
         self.formats, self.records, self.log = {}, {}, []
+        self.has_bare_files = False
         for version in history.versions:
             self.formats[version] = self._make_format(version)
         path.mkdir(parents=True)
@@ -83,6 +84,7 @@ class Folder:
         self.log.append(f"{path.name}: {version} by {writer}")
         form, has_nulls = self.formats[version], writer.endswith(("mask", "pointer"))
         rows, options = self.draw_rows(version, "anywhere" if has_nulls else "declared"), {}
+        self.has_bare_files |= has_nulls or writer == "bare"
         if has_nulls:
             form = schema = to_schema(version.fields, has_units=True)
             options = {"nulls": writer.removeprefix("spark "), "formatName": "reading"}

@@ -30,16 +30,19 @@ class Read:
     Attributes:
         rows: by ID, the values by path; or the text of an error.
         allowed: by path, by each version that the column may be bound to, and by ID: the outcomes.
+        refusals: the codes with which the read may refuse to guess.
     """
 
     label: str
     rows: dict | str
     allowed: dict
+    refusals: tuple = ()
 
     def find_faults(self, records):
         columns = [column for bindings in self.allowed.values() for column in bindings.values()]
         if isinstance(self.rows, str):
-            if not any(FAILS in outcomes for column in columns for outcomes in column.values()):
+            may_fail = any(FAILS in outcomes for column in columns for outcomes in column.values())
+            if not (may_fail or self.rows.startswith(self.refusals)):
                 yield f"fails with {self.rows}"
         elif sorted(self.rows) != sorted(columns[0]):
             yield f"gives the records {sorted(self.rows)}, not {sorted(columns[0])}"
@@ -126,8 +129,29 @@ def choose_fields(chance, fields):
     return {path: member for path, member in fields.items() if path in KEYS or chance.random() < 0.6}
 
 
+def has_two_meanings(folder, paths):
+    """Whether any of some fields has had two quantities or units in the versions that the files describe."""
+    members = ([version.fields[path] for version in folder.list_known() if path in version.fields] for path in paths)
+    return any(len({(member.quantity, member.unit) for member in of_path}) > 1 for of_path in members)
+
+
+def refuse_two_meanings(folder, paths):
+    return ("PBIO_TWO_MEANINGS",) * has_two_meanings(folder, paths)
+
+
+def refuse_cut_history(folder):
+    """Some file may begin its history after the first version."""
+    return ("PBIO_UNSTABLE_NUMBER",) * (folder.has_bare_files or bool(folder.history.with_bare_parent))
+
+
 def read_version(folder, version, name, label):
-    return Read(f"as {version} by {label}", read_rows(folder.path, readerFormat=name), expect(folder, bind_to(version)))
+    refusals = ()
+    if label in ("number", "oldest"):
+        refusals = refuse_cut_history(folder)
+    elif label == "latest":
+        refusals = refuse_two_meanings(folder, version.fields)
+    rows = read_rows(folder.path, readerFormat=name)
+    return Read(f"as {version} by {label}", rows, expect(folder, bind_to(version)), refusals)
 
 
 def read_named(folder, chance):
@@ -167,7 +191,13 @@ def read_latest(folder, _chance):
 def read_plain(folder, _chance):
     folder.fill()
     allowed = expect(folder, model.bind_plain(folder.written), merge_fields(folder.written))
-    yield Read("plain", read_rows(folder.path), allowed)
+    rows = read_rows(folder.path)
+    units = (
+        {version.fields[path].unit for version in folder.list_known() if path in version.fields} for path in allowed
+    )
+    if any(len(of_path - {None}) > 1 for of_path in units):
+        assert isinstance(rows, str), f"a column has had two units in {folder.history}"
+    yield Read("plain", rows, allowed, refuse_two_meanings(folder, allowed))
 
 
 def read_schema(folder, chance):
@@ -187,6 +217,7 @@ def read_schema(folder, chance):
         label,
         read_rows(folder.path, schema=to_schema(fields, has_units, folder.history.has_map)),
         expect(folder, bindings, fields),
+        refuse_two_meanings(folder, fields),
     )
 
 
@@ -201,7 +232,8 @@ def read_subset(folder, chance):
             for id_, (writer, values) in folder.records.items():
                 column[id_] += model.read_unlinked(values, writer, reference, path, known)
     type_ = folder.history.to_json(fields)
-    yield Read(f"as {describe_fields(fields)}", read_rows(folder.path, readerFormat=type_), allowed)
+    rows = read_rows(folder.path, readerFormat=type_)
+    yield Read(f"as {describe_fields(fields)}", rows, allowed, refuse_two_meanings(folder, fields))
 
 
 def read_whole(folder, chance):
@@ -228,7 +260,8 @@ def read_columns(folder, chance):
         columns = list(dict.fromkeys("items" if path.startswith("items.") else path for path in paths))
     has_failed = isinstance(whole.rows, str)
     allowed = {path: whole.allowed[path] for path in paths} if has_failed else expect_same(whole.rows, paths)
-    yield Read(f"{whole.label}, columns={paths}", read_rows(folder.path, columns=columns, **options), allowed)
+    rows = read_rows(folder.path, columns=columns, **options)
+    yield Read(f"{whole.label}, columns={paths}", rows, allowed, () if options else refuse_two_meanings(folder, paths))
 
 
 def read_matching(folder, chance, option, conditions):
@@ -292,7 +325,8 @@ def read_stream(folder, chance):
             fresh = model.bind_schema(columns, folder.written, folder.list_known())
             bindings = fresh | bindings
         rows = attempt(restart)
-        yield Read(f"stream by {way}, batch of {version}", rows, expect(folder, bindings, columns, since))
+        refusals = refuse_cut_history(folder) * (way == "oldest")
+        yield Read(f"stream by {way}, batch of {version}", rows, expect(folder, bindings, columns, since), refusals)
         if isinstance(rows, str):
             return
 
@@ -327,7 +361,13 @@ def read_topic(folder, chance):
         messages += map(pbio.PbioSerializer(folder.formats[version], store), folder.draw_rows(version))
     reader = chance.choice(folder.list_known())
     rows = attempt(list, map(pbio.PbioDeserializer(store, folder.formats[reader]), messages))
-    yield Read(f"topic of {folder.written} as {reader}", rows, expect(folder, bind_to(reader)))
+    allowed = expect(folder, bind_to(reader))
+    lost = (
+        None in allowed[path][reader][id_] or path.startswith("items.")
+        for id_, (writer, _) in folder.records.items()
+        for path in reader.fields.keys() & writer.fields.keys()
+    )
+    yield Read(f"topic of {folder.written} as {reader}", rows, allowed, ("PBIO_UNFILLED",) * any(lost))
 
 
 def run_check(old, new):

@@ -1,5 +1,7 @@
 """A field is null if it is computed from a null, or from a dropped field, that its program could not expect."""
 
+import re
+
 import pyarrow as pa
 import pytest
 
@@ -29,7 +31,14 @@ def history(oldest, *steps):
 
 
 def as_oldest(folder, **options):
-    return read(folder, readerFormat="oldest", onUnfilled="ignore", **options)
+    """A twin's file has no history, and beside it only an ID names the first version."""
+    try:
+        return read(folder, readerFormat="oldest", onUnfilled="ignore", **options)
+    except pbio.PbioError as error:
+        if error.code != "PBIO_UNSTABLE_NUMBER":
+            raise
+        first = re.search(r"(\w{24}) \(m@1", error.hint)[1]
+    return read(folder, readerFormat=first, onUnfilled="ignore", **options)
 
 
 def write_twin(folder, old, columns, how, rows, nulls):

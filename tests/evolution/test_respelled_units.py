@@ -49,7 +49,7 @@ def test_a_copy_between_two_spellings_is_inverted(tmp_path):
 
 def test_a_step_that_scales_is_followed_between_two_spellings(tmp_path):
     write(tmp_path, station("m/s"), pbio.evolve(station("m/s"), station("m s-1"), changes={"wind": "wind * 2"}))
-    assert pbio.read_arrow(tmp_path)["wind"].to_pylist() == [0, 2]
+    assert pbio.read_arrow(tmp_path, readerFormat="oldest")["wind"].to_pylist() == [0, 2]
 
 
 def test_a_step_between_two_spellings_has_the_id_that_1_3_0_gave_it():

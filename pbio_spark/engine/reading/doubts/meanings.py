@@ -155,7 +155,7 @@ def _to_error(query: ReadQuery, changes: Sequence[_Change]) -> PbioError:
     if more := list(dict.fromkeys(other.column for other in changes))[1:]:
         names = ", ".join(repr(".".join(path)) for path in more[:SHOWN])
         reason += f" (also changed: {names}{' and more' * (len(more) > SHOWN)})"
-    remedies = [_offer(query, version, change.column) for version in _list_offered(query, change)]
+    remedies = [_offer(query, version, change) for version in _list_offered(query, change)]
     if own_type := _spell_own_type(query, changes):
         remedies.insert(0, Remedy("for all its columns, with {} in {}, give {readerFormat}={}", column, unit, own_type))
     if units_differ(unit, later_unit) and query.plan.wording.is_projection and not query.request.reader.types:
@@ -179,15 +179,17 @@ def _list_offered(query: ReadQuery, change: _Change) -> list[Version]:
     return versions[start : start + OFFERED]
 
 
-def _offer(query: ReadQuery, version: Version, column: Path) -> str:
+def _offer(query: ReadQuery, version: Version, change: _Change) -> str:
     """The remedy that names one version, in each way that lasts."""
     spellings = query.list_spellings(version.key)
     if query.plan.wording.has_options:
         ways = Remedies(*(Remedy("{readerFormat}={}", spelling) for spelling in spellings), by=" or ")
     else:
         ways = Remedies("as the type", " or ".join(spellings), by=" ")
-    unit = _unit_of(version, column)
-    return Remedy("for {}, give {}", unit or f"its meaning in {query.label(version.key)}", ways)
+    unit, label = _unit_of(version, change.column), query.label(version.key)
+    if unit and units_differ(_unit_of(change.before, change.column), _unit_of(change.after, change.column)):
+        return Remedy("for {}, give {}", unit, ways)
+    return Remedy("for its meaning in {}{}, give {}", label, f" ({unit})" if unit else "", ways)
 
 
 def _list_needed(query: ReadQuery, change: _Change) -> set[str]:

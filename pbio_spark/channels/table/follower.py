@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
+from itertools import product
 from typing import Any
 
 import msgspec
@@ -18,6 +19,7 @@ from pbio_spark.channels import (
     Position,
     StreamSubscriber,
     channel_format,
+    check_root,
     json_to_offset,
     offset_to_json,
 )
@@ -126,6 +128,8 @@ class ChannelFollower(Follower):
             return ChannelTasks(log, options, replace(self._request, pins=schema.pins))
         formats = [channel_format(info, log.space.formats) for info in log.infos.values()] if self._types.names else []
         catalogue = space_to_catalogue(log.space, self._options, formats)
+        for name, info in product(set(self._types.names) - kept.reader_formats.keys(), log.infos.values()):
+            check_root(name, info.lineage, log.space.formats)
         fixed = self._types.fix(kept.reader_formats, catalogue, lambda: self._types.look_up(catalogue, formats))
         self._fixed = {name: form.id.hex() for name, form in fixed.items()}
         for name, form in fixed.items():

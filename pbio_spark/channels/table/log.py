@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property, partial
@@ -31,6 +31,7 @@ from pbio_spark.channels.versions import find_version
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.tables.options.options import Options
+from pbio_spark.tables.query.request import find_channel_type
 from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.names.lookup import resolve_label
 
@@ -170,6 +171,6 @@ def channels_hint(names: Collection[str]) -> str:
     return f"the channels are {shown}{more}" if names else "the space does not have channels yet"
 
 
-def space_to_catalogue(space: ChannelSpace, options: Options, formats: Iterable[Format] = ()) -> Catalogue:
+def space_to_catalogue(space: ChannelSpace, options: Options, formats: Sequence[Format] = ()) -> Catalogue:
     """Return the catalogue of a read of channels: the formats that the options give, some more, and the space's."""
-    return Catalogue((*options.format_bodies, *formats), space.formats)
+    return Catalogue((*options.format_bodies, *formats), space.formats, channel=find_channel_type(options, formats))

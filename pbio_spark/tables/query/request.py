@@ -74,9 +74,14 @@ def options_to_request(
     )
 
 
-def options_to_catalogue(options: Options, formats: Iterable[Format] = ()) -> Catalogue:
+def options_to_catalogue(options: Options, formats: Iterable[Format] = (), channel: Format | None = None) -> Catalogue:
     """A catalogue of some formats, with those that the options give. Raises what `open_store` raises."""
-    return Catalogue((*options.format_bodies, *formats), store_of(options), declared_formats(options))
+    return Catalogue((*options.format_bodies, *formats), store_of(options), declared_formats(options), channel=channel)
+
+
+def find_channel_type(options: Options, read: Sequence[Format]) -> Format | None:
+    """The type of the one channel that options name, whose own history fixes its numbers; None for other reads."""
+    return read[0] if options.channel is not None and len(read) == 1 else None
 
 
 def store_of(options: Options) -> FormatStore | None:

@@ -30,7 +30,7 @@ from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.formats.transform_text import TransformText
 from pbio_spark.tables.options.options import Options, declared_formats
-from pbio_spark.tables.query.request import options_to_catalogue, presentation_of
+from pbio_spark.tables.query.request import find_channel_type, options_to_catalogue, presentation_of
 from pbio_spark.versioning.catalogue import Catalogue, append_histories
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.names.lookup import find_format
@@ -161,7 +161,9 @@ def infer_schema(
                 by="; or ",
             ),
         )
-    planner = _make_planner(options, options_to_catalogue(options, (*described, *formats)))
+    planner = _make_planner(
+        options, options_to_catalogue(options, (*described, *formats), find_channel_type(options, formats))
+    )
     mentions = f"{' '.join(options.columns)} {options.predicate} {options.field_aliases}"
     is_needed = partial(is_mentioned, mentions) if options.columns else None
     union = planner.find_table_type(
@@ -196,7 +198,7 @@ def tag_columns(
     """
     if len(options.reader_format) > 1 or options.transform or options.field_aliases:
         return schema
-    catalogue = options_to_catalogue(options, (*described, *formats))
+    catalogue = options_to_catalogue(options, (*described, *formats), find_channel_type(options, formats))
     known = catalogue.all_versions() if options.reader_format else catalogue.met_versions()
     if options.reader_format:
         (wanted,) = _make_planner(options, catalogue).find_types(formats)

@@ -37,7 +37,7 @@ from morph.versions import Version
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
-from pbio_spark.formats.history import with_histories, with_history
+from pbio_spark.formats.history import prior_ids, with_histories, with_history
 from pbio_spark.formats.layout import record_to_format
 from pbio_spark.formats.record_json import json_to_record
 from pbio_spark.formats.spellings import is_label
@@ -159,8 +159,9 @@ class _Lookup:
         catalogue = self._catalogue
         key = find_numbered(label, history)
         if key is None and catalogue.channel is not None:
-            # The types of other channels do not move the numbers of this one.
-            key = find_numbered(label, catalogue.with_formats([catalogue.channel]).history_of_routes())
+            # The types of other channels do not move the numbers of this one, but a branch of its own history does.
+            own = [catalogue.channel, *filter(prior_ids, catalogue.formats)]
+            key = find_numbered(label, catalogue.with_formats(own).history_of_routes())
         if key is None and catalogue.declared:
             key = find_listed(label, link_formats(catalogue.declared))
         if key is None and catalogue.own_steps:

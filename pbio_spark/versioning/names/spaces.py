@@ -24,6 +24,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 
+from pbio_spark.base.errors import PbioError
 from pbio_spark.base.refusal import refusal
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
@@ -31,6 +32,7 @@ from pbio_spark.versioning.catalogue import Catalogue
 from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.lineage import ChannelVersions, load_versions
 from pbio_spark.versioning.names.forks import check_fork
+from pbio_spark.versioning.names.lookup import find_format
 from pbio_spark.versioning.names.numbers import suggest_ids
 from pbio_spark.versioning.names.stability import check_number, counts_from_root
 
@@ -65,15 +67,26 @@ def check_on_channel(name: str, chosen: Format, lineage: tuple[str, ...], store:
 
 
 def check_root(name: str, lineage: tuple[str, ...], store: FormatStore) -> None:
-    """Refuse a number or `oldest` that counts from a version which the space has before the channel's first."""
+    """Refuse a number that two branches of a channel share, or that counts from before the channel's first type."""
     if not counts_from_root(name):
         return
     versions = load_versions(lineage, store)
+    _check_branches(name, versions, store)
     root = versions.find_root(versions.formats[0])
     known = KnownVersions.in_store(store).adding(root)
     if any(older.name == root.name for older in known.locate(root).ancestors):
         reason = f"{name} counts from a version before the channel's first, which the space calls {known.label(root)}"
         raise refusal("PBIO_UNSTABLE_NUMBER", reason, suggest_ids(root.id.hex(), known.history), versions=(name,))
+
+
+def _check_branches(name: str, versions: ChannelVersions, store: FormatStore) -> None:
+    """Look a number up among all types that a channel has had, and not only in the history of its current one."""
+    current = versions.formats[-1]
+    try:
+        find_format(name, Catalogue(versions.formats, store, channel=current), [current])
+    except PbioError as error:
+        if error.code == "PBIO_UNSTABLE_NUMBER":
+            raise
 
 
 def check_evolution(before: ChannelVersions, after: ChannelVersions, store: FormatStore, place: str) -> None:

@@ -10,11 +10,13 @@ from collections.abc import Iterator
 from ecode.support.escaping import valid_text
 from ecode.support.remedies import Remedies, Remedy
 from morph import Rejection
+from morph.units import record_to_fields
 from pbio_spark.base.refusal import refusal
 from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.planning.column_paths import has_field, is_below, schema_to_paths
 from pbio_spark.formats import Format
+from pbio_spark.formats.arrow.schema import VOID
 from pbio_spark.versioning.columns.splits import list_names
 
 log = logging.getLogger("pbio_spark.source")
@@ -53,8 +55,15 @@ def _list_lost(query: ReadQuery, form: Format) -> Iterator[str]:
         # With several wanted types, a record fills the columns of the one that it reaches.
         is_wanted = wanted is None or has_field(wanted, path.partition(".")[0])
         is_needed = query.needs_part(tuple(path.split(".")))
-        if is_outermost and is_wanted and is_needed and has_field(form.record, path) and path not in kept_elsewhere:
+        if is_outermost and is_wanted and is_needed and _has_values(form, path) and path not in kept_elsewhere:
             yield path
+
+
+def _has_values(form: Format, path: str) -> bool:
+    """Return True if a format has a field, and it was not made of a column of nulls without a type."""
+    field = record_to_fields(form.record).get(tuple(path.split(".")))
+    is_void = field is not None and field.notes.logical == VOID
+    return has_field(form.record, path) and not is_void
 
 
 def _list_sources(query: ReadQuery, form: Format) -> set[str]:

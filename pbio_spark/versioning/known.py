@@ -130,6 +130,12 @@ class KnownVersions:
         """
         return Binder(self.history, ReaderSpec()).find_joined(key)
 
+    def fits_two_meanings(self, key: str) -> bool:
+        """Return True if readers refuse an unlinked format, since it is equally near to versions of two meanings."""
+        binder = Binder(self.history, ReaderSpec())
+        binder.find_joined(key)
+        return key in binder.conflicts
+
     def formats_of(self, version: Version) -> list[Format]:
         """List the formats of a version."""
         return [self.by_id[bytes.fromhex(key)] for key in version.keys]

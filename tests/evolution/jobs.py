@@ -1,7 +1,7 @@
 """A state machine over folders and channels: a sender ships versions to one, and jobs read, compute and write in all.
 
 The model knows the true quantities of each record, and how each version shows them. It has no rule of writing: after a
-job that neither fails nor reports a doubt, every reader must get the true quantities.
+job that does not fail, every reader must get the true quantities.
 
 For example, a record has the speed 1.5, which version 2 shows as 150. A job reads it as version 2, doubles it, and
 appends it. A reader of version 1 must then get 1.5 and 3.0.
@@ -23,7 +23,7 @@ import pyarrow.compute as pc
 import pbio_spark as pbio
 from pbio_spark.spark.arrow import spark_to_arrow
 from tests.evolution.model import UNITS
-from tests.evolution.places import ERRORS, QUIET, collect_warnings, drop_unset, list_doubts
+from tests.evolution.places import ERRORS, QUIET, collect_warnings, drop_unset
 from tests.spark import by_hand, local
 
 LANDING, TABLE, NEW = "landing", "table", "new"
@@ -191,7 +191,7 @@ class Contents:
         try:
             table = pbio.read_arrow(path, readerFormat=reader, channel=CHANNEL if self.is_channel else None)
         except ERRORS as error:
-            return str(error)
+            return None if self._must_name_version(versions, reader, error) else str(error)
         needed = {"id", "temp", "count"}
         if reader is None and not self.is_channel and any("shop" in row for row in self.rows):
             needed.add("shop")
@@ -200,6 +200,12 @@ class Contents:
         if wrong or not needed <= {*table.column_names}:
             return f"{wrong} of {table.to_pylist()}, but the truth is {self.rows}"
         return None
+
+    def _must_name_version(self, versions, reader, error):
+        """Whether a read is rightly refused, since it does not say which of several things it means."""
+        if error.code == "PBIO_TWO_MEANINGS":
+            return reader in (None, "latest") and has_two_meanings(versions[: max(self.latest, self.newest) + 1])
+        return error.code == "PBIO_SEVERAL_FORMATS" and reader == "latest" and self.is_reshaped
 
     def _is_true(self, table, name, meanings):
         # Rows that were converted to a version without `gear` have lost it.
@@ -359,9 +365,7 @@ class Report:
 
     @property
     def outcome(self):
-        if self.error:
-            return "refused"
-        return "in doubt" if list_doubts(self.warnings) else "silent"
+        return "refused" if self.error else "silent"
 
 
 # The state machine
@@ -456,14 +460,9 @@ class Pipeline:
 
         # The model does not know which version these readers get, if rows of a later one may have been converted.
         is_unclear = contents.latest > contents.newest and (reader == "latest" or contents.is_export)
-        if is_unclear or not (self.can_write_tell(job) or self._reads_two_meanings(job)):
+        if is_unclear or not self.can_write_tell(job):
             return self.draw_job()
         return job
-
-    def _reads_two_meanings(self, job):
-        """Whether a job names no version, although a column of its source has had two meanings."""
-        source = self.places[job.source]
-        return job.reader in (None, "latest") and has_two_meanings(self.versions[source.first : source.newest + 1])
 
     def can_write_tell(self, job):
         """Whether the rows, the options or the target of a write have enough to tell which version the rows are.
@@ -516,12 +515,12 @@ class Pipeline:
         is_number_known = brings_history or target.has_version(index) or not self.places[job.source].is_whole
         return options | {"writeFormat": job.reader if is_number_known else self.formats[index]}
 
-    def run(self, job, strict=False, spark=None):
+    def run(self, job, strict=True, spark=None):
         """Run a job, note what it has written, and return its report. The sender goes on beside a compaction."""
         self.log.append(f"{job}, strict" if strict else job)
         source, target, report = self.places[job.source], self.places[job.target], Report()
         index = self._find_index(job)
-        strictness = {"strict": "all"} if strict else {}
+        strictness = {} if strict else {"strict": False}
         reading = strictness | ({"channel": CHANNEL} if source.is_channel else {})
         writing = strictness | self._list_write_options(job)
         try:

@@ -1,7 +1,7 @@
-"""After any jobs on folders and channels, every reader gets the true quantities, or the job has said that it may not.
+"""After any jobs on folders and channels, every reader gets the true quantities.
 
-A strict job is refused, or right. A lenient one is refused, right, or reports a doubt. A refused job changes nothing.
-A job that names its version in its read and its write is right, and hears no doubt.
+A job is refused, or right and silent, whatever `strict` is. A refused job changes nothing. A job that names its version
+in its read and its write is right.
 """
 
 from collections import Counter
@@ -11,7 +11,6 @@ import pytest
 
 from tests.evolution.branches import LASTING_NAMES, Fleet
 from tests.evolution.jobs import LANDING, NEW, TABLE, Column, Job, Pipeline
-from tests.evolution.places import list_doubts
 from tests.selection import LONG, sample
 
 THOROUGH_SEEDS = range(3)
@@ -37,42 +36,24 @@ class Referee:
             if random.random() < 0.2:
                 pipeline.age(name := random.choice([LANDING, TABLE]))
                 self.check_place(name)
-            self.judge(pipeline.draw_job(), is_strict_first=random.random() < 0.5)
-
-    def judge(self, job, is_strict_first):
-        """Run a job in one mode. If that meets a doubt, run it in the other mode too, which must meet one as well."""
-        if is_strict_first:
-            if self.run(job, strict=True).outcome == "refused":
-                lenient = self.run(job, strict=False)
-                self.expect(lenient.outcome != "silent", "what a strict job refuses, a lenient one reports")
-            return
-        restore = self.pipeline.save()
-        if self.run(job, strict=False).outcome == "in doubt":
-            restore()
-            self.expect(self.run(job, strict=True).outcome == "refused", "a doubt refuses a strict job")
+            self.run(pipeline.draw_job(), strict=random.random() < 0.5)
 
     def run(self, job, strict):
-        """Run a job once, and check its target. What a doubt excuses is undone."""
+        """Run a job once, and check its target."""
         pipeline = self.pipeline
-        is_right_way, can_write_tell = pipeline.is_right_way(job), pipeline.can_write_tell(job)
+        is_right_way = pipeline.is_right_way(job)
         may_be_refused = pipeline.exceeds_channel(job)
         stored, restore = pipeline.describe_stored(job.target), pipeline.save()
         report = pipeline.run(job, strict, self.spark)
         kind = "jobs that name a version" if is_right_way else "other jobs"
         self.outcomes[f"{'strict' if strict else 'lenient'} {kind}, {report.outcome}"] += 1
 
-        doubts = list_doubts(report.warnings)
-        self.expect(not (strict and doubts), "a strict job warns of no doubt")
-        self.expect(len(set(doubts)) == len(doubts), "each doubt is one warning")
-        self.expect(len(list_doubts(report.write_warnings)) <= 1 or job.engine == "scan", "a write has one doubt")
+        self.expect(not report.warnings, "a job gets no warning")
         if is_right_way:
             self.expect(report.error is None or may_be_refused, "a job that names its version is not refused")
-            self.expect(not report.warnings, "a job that names its version gets no warning")
 
         if report.error:
             self.expect(pipeline.describe_stored(job.target) == stored, "a refused job leaves its target unchanged")
-        elif list_doubts(report.write_warnings) or (doubts and not can_write_tell):
-            restore()
         elif job.may_need_hint or job.target == NEW:
             # The step that adds a column takes a number which the sender may need, so no later job builds on it.
             self.check_place(job.target, [job.reader, None] if job.action == "add" else [job.reader])
@@ -113,7 +94,7 @@ def test_meaning_survives_jobs_in_spark(spark, tmp_path, outcomes, seed):
     Referee(pipeline, outcomes, spark=spark).play(jobs=4)
 
 
-def test_a_job_that_computes_every_column_of_the_later_versions_is_right_or_reports_it(tmp_path, outcomes):
+def test_a_history_that_would_leave_the_stored_rows_between_two_versions_is_refused(tmp_path, outcomes):
     first = {"id": Column("id", "int64"), "speed": Column("speed"), "temp": Column("temp", unit="degF")}
     first["count"] = Column("count", "uint16")
     second = first | {"temp": Column("temp", unit="degC"), "count": Column("count", "int64")}
@@ -125,7 +106,8 @@ def test_a_job_that_computes_every_column_of_the_later_versions_is_right_or_repo
     assert referee.run(copy, strict=False).outcome == "silent"
     pipeline.send(1)
     pipeline.send(2)
-    referee.judge(replace(copy, reader=None, engine="arrow", action="double"), is_strict_first=False)
+    report = referee.run(replace(copy, reader="trip@3", engine="arrow", action="double"), strict=False)
+    assert report.error.code == "PBIO_HISTORY_CHANGED"
 
 
 @pytest.mark.parametrize("seed", sample(range(300 if LONG else 8), in_ci=4))

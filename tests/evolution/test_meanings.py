@@ -274,26 +274,23 @@ def test_events_that_fit_both_meanings_are_a_doubt(tmp_path, caplog, rows):
     assert read(tmp_path, v2, channel="probes") == [1.0, 1.0 + 2e-12]
 
 
-def test_rows_that_fit_both_meanings_of_a_folder_are_a_doubt(tmp_path, caplog):
+def test_rows_that_fit_both_meanings_of_a_folder_are_refused(tmp_path):
     v1, v2 = make_probes()
     write(tmp_path, (v1, {"x": 1.0}), (v2, {"x": 1.0}))
     rows = pa.table({"id": pa.array([2], "int32"), "x": [1.0]})
-    assert_new_doubt(
-        lambda strict: pbio.write(rows, tmp_path, mode="append", strict=strict), "PBIO_AMBIGUOUS_VERSION", caplog
-    )
-    pbio.write(rows, tmp_path, mode="append", writeFormat="probe@1", strict="all")
-    assert len(read(tmp_path, "probe@1")) == 4
+    with pytest.raises(pbio.PbioError, match="PBIO_AMBIGUOUS_VERSION"):
+        pbio.write(rows, tmp_path, mode="append", strict=False)
+    pbio.write(rows, tmp_path, mode="append", writeFormat="probe@1")
+    assert sorted(read(tmp_path, "probe@1")) == [1.0 - 2e-12, 1.0, 1.0]
 
 
-def test_a_scan_that_is_written_as_another_meaning_is_a_doubt(tmp_path, caplog):
+def test_a_scan_that_is_written_as_another_meaning_is_refused(tmp_path):
     v1, v2 = make_probes()
     scan = pbio.scan(write(tmp_path / "in", (v2, {"x": 1.0})), readerFormat="probe@2")
     target = write(tmp_path / "out", (v1, {"x": 1.0}), (v2, {"x": 1.0}))
-
-    def copy(strict):
-        pbio.write(scan, target, mode="append", writeFormat="probe@1", strict=strict)
-
-    assert_new_doubt(copy, "PBIO_TAG_CONFLICT", caplog)
+    for version, code in (("probe@1", "PBIO_CANNOT_MERGE"), (v1, "PBIO_TAG_CONFLICT")):
+        with pytest.raises(pbio.PbioError, match=code):
+            pbio.write(scan, target, mode="append", writeFormat=version, strict=False)
 
 
 def test_a_scan_that_is_published_to_an_older_channel_is_converted(tmp_path):

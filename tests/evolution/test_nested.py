@@ -40,8 +40,11 @@ def append(folder, type_, cells, step=None, **options):
     """Each cell is a write of its own, so that it gets the twin that its nulls need."""
     for cell in cells:
         frame = pa.table({"id": [len(list(folder.glob("*.ffs")))], "c": pa.array([cell], type_)})
-        pbio.write(frame, folder, mode="append", transforms=step and [{"to": "latest", **step}], **options)
-        step = None
+        pbio.write(frame, folder, mode="append", transforms=step and [{"to": "record@1", **step}], **options)
+
+
+def find_latest(folder):
+    return pbio.scan(folder, readerFormat="latest").schema.field("c").metadata[b"pbio.version"].decode()
 
 
 def read(folder, version, name="c", **options):
@@ -64,8 +67,9 @@ def test_nullable_structures_add_drop_rename_reorder_widen_and_convert(tmp_path,
     step = {"changes": {f"{path}.n": f"{path}.amount", f"{path}.gone": None}}
     append(tmp_path, nest(NEW), [*cells(new), None], step, nulls=nulls)
     assert read(tmp_path, "oldest") == [*cells(old), None] * 2
-    assert read(tmp_path, "latest") == [*cells(new), None] * 2
-    assert read(tmp_path, None) == [*cells(old | {"amount": 1, "added": None}), None] * 2
+    assert read(tmp_path, "record@2") == [*cells(new), None] * 2
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS"):
+        read(tmp_path, None)
 
 
 @pytest.mark.parametrize("order", [1, -1], ids=["plain", "masked"])
@@ -102,7 +106,12 @@ def test_a_fallback_gives_what_is_present(tmp_path, order):
 def test_an_extension_of_the_elements_follows_a_later_step(tmp_path):
     append(tmp_path, pa.list_(pa.struct({"n": I32})), [[(1,), None]])
     append(tmp_path, pa.list_(pa.struct({"n": I32, "k": I32})), [[(2, 3)]])
-    append(tmp_path, pa.list_(pa.struct({"m": I32, "k": I32})), [[(4, None)]], {"changes": {"c.n": "c.m"}})
+    append(
+        tmp_path,
+        pa.list_(pa.struct({"m": I32, "k": I32})),
+        [[(4, None)]],
+        {"to": find_latest(tmp_path), "changes": {"c.n": "c.m"}},
+    )
     assert read(tmp_path, "latest") == [[{"m": 1, "k": None}, None], [{"m": 2, "k": 3}], [{"m": 4, "k": None}]]
     assert read(tmp_path, "oldest") == [[{"n": 1}, None], [{"n": 2}], [{"n": 4}]]
     assert read(tmp_path, None, "id", filter="{ return input.c[0].m == 1 || input.c[0].n == 4; }") == [0, 2]

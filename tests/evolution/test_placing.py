@@ -560,11 +560,6 @@ def test_rows_of_two_meanings_are_refused_until_they_name_one(orders, more, reme
     assert column(orders, "price") == [1.5, 2.5, euros]
 
 
-def test_a_change_that_is_only_suspected_makes_two_meanings(tmp_path):
-    write(tmp_path / "1.ffs", pbio.evolve(EUROS, EUROS, changes={"price": "price - 2e-12"}), {"id": 1, "price": 1.5})
-    assert refusal(append, tmp_path, {"id": [2], "price": [2.5]}).code == "PBIO_AMBIGUOUS_VERSION"
-
-
 def test_a_restarted_stream_whose_tags_name_a_new_meaning_goes_on_by_the_hint(orders, tmp_path):
     cents, table = frame(orders / "2.ffs", readerFormat="order@2"), tmp_path / "table"
     stage(table, 0, cents)()

@@ -1,5 +1,6 @@
 """The manual's page, and the check of units, in one session with Delta and Iceberg."""
 
+import json
 import re
 from types import SimpleNamespace
 
@@ -161,9 +162,9 @@ def test_other_writes_go_through(spark, lake, tmp_path):
     spark.sql("SELECT 1D AS temp").to(metric.schema).writeTo("lake.db.other").append()
     synonym = Job(tmp_path).land(typed(temp="float64 degree_Fahrenheit"), {"temp": 2.0})
     spark.read.load(str(synonym), "pbio").writeTo("lake.db.other").append()
-    with setting(spark, "spark.pbio.strict", "true"):
+    with setting(spark, "spark.pbio.strict", "false"), conflict():
         metric.writeTo("lake.db.other").append()
-    assert list_rows(spark.table("lake.db.other")) == [(1,), (2,), (100,), (100,), (212,)]
+    assert list_rows(spark.table("lake.db.other")) == [(1,), (2,), (100,), (212,)]
 
 
 @pytest.mark.parametrize("target", ["folder", "delta", "iceberg"])
@@ -188,23 +189,18 @@ def test_a_source_that_is_idle_in_the_first_batch_stores_no_other_unit(spark, tm
     sites = {unit: Job(tmp_path / unit) for unit in ("degF", "degC")}
     row = {"id": 1, "temp": 1.0, "probes": [{"temp": 1.0}]}
 
-    def start(strict):
-        reader = spark.readStream.format("pbio").options(schemaInference=True, strict=strict)
-        rows = reader.load(f"{tmp_path}/degF").unionByName(reader.load(f"{tmp_path}/degC"))
-        return rows.writeStream.start(f"{tmp_path}/table", "delta", checkpointLocation=f"{tmp_path}/state")
+    def load(unit):
+        (tmp_path / unit).mkdir(exist_ok=True)
+        return spark.readStream.format("pbio").load(f"{tmp_path}/{unit}", readerFormat=json.dumps(in_unit(unit)))
 
-    for unit, site in sites.items():
-        site.land(in_unit(unit), row)
-    lenient = start("false")
-    lenient.processAllAvailable()
-    lenient.stop()
-    sites["degF"].land(in_unit("degF"), row | {"id": 2})
-    query = start("all")
+    sites["degF"].land(in_unit("degF"), row)
+    rows = load("degF").unionByName(load("degC"))
+    query = rows.writeStream.start(f"{tmp_path}/table", "delta", checkpointLocation=f"{tmp_path}/state")
     query.processAllAvailable()
     sites["degC"].land(in_unit("degC"), row | {"id": 3})
     with conflict():
         query.processAllAvailable()
-    assert list_rows(spark.read.load(f"{tmp_path}/table", "delta").select("id")) == [(1,), (1,), (2,)]
+    assert list_rows(spark.read.load(f"{tmp_path}/table", "delta").select("id")) == [(1,)]
 
 
 @pytest.mark.parametrize("table", TABLES)

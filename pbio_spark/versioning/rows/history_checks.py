@@ -198,7 +198,8 @@ def find_disturbance(form: Format, target: WriteTarget) -> str:
         # Until now the rows have meant the version that readers joined them to. In a target without steps, they are
         # taken for the oldest version of the new history. `joined` must have kept that meaning.
         meant = new.version_of(before.find_joined(version.key).key) if old.linked else root
-        if joined not in family or not _keeps_meaning(version, meant, joined, origins, after):
+        becomes_unclear = after.fits_two_meanings(version.key) and not before.fits_two_meanings(version.key)
+        if becomes_unclear or joined not in family or not _keeps_meaning(version, meant, joined, origins, after):
             return f"the stored rows of {label} would fit two meanings"
         if has_number and not _keeps_columns(new.graph.known(version.key), new.graph.known(joined.key)):
             return f"{label} would lose or narrow columns"

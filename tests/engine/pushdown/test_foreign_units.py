@@ -1,4 +1,4 @@
-"""The doubt of a write to a foreign column of another unit. tests/lakehouse has it with Delta and Iceberg."""
+"""The refusal of a write to a foreign column of another unit. tests/lakehouse has it with Delta and Iceberg."""
 
 import pytest
 
@@ -6,17 +6,10 @@ import pbio_spark as pbio
 from pbio_spark.spark.adapter import guards
 
 
-def ask(strict):
-    column = {"path": ["probe", "temp"], "unit": "degC", "stated": "degF", "strict": strict}
-    guards.answer(
-        {"kind": "units", "isNew": False, "table": "t", "path": None, "options": {}, "columns": [column, column]}
-    )
-
-
-def test_it_is_one_warning_unless_all_doubts_are_errors(caplog):
-    ask("true")
-    (warning,) = caplog.messages
-    assert warning.startswith("[PBIO_UNIT_CONFLICT]")
+@pytest.mark.parametrize("options", [{}, {"strict": "false"}])
+def test_it_is_an_error_whatever_strict_is(options):
+    column = {"path": ["probe", "temp"], "unit": "degC", "stated": "degF"}
+    question = {"kind": "units", "isNew": False, "table": "t", "path": None, "options": options, "columns": [column]}
     with pytest.raises(pbio.PbioError) as caught:
-        ask("all")
+        guards.answer(question)
     assert (caught.value.code, caught.value.field) == ("PBIO_UNIT_CONFLICT", "$.probe.temp")

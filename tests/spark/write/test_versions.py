@@ -18,7 +18,10 @@ def test_a_stream_takes_the_history_along(spark, tmp_path):
         query.processAllAvailable()
     finally:
         query.stop()
-    assert (column(tmp_path / "table", "price"), column(tmp_path / "table", "shop", "latest")) == ([1.5, 2.5], [2, 4])
+    assert (column(tmp_path / "table", "price"), column(tmp_path / "table", "shop", None, columns=["id", "shop"])) == (
+        [1.5, 2.5],
+        [2, 4],
+    )
 
 
 @pytest.mark.more
@@ -44,9 +47,10 @@ def test_to_pbio_writes_the_version_of_its_schema_or_its_option(spark, tmp_path,
 
     assert send("250D", pbio.schema_of_pbio(options=store | {"readerFormat": "order@2"})) == 2.5
     assert [send(price, "id long, price int", writeFormat="order@2") for price in (250, "int(NULL)")] == [2.5, None]
-    assert not [entry for entry in caplog.records if entry.name == "pbio_spark.source.write"]
-    assert send("2.5D", "id long, price double", formatName="order") == 2.5
-    assert "writeFormat=order@2" in caplog.text
+    assert not caplog.text
+    with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_AMBIGUOUS_VERSION.*writeFormat=order@1"):
+        send("2.5D", "id long, price double", formatName="order")
+    assert send("2.5D", "id long, price double", writeFormat="order@1") == 2.5
 
 
 def test_an_overwrite_that_is_repeated_doubles_nothing(on, tmp_path):

@@ -1,10 +1,10 @@
-"""A computed column that keeps the name of one with a unit does not lose the unit in silence."""
+"""A computed column that keeps the name of one with a unit gains no unit, unless the job or the target states it."""
 
 import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from tests.hints.following import find_first_remedy, put
+from tests.hints.following import put
 
 
 def parcel(unit):
@@ -21,27 +21,16 @@ def keys(request, tmp_path):
     return pbio.read_arrow(tmp_path / "in", readerFormat="parcel@2").select([request.param])[:1]
 
 
-def test_the_hint_states_the_unit_for_this_write_and_for_later_appends(keys, tmp_path):
-    averages = keys.append_column("weight", [[2000.0]])
-    with pytest.raises(pbio.PbioError, match="PBIO_HISTORY_LOST") as refusal:
-        pbio.write(averages, tmp_path / "out", strict="all")
-    pbio.write(averages, tmp_path / "out", strict="all", **find_first_remedy(refusal.value))
-    pbio.write(averages, tmp_path / "out", strict="all", mode="append")
-    stored = pbio.read_arrow(tmp_path / "out", strict="all")
-    assert stored.field("weight").metadata[b"units"] == b"g"
-    assert stored["weight"].to_pylist() == [2000.0, 2000.0]
+def test_a_computed_column_is_saved_without_a_unit_and_in_silence(keys, tmp_path, caplog):
+    pbio.write(keys.append_column("weight", [[2000.0]]), tmp_path / "out")
+    stored = pbio.read_arrow(tmp_path / "out")
+    assert (stored["weight"].to_pylist(), caplog.messages) == ([2000.0], [])
+    assert b"units" not in (stored.field("weight").metadata or {})
 
 
-def test_a_job_with_strict_true_is_only_warned(keys, tmp_path, caplog):
-    pbio.write(keys.append_column("weight", [[2000.0]]), tmp_path / "out", strict=True)
-    assert caplog.text.count("PBIO_HISTORY_LOST") == 1
-
-
-@pytest.mark.more
-@pytest.mark.parametrize(
-    ("column", "value"),
-    [("total", 2.0), ("count", 2), ("weight", "heavy"), (pa.field("weight", "double", metadata={"units": "t"}), 2.0)],
-)
-def test_another_name_a_text_and_a_stated_unit_are_no_doubt(keys, tmp_path, column, value):
-    pbio.write(keys.append_column(column, [[value]]), tmp_path / "out", strict="all")
-    assert pbio.read_arrow(tmp_path / "out")[1].to_pylist() == [value]
+def test_a_unit_that_the_first_write_states_holds_for_later_appends(keys, tmp_path):
+    grams = pa.field("weight", "double", metadata={"units": "g"})
+    for column in (grams, "weight"):
+        pbio.write(keys.append_column(column, [[2000.0]]), tmp_path / "out", mode="append")
+    stored = pbio.read_arrow(tmp_path / "out")
+    assert (stored["weight"].to_pylist(), stored.field("weight").metadata[b"units"]) == ([2000.0] * 2, b"g")

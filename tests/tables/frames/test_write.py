@@ -116,10 +116,10 @@ def test_a_folder_is_rewritten_as_its_latest_version(versions, tmp_path, pbio):
         assert pb.read_arrow(folder, readerFormat="trip@1")["km"].to_pylist() == [2, 0.5]
 
 
-def test_columns_that_are_no_version_keep_the_name_and_warn(versions, tmp_path, caplog):
+def test_columns_that_are_no_version_keep_the_name(versions, tmp_path, caplog):
     pb.write(pb.scan(versions, readerFormat="latest"), tmp_path / "trips", partitionColumns="id")
     assert [form.name for form in pb.read_formats(tmp_path / "trips")] == ["trip"]
-    assert "without the history" in caplog.text
+    assert not caplog.text
 
 
 def test_partition_columns_extend_the_version_in_one_file(versions, tmp_path):

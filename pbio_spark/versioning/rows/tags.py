@@ -146,6 +146,11 @@ class ColumnTags:
         """Return True if all tagged columns are known to hold the values that were read."""
         return all(is_untouched(self._schema.field(name)) for (name,) in self.formats)
 
+    def is_related(self, form: Format, described: Iterable[Format]) -> bool:
+        """Return True if steps link each tag to the format `form`, given the other formats of its target."""
+        joined = self._join_histories(form, _know_target(described, form))
+        return joined.select_linked().keys() == joined.meanings.keys()
+
     def find_earlier_meaning(self, paths: Sequence[Path]) -> Ambiguity | None:
         """Return those of some fields that had another meaning in an ancestor of the version that they mean."""
         for tag in dict.fromkeys(self.formats.values()):

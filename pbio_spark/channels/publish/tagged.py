@@ -31,15 +31,17 @@ def find_tagged_version(
     """The version in which tagged columns must be published; None if it is the one that the channel has chosen.
 
     Args:
-        expected: the versions that the writer may have in mind. The tags must agree with one of them.
+        expected: the versions that the writer may have in mind. If the columns have all fields of some, the tags must
+            agree with one of these.
 
     Raises PBIO_TAG_CONFLICT; PBIO_TWO_PROGRAMS if readers would convert a scan by a step that its read has replaced.
     """
     tags = ColumnTags(columns)
     if not tags.formats:
         return None
-    if not tags.are_untouched:
-        _check_tagged_columns(tags, expected, versions)
+    fitting = [version for version in expected if not list_missing(version, columns)]
+    if fitting and not tags.are_untouched:
+        _check_tagged_columns(tags, fitting, versions)
     if set(tags.formats.values()) == {chosen}:
         return None
     conflict = tags.find_conflict(chosen, versions.known.formats)

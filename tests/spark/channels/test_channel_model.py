@@ -107,7 +107,7 @@ class Pager(logging.Handler):
     def restart(self, channel, code, published, gone):
         """`gone` is how many of the published events the channel no longer keeps."""
         (modulator, self.of), self.code, self.missed = CODES[code], code, []
-        self.subscription = channel.subscribe({V1: None}, name="pager", modulator=modulator)
+        self.subscription = channel.subscribe({V1: None}, name="pager", modulator=modulator, fail_on_loss=False)
         if code in self.used:
             self.done = self.used[code]
         else:

@@ -37,7 +37,7 @@ def test_a_stream_keeps_its_columns_until_it_is_loaded_again(space, sensors):
     assert running.batch() == [row(1, 1), row(1, 2)]
     assert Query(space, channel="sensors", **EARLIEST).batch() == [row(2, 1, None), row(2, 2)]
     assert Query(space, start, readerFormat=V1.id.hex(), **options).batch() == [row(1, 1), row(1, 2)]
-    assert load(space.root, channel="sensors") == [row(2, 1, None), row(2, 2)]
+    assert load(space.root, channel="sensors", readerFormat="sensor@2") == [row(2, 1, None), row(2, 2)]
 
 
 @pytest.mark.more
@@ -58,18 +58,18 @@ def test_writers_of_both_versions(space, sensors):
     write(space, batch(2, 4), channel="sensors", byteOrder="big")
     write(space, batch(1, 5).append_column("to", pa.array(["sensors"])), channelColumn="to")
     assert [event.values for event in old.events()] == [row(1, n) for n in range(1, 6)]
-    assert [event["site"] for event in values(sensors)] == [None, None, "roof", "roof", None]
+    assert [event["site"] for event in values(space.channel(sensors))] == [None, None, "roof", "roof", None]
 
 
 def test_units_name_the_version_of_columns_that_fit_two(space, sensors):
     space.evolve_channel(sensors, pbio.evolve(V1, {"sensor": {"n": "int64", "rh": "float64", "temp": C}}, changes={}))
     with pytest.raises(pbio.PbioError, match="different meanings"):
         write(space, batch(1, 1), channel="sensors")
-    write(space, batch(1, 1), channel="sensors", transforms=json.dumps([{"to": V1.id.hex(), "changes": {}}]))
+    write(space, batch(1, 1), channel="sensors", writeFormat="sensor@1")
     noted = StructType().add("n", "long").add("rh", "double").add("temp", "double", metadata={"units": "degF"})
     made = source(space.root, channel="sensors").writer(noted, False)
     made.commit([run_task(made, 0, batch(1, 1))])
-    assert [event["temp"] for event in values(sensors)] == [100.0, 100.0]
+    assert [event["temp"] for event in values(space.channel(sensors))] == [100.0, 100.0]
 
 
 def test_tasks_that_wrote_before_the_evolution_are_checked_at_the_commit(space, sensors):
@@ -80,7 +80,7 @@ def test_tasks_that_wrote_before_the_evolution_are_checked_at_the_commit(space, 
     good.commit([messages[0]])
     with pytest.raises(pbio.PbioError, match="PBIO_TRAP"):
         bad.commit([messages[1]])
-    assert values(sensors) == [row(2, 10, "b")]
+    assert values(space.channel(sensors)) == [row(2, 10, "b")]
 
 
 @pytest.mark.more
@@ -100,7 +100,7 @@ def test_a_query_from_channel_to_channel_runs_while_both_evolve(spark, space, se
         running.stop()
     sensors.submit(row(2, 3))
     query.trigger(availableNow=True).start(space.root).awaitTermination()
-    assert values(copies) == [row(2, n, None) for n in (1, 2, 3)]
+    assert values(space.channel(copies)) == [row(2, n, None) for n in (1, 2, 3)]
 
 
 def test_a_return_to_the_first_type_holds_after_a_restart_and_a_cut(space):
@@ -119,4 +119,4 @@ def test_a_return_to_the_first_type_holds_after_a_restart_and_a_cut(space):
     new_writer.submit({"id": 4, "a": 4000.0})
     restarted = Query(space, offset, channel="c", readerFormat=first.id.hex())
     assert running.batch() == restarted.batch() == [{"id": 3, "a": 3}, {"id": 4, "a": 4}]
-    assert load(space.root, channel="c") == [{"id": 3, "a": 3000}, {"id": 4, "a": 4000}]
+    assert load(space.root, channel="c", readerFormat=last.id.hex()) == [{"id": 3, "a": 3000}, {"id": 4, "a": 4000}]

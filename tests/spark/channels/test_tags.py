@@ -42,27 +42,27 @@ def test_a_stream_of_a_later_version_names_it_for_its_output(spark, percentages,
         run(rows, percentages.root, tmp_path / "checkpoint", channel="out")
     as_read = re.search(r"writeFormat=(\w+)", str(refusal.value))[1]
     run(rows, percentages.root, tmp_path / "checkpoint", channel="out", writeFormat=as_read)
-    assert loads(percentages.root, channel="out") == [0.5]
+    assert loads(percentages.root, channel="out", readerFormat="node@1") == [0.5]
 
 
 def test_a_computed_column_has_the_meaning_of_write_format(spark, percentages):
-    rows = read(spark.read, percentages)
+    rows = read(spark.read, percentages, readerFormat="node@2")
     fractions = rows.withColumn("load", rows.load / 100)
     with pytest.raises(Exception, match="PBIO_TAG_CONFLICT"):
         publish(fractions, percentages)
     publish(fractions, percentages, writeFormat="node@1")
     publish(rows.withColumn("load", rows.load / 2), percentages, writeFormat="node@2")
-    assert loads(percentages.root, channel="out") == [0.5, 0.25]
+    assert loads(percentages.root, channel="out", readerFormat="node@1") == [0.5, 0.25]
 
 
 @pytest.mark.more
 def test_a_tag_that_contradicts_write_format_must_be_dropped(spark, percentages):
-    rows = read(spark.read, percentages)
+    rows = read(spark.read, percentages, readerFormat="node@2")
     with pytest.raises(Exception, match="PBIO_TAG_CONFLICT") as refusal:
         publish(rows, percentages, writeFormat="node@1", strict=False)
     dropping, version = re.search(r"(withMetadata\(.*\)) and writeFormat=(\w+)", str(refusal.value)).groups()
     publish(eval(f"rows.{dropping}"), percentages, writeFormat=version)
-    assert loads(percentages.root, channel="out") == [50.0]
+    assert loads(percentages.root, channel="out", readerFormat="node@1") == [50.0]
 
 
 @pytest.mark.more

@@ -99,11 +99,14 @@ class Programs(RuleBasedStateMachine):
                     form,
                     changes=arguments["changes"],
                     upgrade=empty | arguments.get("upgrade", {}),
+                    strict=False,  # drawn steps may cut off a fraction
                 )
         try:
             self.open_space().evolve_channel("readings", form)
         except pbio.PbioError as error:
-            if error.code != "PBIO_CANNOT_EVOLVE" or not self.may_refuse(present, version):
+            if error.code not in ("PBIO_CANNOT_EVOLVE", "PBIO_HISTORY_CHANGED") or not self.may_refuse(
+                present, version
+            ):
                 raise
             return
         self.formats[version] = form
@@ -204,7 +207,8 @@ class Programs(RuleBasedStateMachine):
             self.publish(number, "row")
         for number in range(len(self.programs)):
             self.read(number)
-        table, latest = pbio.read_arrow(self.root, channel="readings", onUnfilled="ignore"), list(self.formats)[-1]
+        latest = list(self.formats)[-1]
+        table = pbio.read_arrow(self.root, channel="readings", readerFormat=self.formats[latest], onUnfilled="ignore")
         self.check(table.to_pylist(), latest, latest.fields)
 
 
@@ -245,7 +249,8 @@ class StartingPrograms(RuleBasedStateMachine):
     def start(self, name, version, evolves):
         space, form = pbio.ChannelSpace.create(self.folder.name, exist_ok=True), sensors.VERSIONS[version - 1]
         channel, code = space.create_channel("sensors", form, exist_ok=True), "{ return input.n >= 0; }"
-        channel = space.evolve_channel(channel, form) if evolves else channel
+        if evolves:
+            space.evolve_channel(channel, form)
         shared = space.derive_channel("shared", channel, filter=code, exist_ok=True)
         boils = f"{{ return input.temp == {sensors.row(version, 0)['temp']}; }}"
         own = space.derive_channel(f"boiling {version}", shared, filter=boils, exist_ok=True)

@@ -69,11 +69,13 @@ def test_columns_of_the_later_type_are_filled_beside_a_kept_unit(space, sensors)
     assert Query(space, offset, wider, **SENSORS).batch() == expected
 
 
-def test_a_stated_unit_wins(space, sensors):
+def test_a_stated_unit_must_be_the_one_that_the_stream_has_had(space, sensors):
     offset = Query(space, schema=TEMPS, **SENSORS).offset
     submit_both(space.evolve_channel(sensors, V2))
-    stated = StructType().add("temp", "double", metadata={"units": "degC"})
-    assert temps(Query(space, offset, stated, **SENSORS)) == [CELSIUS] * 2
+    in_f, in_c = (StructType().add("temp", "double", metadata={"units": unit}) for unit in ("degF", "degC"))
+    with pytest.raises(pbio.PbioError, match="PBIO_MEANING_CHANGED"):
+        Query(space, offset, in_c, **SENSORS).batch()
+    assert temps(Query(space, offset, in_f, **SENSORS)) == [FAHRENHEIT] * 2
 
 
 def test_the_first_batch_is_repeated_in_its_unit(space, sensors):
@@ -97,10 +99,12 @@ def test_a_checkpoint_of_release_1_0_gets_the_types_with_its_next_batch(space, s
 def test_inferred_columns_are_refused_until_a_version_is_named(space, sensors):
     offset = Query(space, **SENSORS).offset
     submit_both(space.evolve_channel(sensors, V2))
-    with pytest.raises(pbio.PbioError, match=f"(?s)PBIO_CANNOT_MERGE.*temp.*={V1.id.hex()}.*={V2.id.hex()}"):
+    with pytest.raises(pbio.PbioError, match=f"(?s)PBIO_CANNOT_MERGE.*temp.*={V1.id.hex()}"):
         Query(space, offset, **SENSORS).batch()
     assert temps(Query(space, offset, readerFormat=V1.id.hex(), **SENSORS)) == [FAHRENHEIT] * 2
-    changed = Query(space, offset, readerFormat=V2.id.hex(), **SENSORS)
+    with pytest.raises(pbio.PbioError, match="PBIO_MEANING_CHANGED"):
+        Query(space, offset, readerFormat=V2.id.hex(), **SENSORS).batch()
+    changed = Query(space, readerFormat=V2.id.hex(), **SENSORS | EARLIEST)
     assert temps(changed) == [CELSIUS] * 2
     space.evolve_channel("sensors", V3).submit(row(3, 3))
     assert Query(space, changed.offset, **SENSORS).batch() == [row(3, 3)]  # a rename changes no meaning

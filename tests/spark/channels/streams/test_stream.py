@@ -180,6 +180,7 @@ def test_a_new_format_is_announced_and_read(space: ChannelSpace, caplog: pytest.
     publish(space, 1)
     assert log.numbers() == fail.numbers() == [[1]]
     assert not caplog.messages
+    caplog.set_level("INFO", "pbio_spark.source")
     space.channel("counts").submit({"m": 2, "n": 2}, format=form)
     assert log.numbers() == [[2]]
     assert "a new format appeared" in caplog.text

@@ -46,32 +46,34 @@ def read(space, **options):
 
 def unbound(offset):
     """An offset as release 1.3.0 wrote it."""
-    offset = {key: value for key, value in offset.items() if key not in ("unionVersions", "units")}
+    offset = {key: value for key, value in offset.items() if key not in ("readerFormats", "units")}
     return offset | {"began": unbound(offset["began"])} if "began" in offset else offset
 
 
+def start_named(space, **options):
+    return Query(space, readerFormat="node@1", **BOTH | options)
+
+
 def checkpoint(space):
-    return unbound(Query(space, **BOTH).end())
+    return unbound(start_named(space).end())
 
 
 @pytest.mark.more
 @either_kind
-def test_an_idle_channel_of_another_meaning_is_a_new_doubt_whose_hint_gives_each(space, caplog, versions):
+def test_an_idle_channel_of_another_meaning_is_refused_with_a_hint_that_gives_each(space, versions):
     send(create(space, versions)[1])
-    assert read(space, strict=True) == [0.5]
-    assert caplog.text.count("PBIO_TWO_MEANINGS") == 1
     with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS") as caught:
-        read(space, strict="all")
+        read(space, strict=False)
     named = re.findall(r'readerFormat="(\w+)"', caught.value.hint)
-    assert [read(space, strict="all", readerFormat=key) for key in named] == [[0.5], [50.0]]
-    assert len(pbio.read_arrow(space.root, columns=["host"], strict="all", **BOTH)) == 1
+    assert [read(space, readerFormat=key) for key in named] == [[0.5], [50.0]]
+    assert len(pbio.read_arrow(space.root, columns=["host"], **BOTH)) == 1
 
 
-def test_a_stated_unit_or_a_tag_settles_the_doubt(space):
+def test_a_stated_unit_or_a_tag_says_which_meaning(space):
     send(*create(space, UNITS))
     stated = StructType().add("load", "double", metadata={"units": "cm"})
-    assert loads(Query(space, schema=stated, strict="all", **BOTH)) == [50.0, 50.0]
-    assert read(space, schema=pbio.read_arrow(space.root, channel="new").schema, strict="all") == [50.0, 50.0]
+    assert loads(Query(space, schema=stated, **BOTH)) == [50.0, 50.0]
+    assert read(space, schema=pbio.read_arrow(space.root, channel="new", readerFormat="node@2").schema) == [50.0, 50.0]
 
 
 @pytest.mark.more
@@ -81,7 +83,7 @@ def test_a_filter_works_unless_the_query_uses_the_field(space, versions, channel
     both = create(space, versions)
     send(*both)
     send(*both, host="test")
-    options = {"channels": channels, "filter": NO_TESTS, "columns": ["host"], "strict": "all"}
+    options = {"channels": channels, "filter": NO_TESTS, "columns": ["host"]}
     assert pbio.read_arrow(space.root, **options).to_pydict() == {"host": ["a", "a"]}
     assert len(pbio.read_arrow(space.root, metadataColumn="meta", mode="PERMISSIVE", **options)) == 2
     for use in ({"columns": ["load"]}, {"predicate": "load > 1"}, {"filter": "{ return input.load > 1; }"}):
@@ -89,15 +91,14 @@ def test_a_filter_works_unless_the_query_uses_the_field(space, versions, channel
             pbio.read_arrow(space.root, **options | use)
 
 
-def test_a_stored_binding_stands_without_a_doubt(space, caplog):
-    _, new = create(space)
-    query = Query(space, strict=True, **BOTH)
+def test_a_stored_binding_stands(space):
+    old, new = create(space)
+    offset = checkpoint(space) | {"unionVersions": {old.info.format: ["host", "load"]}}
     for _ in range(2):
         send(new)
+        query = Query(space, offset, **BOTH)
         assert loads(query) == [0.5]
-    assert caplog.text.count("PBIO_TWO_MEANINGS") == 1
-    send(new)
-    assert loads(Query(space, query.offset, strict="all", **BOTH)) == [0.5]
+        offset = query.offset
 
 
 @either_order
@@ -106,7 +107,7 @@ def test_an_unbound_stream_goes_on_if_its_scale_stays(space, channels):
     send(old)
     offset = checkpoint(space)
     send(old, new)
-    assert loads(Query(space, offset, channels=channels, strict="all")) == [0.5, 0.5]
+    assert loads(Query(space, offset, channels=channels)) == [0.5, 0.5]
 
 
 @pytest.mark.more
@@ -119,9 +120,9 @@ def test_an_unbound_stream_keeps_its_scale_or_stops_with_a_hint_that_does(space,
     with pytest.raises(pbio.PbioError, match="PBIO_CANNOT_MERGE") as caught:
         Query(space, offset, channels=channels).end()
     kept = re.search(r"readerFormat=(\w+)", caught.value.hint)[1]
-    assert loads(Query(space, offset, channels=channels, readerFormat=kept, strict="all")) == [50.0, 50.0]
+    assert loads(Query(space, offset, channels=channels, readerFormat=kept)) == [50.0, 50.0]
     for _ in range(2):
-        query = Query(space, offset, LOADS, channels=channels, strict="all")
+        query = Query(space, offset, LOADS, channels=channels)
         assert loads(query) == [50.0, 50.0]
         offset = query.offset
         send(old, new)
@@ -130,7 +131,7 @@ def test_an_unbound_stream_keeps_its_scale_or_stops_with_a_hint_that_does(space,
 def test_events_before_the_start_of_an_unbound_stream_do_not_count(space):
     old, new = create(space)
     send(old)
-    query = Query(space, channels="old,new")
+    query = start_named(space, startingOffsets="latest")
     send(new)
     offset = unbound(query.end())
     send(new)
@@ -139,7 +140,11 @@ def test_events_before_the_start_of_an_unbound_stream_do_not_count(space):
 
 def test_the_first_batch_of_an_unbound_stream_is_repeated_in_its_scale(space):
     send(create(space)[1])
-    assert Query(space, schema=LOADS, **BOTH).tasks(checkpoint(space)) == [[{"load": 50.0}]]
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS"):
+        Query(space, schema=LOADS, **BOTH)
+    with pytest.raises(pbio.PbioError, match="PBIO_MEANING_CHANGED"):
+        Query(space, schema=LOADS, readerFormat="node@1", **BOTH).tasks(checkpoint(space))
+    assert Query(space, schema=LOADS, readerFormat="node@2", **BOTH).tasks(checkpoint(space)) == [[{"load": 50.0}]]
 
 
 @pytest.mark.parametrize(("channels", "load"), [("old,new", 0.5), ("new,old", 50.0)])
@@ -151,14 +156,14 @@ def test_the_schema_of_an_unbound_stream_keeps_the_unit_of_its_first_channel(spa
     assert loads(Query(space, offset, LOADS, channels=channels)) == [load, load]
 
 
-def test_an_unbound_stream_that_has_mixed_scales_goes_on_with_a_doubt(space, caplog):
+def test_an_unbound_stream_that_has_mixed_scales_goes_on_once_it_names_one(space):
     both = create(space)
     send(*both)
     offset = checkpoint(space)
     send(*both)
-    caplog.clear()
-    assert loads(Query(space, offset, strict=True, **BOTH)) == [0.5, 0.5]
-    assert "PBIO_TWO_MEANINGS" in caplog.text
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS"):
+        Query(space, offset, **BOTH).batch()
+    assert loads(Query(space, offset, readerFormat="node@1", **BOTH)) == [0.5, 0.5]
 
 
 @pytest.mark.more

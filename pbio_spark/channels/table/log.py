@@ -28,6 +28,7 @@ from pbio_spark.channels.presence.missed import LossPolicy
 from pbio_spark.channels.subscribe.early_start import check_start
 from pbio_spark.channels.table.backlog import StreamLag
 from pbio_spark.channels.versions import find_version
+from pbio_spark.engine.reading.request import resolve_strictness
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.tables.options.options import Options
@@ -55,7 +56,7 @@ class ChannelLog(LogFollower):
             types: by the ID of a channel, the version of its type from which the query has its columns.
             reader: the name under which sources know this reader; None for a new one.
         """
-        self.space = ChannelSpace.open(root, strict=options.strict)
+        self.space = ChannelSpace.open(root, strict=resolve_strictness(options.strict) is True)
         self.eager: EagerStream | None = None
         self._options = options
         state = self.space.history.snapshot()

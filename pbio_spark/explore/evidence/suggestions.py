@@ -105,6 +105,7 @@ def _to_expressions(finding: Finding) -> tuple[str, str]:
     scale, (old_one, new_one) = finding.scale or Rescaling(1), map(_to_stored_one, (finding.old, finding.new))
     if (old_one, new_one) != (1, 1):
         scale = compose_scales([Rescaling(old_one, is_reversed=True), scale, Rescaling(new_one)]) or Rescaling(1)
+        before, after = _as_stored(before, finding.old), _as_stored(after, finding.new)
     elif finding.scale is None:
         return after, before
     down, up = scale.to_expression(after), scale.to_expression(before, is_upgrade=True)
@@ -113,6 +114,11 @@ def _to_expressions(finding: Finding) -> tuple[str, str]:
 
 def _to_stored_one(profile: Profile) -> int:
     return int(10 ** count_decimals(profile.field.notes))
+
+
+def _as_stored(name: str, source: Profile) -> str:
+    """A cast says that the stored number is meant. Without it, a read doubts the scale."""
+    return f"(long) {name}" if _is_whole(source) else name
 
 
 def _rounded(text: str, target: Profile) -> str:

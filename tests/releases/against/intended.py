@@ -1,6 +1,11 @@
-"""The differences from the release that are intended. Each function tells whether a trial shows one."""
+"""The differences from the release that are intended. Each function tells whether a trial shows one.
+
+Three more need no exception, since they break no rule. `strict=all` already refused a conversion by tags, and an unnamed
+read of two meanings. A change of unit without `evolve` is judged only where the release rejects its records.
+"""
 
 from tests.releases.against.channels import ChannelUse
+from tests.releases.against.steps import NULLS
 from tests.releases.against.writes import Write
 
 
@@ -9,22 +14,15 @@ def keeps_version_of_handle(job, trial):
     return isinstance(job, ChannelUse) and job.naming == "nothing" and bool(job.coming) and trial.now.is_right
 
 
-def fills_fields_beside_unannounced_unit(_job, trial):
-    """The fields that a change of unit without `evolve` left alone were null."""
-    return not trial.default.code and trial.now.is_right and _only_fills(trial.default.values, trial.now.values)
-
-
 def refuses_step_to_latest(job, trial):
     """A write may not lead its step to `latest`."""
-    return isinstance(job, Write) and job.is_step and job.naming == "latest" and bool(trial.now.code)
+    is_such_step = isinstance(job, Write) and job.is_step and job.naming == "latest"
+    return is_such_step and trial.now.code == "PBIO_UNSTABLE_NUMBER"
 
 
-def _only_fills(before, now):
-    if isinstance(before, dict) and isinstance(now, dict):
-        return before.keys() == now.keys() and all(_only_fills(before[key], now[key]) for key in before)
-    if isinstance(before, list) and isinstance(now, list):
-        return len(before) == len(now) and all(map(_only_fills, before, now))
-    return before is None or before == now
+def refuses_lost_column(_job, trial):
+    """A column whose values are lost on the way to the reader was null, with a warning."""
+    return trial.now.code == "PBIO_UNFILLED" and NULLS in trial.default.warnings
 
 
-INTENDED = (keeps_version_of_handle, refuses_step_to_latest)
+INTENDED = (keeps_version_of_handle, refuses_step_to_latest, refuses_lost_column)

@@ -9,6 +9,9 @@ from tests.evolution.laws.runs import Run
 from tests.releases.against.outcomes import Outcome, observe
 from tests.releases.against.risky_jobs import NOTICED, draw_job, to_text
 
+NULLS = "the changed field is null"
+"""Stands for the warning that says so."""
+
 
 class Survey:
     """Reads of data that each release stores by itself. Their hints ask for another step, so none is followed."""
@@ -50,14 +53,16 @@ class TypedChange(Survey):
 
     def observe(self, _folder):
         run = Run.draw(self.seed)
-        results = run.observe()
+        # A computed neighbour has no inverse, and only the values of the changed field are judged.
+        results = run.observe(onUnfilled="ignore") if run.neighbour == "is computed" else run.observe()
         if "refused" in results:
             return {"IDs": Outcome(code="refused", message=results["refused"])}
         outcomes = {"IDs": Outcome([format_.id.hex() for format_ in run.evolve()], is_right=True)}
         for reader in {key.partition(":")[0] for key in results}:
             values = {key: value for key, value in results.items() if key.startswith(reader) and key[-1].isdigit()}
             is_right = all(value == _observe_plain(run.change).get(key, "None") for key, value in values.items())
-            outcomes[reader] = Outcome(values, is_right, code=results.get(f"{reader}: error", ""))
+            warnings = [NULLS] if results.get(f"{reader}: warns of nulls") else []
+            outcomes[reader] = Outcome(values, is_right, warnings=warnings, code=results.get(f"{reader}: error", ""))
         return outcomes
 
     def __str__(self):

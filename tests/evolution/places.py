@@ -135,7 +135,7 @@ class LiveChannel(Channel):
     kind = "live channel"
 
     def open(self, type_=None, strict=None):
-        assert not strict, "only the opening of the space can make it strict"
+        assert strict is None, "only the opening of the space takes it"
         if type_ is None:
             return self.space.channel(self.name)
         return self.space.create_channel(self.name, type_, exist_ok=True, live=True)

@@ -10,13 +10,14 @@ A *trial* draws a chain of versions, and then does one of four things:
 For each record, the trial notes its *journeys*: the versions in which it may have been stored on its way. A record that
 was sent as v1 with a `load` of 0.5, and copied as v2 in percent, has the journey (v1, v2). Read as v1, it must be 0.5.
 
-A write may be refused unless its sender names a version, and then none of its rows may arrive. Only an Arrow table may
-arrive with other values, since its schema can outlive them. So may a copy into a folder of plain files that note no
-origin. Such a write must report a doubt, and a strict write of the same rows must be refused.
+A write may be refused unless its sender names a version, and then none of its rows may arrive. A write that passes
+warns of nothing, and its values are the model's. A read that names no version may be refused for a column with two
+meanings.
 """
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -25,14 +26,11 @@ from random import Random
 
 import pbio_spark as pbio
 from tests.evolution.chains import NAME, Spelling, draw_chain
-from tests.evolution.places import ERRORS, QUIET, Channel, Folder, LiveChannel, Topic, collect_warnings, list_doubts
+from tests.evolution.places import ERRORS, QUIET, Channel, Folder, LiveChannel, Topic, collect_warnings
 from tests.evolution.reads import flatten, is_same
 
 MISTAKES = ("PBIO_UNKNOWN_OPTION", "PBIO_INTERNAL")
 """These errors refuse nothing: they mean that the call itself is wrong, or the product."""
-
-READ_DOUBT = "[PBIO_TWO_MEANINGS]"
-"""A copy that names no version hears this from its read. It excuses nothing, since the rows still have their tags."""
 
 
 @dataclass(frozen=True)
@@ -56,7 +54,7 @@ class Trial:
     Attributes:
         log: what has happened, for the report of a failure.
         faults: pairs of a kind and its details.
-        outcomes: how many writes were stored, refused or in doubt, and how many reads were checked.
+        outcomes: how many writes were stored or refused, and how many reads were checked.
     """
 
     def __init__(self, path, seed, spark=None):
@@ -119,7 +117,7 @@ class Trial:
         self.faults.append((kind, details))
 
     def write(self, label, write, must_work=False):
-        """Run a write, and return `stored`, `refused` or `in doubt`."""
+        """Run a write, and return `stored` or `refused`."""
         with collect_warnings() as warnings:
             try:
                 write()
@@ -129,29 +127,16 @@ class Trial:
                 if must_work or error.code in MISTAKES:
                     self.note_fault(f"{label}: is refused with {error.code}", str(error))
             else:
-                doubts = [doubt for doubt in list_doubts(warnings) if not doubt.startswith(READ_DOUBT)]
-                outcome = "in doubt" if doubts else "stored"
+                outcome = "stored"
+                if warnings:
+                    self.note_fault(f"{label}: passes with a warning", warnings[0])
         self.log += [f"{label}: {outcome}", *warnings]
         self.outcomes[f"writes {outcome}"] += 1
         return outcome
 
-    def write_in_both_modes(self, label, write):
-        """Run a write with `strict` or without. If it meets a doubt, run it in the other mode too.
-
-        Both must agree: the lenient write is refused or in doubt exactly if the strict one is refused.
-        """
-        if self.chance.random() < 0.5:
-            outcome = self.write(label, write)
-            # A write that has changed the history of its target cannot do so a second time.
-            can_recur = outcome == "in doubt" and "PBIO_HISTORY_CHANGED" not in self.log[-1]
-            if can_recur and self.write(f"{label}, strict", partial(write, strict=True)) != "refused":
-                self.note_fault(f"{label}: a doubt is no error under strict", "")
-            return outcome
-        if (outcome := self.write(f"{label}, strict", partial(write, strict=True))) == "in doubt":
-            self.note_fault(f"{label}: a doubt is no error under strict", "")
-        if outcome == "refused" and (outcome := self.write(label, write)) == "stored":
-            self.note_fault(f"{label}: only strict reports a doubt", "")
-        return outcome
+    def write_in_any_mode(self, label, write):
+        """Run a write with default settings, or with `strict=False`, which lets it guess no more."""
+        return self.write(label, write if self.chance.random() < 0.5 else partial(write, strict=False))
 
     def read(self, label, read):
         """Return the rows of a read, with their values by path; None if it fails, which is a fault."""
@@ -166,7 +151,7 @@ class Trial:
         """Describe the first value of a column that is not the model's for a version; None if all are."""
         for row in rows:
             record = records[row["id"]]
-            if record is None or (row["id"] in may_be_null and row.get(path) is None):
+            if row["id"] in may_be_null and row.get(path) is None:
                 continue
             journeys = [[*journey, version] for journey in record.journeys]
             outcomes = [value for stops in journeys for value in self.chain.list_outcomes(record.values, stops, path)]
@@ -184,7 +169,7 @@ class Trial:
         return ids == sorted(records)
 
     def check_version(self, label, read, records, version):
-        """Compare a read as one version with the model. A record that is None was written in doubt."""
+        """Compare a read as one version with the model."""
         rows = self.read(label, read)
         if self.has_records(label, rows, records):
             for path in version.fields:
@@ -192,14 +177,14 @@ class Trial:
                     self.note_fault(f"{label}: a wrong value", difference)
                     return
 
-    def check_place(self, label, place, records, newest, by_type=False):
+    def check_place(self, label, place, records, newest):
         """Read a folder or a channel as a version of any age, through any door, and compare it with the model."""
         version = self.chance.choice(self.versions)
         if place.kind == "channel" and self.chance.random() < 0.3:
             self.log.append(f"a subscriber reads the channel as {version}")
             read = partial(place.receive, self.types[version])
         else:
-            reader = self.types[version] if by_type else self.name_version(version, newest)
+            reader = self.name_version(version, newest)
             self.log.append(f"the {place.kind} is read as {version}, by {describe_reader(reader)}")
             read = partial(place.read, reader)
         self.check_version(label, read, records, version)
@@ -210,9 +195,19 @@ def describe_reader(reader):
 
 
 def note_written(stored, records, outcome):
-    """Add the records of a write to those of its place. The values of a write in doubt are not checked."""
-    if outcome != "refused":
-        stored |= records if outcome == "stored" else dict.fromkeys(records)
+    """Add the records of a write to those of its place."""
+    if outcome == "stored":
+        stored |= records
+
+
+def list_offered(read):
+    """Return the IDs that the hint offers if a read is refused for two meanings, and else none."""
+    try:
+        read()
+    except pbio.PbioError as error:
+        if error.code == "PBIO_TWO_MEANINGS":
+            return re.findall(r'readerFormat="?([0-9a-f]{24})', error.hint)
+    return []
 
 
 # Delivering
@@ -246,7 +241,6 @@ def deliver(trial, kinds=(Folder, Channel, LiveChannel, Topic)):
                 else:
                     send = partial(send_named, place, rows[version], trial.types[version], opens_as_version)
                     outcome = trial.write(label, send, must_work=True)
-                    outcome = "stored" if outcome == "in doubt" else outcome
                 note_written(stored, records, outcome)
         if kind is LiveChannel:
             trial.check_version(label, received.copy, stored, reader)
@@ -279,24 +273,27 @@ def write_tagged(trial, label, place, version, table):
     if isinstance(place, LiveChannel):
         return trial.write(label, partial(place.write, table))
     options = {} if isinstance(place, Channel) else {"formatName": trial.chain.get_record_name(version)}
-    return trial.write_in_both_modes(label, partial(place.write, table, **options))
+    return trial.write_in_any_mode(label, partial(place.write, table, **options))
 
 
 # Copying
 
 
-def copy_rows(trial, label, source, target, means, reader, **reading):
-    """Copy rows by one of three means: a written scan, an Arrow table, or a frame of Spark."""
+def copy_rows(trial, label, source, target, means, version, reader, **reading):
+    """Copy rows by one of three means: a written scan, an Arrow table, or a frame of Spark.
+
+    If the read is refused for two meanings, it names the `version` that `reader` stands for.
+    """
+    if list_offered(partial(source.read, reader)):
+        reader = "oldest" if version.number == 1 else trial.types[version].id.hex()
     if means == "frame":
-        return trial.write_in_both_modes(label, partial(target.save, source.load(reader, **reading)))
+        return trial.write_in_any_mode(label, partial(target.save, source.load(reader, **reading)))
     scan = source.scan(reader, **reading)
-    return trial.write_in_both_modes(label, partial(target.write, scan if means == "scan" else scan.to_arrow()))
+    return trial.write_in_any_mode(label, partial(target.write, scan if means == "scan" else scan.to_arrow()))
 
 
-def note_copied(stored, records, outcome, routes, may_doubt):
-    """Add copied records to those of their target. `may_doubt` says whether a doubt excuses their values."""
-    if outcome == "in doubt" and not may_doubt:
-        outcome = "stored"
+def note_copied(stored, records, outcome, routes):
+    """Add copied records to those of their target."""
     note_written(stored, {id_: record.pass_through(*routes) for id_, record in records.items()}, outcome)
 
 
@@ -316,13 +313,10 @@ def copy(trial):
         version = chance.choice([newest, *trial.versions[: newest.number]])
         reader = trial.name_version(version, newest, is_text=means == "frame")
     trial.log.append(f"the source is read as {version}, by {describe_reader(reader)}")
-    outcome = copy_rows(trial, label, source, target, means, reader)
+    outcome = copy_rows(trial, label, source, target, means, version, reader)
     routes = [(version,), *((version, known) for known in trial.versions[: target_newest.number])]
-    # A sender's files of the first version have no history and note no origin, so a copy cannot tell what they mean.
-    has_plain_files = target_kind is Folder and target_newest.number == 1
-    note_copied(stored, records, outcome, routes, may_doubt=means == "table" or has_plain_files)
-    # A plain type beside those files can change what `oldest` and numbers mean, which the doubt has said.
-    trial.check_place(label, target, stored, target_newest, by_type=has_plain_files and outcome == "in doubt")
+    note_copied(stored, records, outcome, routes)
+    trial.check_place(label, target, stored, target_newest)
 
 
 def export(trial):
@@ -341,10 +335,10 @@ def export(trial):
         if source_kind is Channel:
             source.evolve(trial.types[version])
         records = trial.send(source, version)
-        outcome = copy_rows(trial, label, source, target, means, reader, predicate=f"id = {min(records)}")
+        outcome = copy_rows(trial, label, source, target, means, version, reader, predicate=f"id = {min(records)}")
         if outcome == "refused" and version is first:
             trial.note_fault(f"{label}: the first day is refused", "")
-        note_copied(stored, records, outcome, [(), (first,)], may_doubt=means == "table")
+        note_copied(stored, records, outcome, [(), (first,)])
 
     if target_kind is Channel:
         trial.check_place(label, target, stored, first)
@@ -353,16 +347,31 @@ def export(trial):
 
 
 def check_export(trial, label, folder, stored, days):
-    """An export need not have a history, so it is read without a version. Each column keeps its first meaning."""
+    """An export need not have a history, so it is read without a version. Each column keeps its first meaning.
+
+    If a column has had two, each version that the hint offers must give the values of one version of the model.
+    """
+    if offered := list_offered(folder.read):
+        for reader in offered:
+            rows = trial.read(label, partial(folder.read, reader))
+            if trial.has_records(label, rows, stored) and not any(
+                fits(trial, rows, stored, one) for one in trial.versions
+            ):
+                trial.note_fault(f"{label}: a wrong value", f"{rows} as {reader}")
+        return
     rows = trial.read(label, folder.read)
     if not trial.has_records(label, rows, stored):
         return
     for path in {path for row in rows for path in row}:
         first = next(version for version in days if path in version.fields)
-        lacking = [id_ for id_, record in stored.items() if record and path not in record.values]
+        lacking = [id_ for id_, record in stored.items() if path not in record.values]
         if difference := trial.compare_column(rows, stored, first, path, may_be_null=lacking):
             trial.note_fault(f"{label}: a wrong value", difference)
             return
+
+
+def fits(trial, rows, stored, version):
+    return not any(trial.compare_column(rows, stored, version, path) for path in version.fields)
 
 
 # Uniting
@@ -391,6 +400,8 @@ def unite(trial):
     trial.check_version("a union as a version", partial(read, reader), stored, version)
 
     label = "a union without a version"
+    if list_offered(read):
+        return
     rows = trial.read(label, read)
     if not trial.has_records(label, rows, stored):
         return

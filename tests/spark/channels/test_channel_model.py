@@ -254,7 +254,7 @@ class Channel(RuleBasedStateMachine):
 
     @rule()
     def vacuum(self):
-        self.space.vacuum(grace="1d" if self.written else 0, linger=0)
+        self.space.vacuum(grace="5d" if self.written else 0, linger=0)  # the clock may jump by four days
 
     @rule(days=st.sampled_from([-2, -0.01, 0, 0.01, 2]))
     def jump(self, days):

@@ -49,7 +49,10 @@ def _list_lost(query: ReadQuery, form: Format) -> Iterator[str]:
     wanted = dict(query.request.reader.types).get(converter.target or "")
     # A stored schema keeps a field that has changed its type or unit in a further column.
     kept_elsewhere = _list_sources(query, form) if query.request.reader.pins else set()
+    given_up = _list_given_up(query, form)
     for path in schema_to_paths(query.plan.selection.data_schema):
+        if is_below(path, given_up):
+            continue
         parent = path.rpartition(".")[0]
         is_outermost = is_below(path, converter.unfilled) and not (parent and is_below(parent, converter.unfilled))
         # With several wanted types, a record fills the columns of the one that it reaches.
@@ -57,6 +60,15 @@ def _list_lost(query: ReadQuery, form: Format) -> Iterator[str]:
         is_needed = query.needs_part(tuple(path.split(".")))
         if is_outermost and is_wanted and is_needed and _has_values(form, path) and path not in kept_elsewhere:
             yield path
+
+
+def _list_given_up(query: ReadQuery, form: Format) -> set[str]:
+    """List the fields that an `upgrade` on the way of a format's records orders to be null."""
+    key = form.id.hex()
+    routes = query.planner.history.find_routes(key)
+    versions = set(query.planner.plan(key).binding.references.values())
+    steps = (step for version in versions for step in routes.get(version, ()) if step.is_derived)
+    return {name for step in steps for name, text in step.upgrade if text is None}
 
 
 def _has_values(form: Format, path: str) -> bool:

@@ -158,6 +158,10 @@ class Contents:
         return not (self.deliveries or self.is_channel)
 
     @property
+    def has_history(self):
+        return self.is_whole and not self.is_new
+
+    @property
     def rows(self):
         return [row for delivery in self.deliveries for row in delivery.rows]
 
@@ -205,6 +209,8 @@ class Contents:
         """Whether a read is rightly refused, since it does not say which of several things it means."""
         if error.code == "PBIO_TWO_MEANINGS":
             return reader in (None, "latest") and has_two_meanings(versions[: max(self.latest, self.newest) + 1])
+        if error.code == "PBIO_UNSTABLE_NUMBER":  # Plain types of other columns have no numbers.
+            return self.is_reshaped and not self.is_whole
         return error.code == "PBIO_SEVERAL_FORMATS" and reader == "latest" and self.is_reshaped
 
     def _is_true(self, table, name, meanings):
@@ -291,7 +297,7 @@ class Job:
 
     def follow_hint(self, hint, rows, options):
         """Return the rows and the options that an error asks for; None if it spells none out."""
-        if "nulls=mask" in hint and "nulls" not in options and "channel" not in options:
+        if re.search('nulls="?mask', hint) and "nulls" not in options and "channel" not in options:
             return rows, options | {"nulls": "mask"}
         if not self.may_need_hint:
             return None
@@ -485,6 +491,15 @@ class Pipeline:
         """Whether a job names its version in its read and its write, and both places have the sender's history."""
         places = self.places[job.source], self.places[job.target]
         return job.names_version and all(place.is_whole and not place.is_reshaped for place in places)
+
+    def makes_own_table(self, job):
+        """Whether a job's rows may become a new type, which the model cannot follow as a version of the history."""
+        source, target = self.places[job.source], self.places[job.target]
+        if job.names_version or target.is_channel:
+            return False
+        is_of_several_versions = job.reader is None and not source.is_channel and self.shipped > 1
+        replaces_type = job.is_frame and job.id is None
+        return is_of_several_versions or replaces_type or (job.action == "widen" and not target.has_history)
 
     def exceeds_channel(self, job):
         """Whether a job gives a channel more than the format that it names can hold: a further column, or a null.

@@ -42,6 +42,7 @@ class Referee:
         """Run a job once, and check its target."""
         pipeline = self.pipeline
         is_right_way = pipeline.is_right_way(job)
+        makes_own_table = pipeline.makes_own_table(job)
         may_be_refused = pipeline.exceeds_channel(job)
         stored, restore = pipeline.describe_stored(job.target), pipeline.save()
         report = pipeline.run(job, strict, self.spark)
@@ -54,6 +55,8 @@ class Referee:
 
         if report.error:
             self.expect(pipeline.describe_stored(job.target) == stored, "a refused job leaves its target unchanged")
+        elif makes_own_table:
+            restore()
         elif job.may_need_hint or job.target == NEW:
             # The step that adds a column takes a number which the sender may need, so no later job builds on it.
             self.check_place(job.target, [job.reader, None] if job.action == "add" else [job.reader])

@@ -84,10 +84,16 @@ def test_a_driver_that_wakes_up_late_writes_nothing(tmp_path):
     assert (numbers(tmp_path), hidden(tmp_path)) == ([0, 1], [f"{QUERY}-1.json"])
 
 
-@pytest.mark.parametrize("again", [(1, 2), ()])
-def test_a_batch_with_other_rows_is_skipped_with_a_warning(tmp_path, caplog, again):
+def test_a_batch_that_has_grown_is_refused(tmp_path):
     stage(tmp_path, 3, rows(1))()
-    stage(tmp_path, 3, rows(*again))()
+    with pytest.raises(pb.PbioError, match="PBIO_OTHER_BATCH"):
+        stage(tmp_path, 3, rows(1, 2))()
+
+
+@pytest.mark.parametrize(("again", "options"), [((1, 2), {"failOnDataLoss": "false"}), ((), {})])
+def test_a_batch_with_other_rows_is_skipped_with_a_warning(tmp_path, caplog, again, options):
+    stage(tmp_path, 3, rows(1))()
+    stage(tmp_path, 3, rows(*again), **options)()
     assert f"with 1 rows, and now has {len(again)}" in caplog.text
     assert numbers(tmp_path) == [1]
     assert "taking the batch as written" in caplog.text

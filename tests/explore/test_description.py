@@ -91,7 +91,7 @@ def test_the_outcome_is_that_of_a_read(tmp_path: Path, sent: dict[str, str], out
         with pytest.raises(PbioError):
             pbio.read_arrow(tmp_path / "2.ffs", readerFormat=reader.record)
     else:
-        [got] = pbio.read(tmp_path / "2.ffs", readerFormat=reader.record)
+        [got] = pbio.read(tmp_path / "2.ffs", readerFormat=reader.record, onUnfilled="ignore")
         assert row["lost"] == [name for name, value in got.items() if value is None]
 
 
@@ -102,7 +102,7 @@ def test_the_remedy_of_a_rejection_lets_the_read_succeed(tmp_path: Path) -> None
     assert remedies["T@1", "T@1"] is None
     transforms = json.loads(re.search(r"\[.*?\]", remedies["T@2", "T@1"])[0])
     with pytest.raises(PbioError, match="PBIO_REJECTED"):
-        pbio.read_arrow(tmp_path, readerFormat="T@1")
+        pbio.read_arrow(tmp_path, readerFormat=transforms[0]["to"])
     assert list(pbio.read(tmp_path, readerFormat="T@1", transforms=transforms)) == [{"id": 1, "temp": 1, "rain": 1}] * 2
 
 

@@ -1,6 +1,8 @@
 """Changes that nobody declared are found in the values, and their suggestions give a right table."""
 
+import ast
 import json
+import re
 
 import numpy as np
 import pyarrow as pa
@@ -24,6 +26,19 @@ def write(folder, *versions):
 def read(folder, **options):
     transforms = json.loads(json.dumps(pb.describe(folder).suggest_transforms()))
     return pb.read_arrow(folder, transforms=transforms, **options).to_pydict()
+
+
+def list_ids(folder):
+    """No step links these types, so a read names them by their IDs."""
+    return [row["format_id"] for row in pb.describe(folder).versions]
+
+
+def read_oldest(folder):
+    return read(folder, readerFormat=list_ids(folder)[0])
+
+
+def read_latest(folder):
+    return read(folder, readerFormat=list_ids(folder)[-1])
 
 
 def list_findings(description):
@@ -72,8 +87,9 @@ def test_a_name_that_changes_its_scale_is_right_in_all_versions_and_no_other_val
     flags, cents = NOISE > 0, PRICES * 100
     versions = {"p": PRICES, "a": flags}, {"p": PRICES}, {"p": cents, "b": NOISE}, {"p": cents, "a": flags, "b": NOISE}
     assert list_findings(write(tmp_path, *versions)) == [("p", "other scale")]
-    assert read(tmp_path) == {**pb.read_arrow(tmp_path).to_pydict(), "p": pytest.approx(np.tile(PRICES, 4))}
-    assert read(tmp_path, readerFormat="latest")["p"] == pytest.approx(np.tile(cents, 4))
+    assert read(tmp_path, columns=["a", "b"]) == pb.read_arrow(tmp_path, columns=["a", "b"]).to_pydict()
+    assert read_oldest(tmp_path)["p"] == pytest.approx(np.tile(PRICES, 4))
+    assert read_latest(tmp_path)["p"] == pytest.approx(np.tile(cents, 4))
 
 
 @pytest.mark.more
@@ -82,7 +98,7 @@ def test_a_marker_becomes_null(tmp_path, name, factor):
     new = pa.array(PRICES * factor, mask=NOISE > 1)
     description = write(tmp_path, {"rain": np.where(NOISE > 1, -999, PRICES)}, {name: new, "ok": NOISE > 0})
     assert ("rain", "null marker") in list_findings(description)
-    assert read(tmp_path, readerFormat="latest")[name] == pytest.approx(new.to_pylist() * 2)
+    assert read_latest(tmp_path)[name] == pytest.approx(new.to_pylist() * 2)
 
 
 @pytest.mark.more
@@ -93,9 +109,8 @@ def test_a_later_marker_is_null_in_the_table(tmp_path, name, factor, kind):
     values, is_missing = (PRICES * 100).astype(kind), NOISE > 1
     old, new = pa.array(values, mask=is_missing), np.where(is_missing, -999, values * factor)
     write(tmp_path, {"rain": old}, {name: new, "ok": NOISE > 0}, {name: new, "ok": NOISE > 0, "more": NOISE})
-    for options in ({}, {"readerFormat": "oldest"}):
-        assert read(tmp_path, **options)["rain"] == pytest.approx(old.to_pylist() * 3)
-    latest = [-999 if value is None else value for value in read(tmp_path, readerFormat="latest")[name]]
+    assert read(tmp_path, readerFormat="oldest")["rain"] == pytest.approx(old.to_pylist() * 3)
+    latest = [-999 if value is None else value for value in read_latest(tmp_path)[name]]
     assert latest == pytest.approx(np.tile(new, 3))
 
 
@@ -138,7 +153,7 @@ def test_check_suggests_the_same_and_the_report_shows_values_as_text(tmp_path, p
 @pytest.mark.more
 def test_the_warning_about_many_changes_is_short(tmp_path, caplog):
     write_history(tmp_path / "h", 0, versions=10)
-    pb.read_arrow(tmp_path / "h", readerFormat="r@10", mismatchThreshold=1)
+    pb.read_arrow(tmp_path / "h", readerFormat=list_ids(tmp_path / "h")[-1], mismatchThreshold=1, strict=False)
     assert max(len(message.removeprefix("[PBIO_SPLIT_COLUMN] ")) for message in caplog.messages) <= 700
     assert caplog.text.count("PBIO_SPLIT_COLUMN") == 1
     assert "pbio.describe" in caplog.text
@@ -163,13 +178,13 @@ def test_declared_units_are_converted_around_markers(tmp_path, name, kind, marke
     is_missing = (NOISE > 1) & (marker is not None)
     old, new = np.where(is_missing, -999, PRICES), np.where(is_missing, marker, (PRICES * 1000).round()).astype(kind)
     write(tmp_path, in_unit("volt", old, "V"), in_unit(name, new, "mV"))
-    assert read(tmp_path)["volt"] == pytest.approx(np.tile(old, 2))
-    assert read(tmp_path, readerFormat="latest")[name] == pytest.approx(np.tile(new, 2))
+    assert read_oldest(tmp_path)["volt"] == pytest.approx(np.tile(old, 2))
+    assert read_latest(tmp_path)[name] == pytest.approx(np.tile(new, 2))
 
 
 def test_a_name_that_returns_in_another_scale(tmp_path):
     write(tmp_path, {"fare": PRICES}, {"fare_cents": PRICES * 100}, {"fare": PRICES * 100, "more": NOISE})
-    assert read(tmp_path)["fare"] == pytest.approx(np.tile(PRICES, 3))
+    assert read_oldest(tmp_path)["fare"] == pytest.approx(np.tile(PRICES, 3))
 
 
 def test_a_later_step_does_not_scale_a_marker(tmp_path):
@@ -208,13 +223,16 @@ def test_a_stream_restarts_with_the_suggestions_for_a_new_version(tmp_path, name
     assert [row["fare"] for row in rows] == pytest.approx(np.tile(PRICES, 2))
 
 
-def test_saved_suggestions_warn_of_a_version_that_they_do_not_name(tmp_path, caplog):
+def test_saved_suggestions_stop_at_a_version_that_they_do_not_name(tmp_path, caplog):
     transforms = write(tmp_path, {"p": PRICES}, {"p": PRICES * 100, "a": NOISE}).suggest_transforms()
     pb.read_arrow(tmp_path, transforms=transforms, readerFormat="oldest")
     assert not caplog.text
     pb.write(pa.table({"p": PRICES * 100, "b": NOISE}), tmp_path / "2.ffs", formatName="r")
-    pb.read_arrow(tmp_path, transforms=transforms)
-    assert f"add one that has the ID {pb.read_formats(tmp_path / '2.ffs')[0].id.hex()}" in caplog.text
+    with pytest.raises(pb.PbioError, match="PBIO_TWO_MEANINGS") as caught:
+        pb.read_arrow(tmp_path, transforms=transforms, readerFormat="oldest")
+    in_cents = ast.literal_eval(re.search(r"for r@2, give transforms=(\[.*?\}\])", caught.value.hint)[1])
+    table = pb.read_arrow(tmp_path, transforms=transforms + in_cents, readerFormat=list_ids(tmp_path)[0])
+    assert table["p"].to_pylist() == pytest.approx(np.tile(PRICES, 3))
 
 
 @pytest.mark.more
@@ -253,7 +271,7 @@ def test_a_rename_of_unknown_scale_is_shown_and_neither_copied_nor_dropped(tmp_p
 def test_a_hint_does_not_drop_a_renamed_field(tmp_path, old, new, value):
     write(tmp_path, {old: [value]}, {new: [1.0]})
     with pytest.raises(pb.PbioError, match=f'"{old}": "{new}"'):
-        pb.read_arrow(tmp_path, readerFormat="r@1")
+        pb.read_arrow(tmp_path, readerFormat=list_ids(tmp_path)[0])
 
 
 def test_the_report_does_not_fold_a_removal_away(tmp_path):
@@ -280,8 +298,10 @@ def test_suggestions_serve_each_name_and_any_files(tmp_path):
             pb.write(pa.table(columns), tmp_path / f"{name}{number}.ffs", formatName=name)
     options = {"transforms": json.dumps(pb.describe(tmp_path).suggest_transforms())}
     for path in tmp_path.glob("*.ffs"):
-        assert list(pb.read(path, **options)) == list(pb.read(path))
+        (own,) = pb.read_formats(path)
+        assert list(pb.read(path, readerFormat=own, **options)) == list(pb.read(path))
     for glob, column, values in (("r[02]*", "p", PRICES), ("s[01]*", "fare", PRICES), ("t*", "fare", cents)):
         streamed = Query(tmp_path / glob, schemaLocation=str(tmp_path / f"_{glob[0]}"), **options).batch()
-        for rows in (pb.read(tmp_path / glob, **options), streamed):
+        (first,) = pb.read_formats(tmp_path / f"{glob[0]}0.ffs")
+        for rows in (pb.read(tmp_path / glob, readerFormat=first, onUnfilled="ignore", **options), streamed):
             assert [row[column] for row in rows] == pytest.approx(np.tile(values, 2))

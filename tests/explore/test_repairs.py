@@ -13,7 +13,7 @@ import pytest
 import pbio_spark as pb
 from tests.explore.fleet import FIRST, HEADERS, SECOND, SOC, TEMP, VOLT, edit, write_fleet, write_log
 from tests.explore.histories import write_history
-from tests.explore.test_findings import NOISE, PRICES, list_findings, write
+from tests.explore.test_findings import NOISE, PRICES, list_findings, list_ids, write
 from tests.selection import sample
 
 
@@ -26,6 +26,12 @@ def fleet(tmp_path_factory):
 def _close_figures():
     yield
     plt.close("all")
+
+
+def link(folder, changes):
+    """The entry from the second type of a folder to its first."""
+    old, new = list_ids(folder)
+    return {"from": new, "to": old, "changes": changes}
 
 
 def paste(description):
@@ -126,7 +132,7 @@ def test_entries_without_types_are_checked_in_any_order_of_files(tmp_path, order
 def test_a_nested_member_with_nulls_is_checked(tmp_path, factor, expected):
     old = [None, *({"dist_km": x, "n": 1} for x in PRICES)]
     write(tmp_path, {"gps": old}, {"gps": [gps and {"dist_m": gps["dist_km"] * 1000, "n": 1} for gps in old]})
-    entry = {"from": "r@2", "to": "r@1", "changes": {"gps.dist_km": f"gps.dist_m / {factor}"}}
+    entry = link(tmp_path, {"gps.dist_km": f"gps.dist_m / {factor}"})
     assert list_findings(pb.describe(tmp_path, transforms=[entry])) == expected
 
 
@@ -135,7 +141,7 @@ def test_a_marker_is_a_finding_until_an_entry_converts_it(tmp_path):
     new = {"rain": pa.array(PRICES, mask=NOISE > 1), "ok": NOISE > 0}
     entries = paste(write(tmp_path, {"rain": np.where(NOISE > 1, -999, PRICES)}, new))
     assert list_findings(pb.describe(tmp_path, transforms=entries)) == []
-    idle = [{"from": "r@2", "to": "r@1", "changes": {}}]
+    idle = [link(tmp_path, {})]
     assert list_findings(pb.describe(tmp_path, transforms=idle)) == [("rain", "null marker")]
 
 
@@ -143,7 +149,7 @@ def test_a_marker_is_a_finding_until_an_entry_converts_it(tmp_path):
 def test_a_renamed_counter_may_outgrow_its_old_type(tmp_path):
     counts = np.arange(300)
     write(tmp_path, {"cnt": (counts + 65_000).astype("uint16")}, {"count": (counts + 65_300).astype("uint32")})
-    description = pb.describe(tmp_path, transforms=[{"from": "r@2", "to": "r@1", "changes": {"cnt": "count"}}])
+    description = pb.describe(tmp_path, transforms=[link(tmp_path, {"cnt": "count"})])
     assert (list_findings(description), description.problems) == ([], [])
 
 
@@ -161,7 +167,7 @@ def test_an_entry_takes_the_place_of_a_stored_step(tmp_path, change, expected):
 def test_entries_that_a_read_refuses_are_not_passed_over(tmp_path):
     write(tmp_path, {"fare": [1.0]}, {"cents": [100.0]})
     with pytest.raises(pb.PbioError, match="PBIO_BAD_PROGRAM"):
-        pb.describe(tmp_path, transforms=[{"from": "r@2", "to": "r@1", "changes": {"fare": "cent"}}])
+        pb.describe(tmp_path, transforms=[link(tmp_path, {"fare": "cent"})])
     (problem,) = pb.describe(tmp_path, transforms=[{"changes": {"fair": "cents"}}]).problems
     assert "PBIO_UNUSED_TRANSFORM" in problem
 
@@ -171,9 +177,10 @@ def test_entries_that_a_read_refuses_are_not_passed_over(tmp_path):
 def test_pasted_entries_of_a_drawn_history_leave_no_sure_finding(tmp_path, seed):
     write_history(tmp_path / "h", seed)
     description = pb.describe(tmp_path / "h")
-    for entry in paste(description):
-        assert pb.read_arrow(tmp_path / "h", transforms=[entry]).num_rows
-    assert pb.read_arrow(tmp_path / "h", transforms=paste(description)).num_rows
+    for entries in (*([entry] for entry in paste(description)), paste(description)):
+        assert pb.describe(tmp_path / "h", transforms=entries).problems == []
+    options = {"transforms": description.suggest_transforms(), "onUnfilled": "ignore", "mismatchThreshold": 1}
+    assert pb.read_arrow(tmp_path / "h", readerFormat=list_ids(tmp_path / "h")[0], **options).num_rows
     unrepaired = {(row["new"], row["field"]) for row in description.findings if not row["suggestion"]}
     repaired = pb.describe(tmp_path / "h", transforms=description.suggest_transforms())
     assert [row for row in repaired.findings if (row["new"], row["field"]) not in unrepaired] == []

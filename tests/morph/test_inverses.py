@@ -68,7 +68,7 @@ def test_old_records_fill_the_newest_type_through_a_chain(tmp_path) -> None:
     ids=str,
 )
 def test_what_is_inverted_of_a_handwritten_program(old, new, code, value, wanted) -> None:
-    assert upgraded(pbio.evolve(typed(a=old), typed(b=new), code), a=value).get("b") == wanted
+    assert upgraded(pbio.evolve(typed(a=old), typed(b=new), code, strict=False), a=value).get("b") == wanted
 
 
 @pytest.mark.parametrize(
@@ -200,23 +200,23 @@ def test_the_matrix_of_readers_is_complete_for_renames_and_units(tmp_path) -> No
 @pytest.mark.parametrize("expression", ["x / 1000", "x * g", None])
 def test_a_namesake_of_another_meaning_is_null_in_newer_types(tmp_path, expression) -> None:
     v2 = pbio.evolve(typed(id="int", x="int"), typed(id="int", x="int", g="int"), changes={"x": expression})
-    assert read_as_new(tmp_path, v2, {"id": 1, "x": 5}, readerFormat="latest") == [{"id": 1, "x": None, "g": None}]
+    assert read_as_new(tmp_path, v2, {"id": 1, "x": 5}, readerFormat=v2) == [{"id": 1, "x": None, "g": None}]
 
 
 def test_a_namesake_does_not_pass_by_name_from_a_version_on_the_way(tmp_path) -> None:
     v2 = pbio.evolve(typed(id="int", a="int"), typed(id="int", x="int"), changes={"a": "x"})
     v3 = pbio.evolve(v2, typed(id="int", x="int", g="int"), changes={"x": "x / 1000"})
-    assert read_as_new(tmp_path, v3, {"id": 1, "a": 5}, readerFormat="latest") == [{"id": 1, "x": None, "g": None}]
+    assert read_as_new(tmp_path, v3, {"id": 1, "a": 5}, readerFormat=v3) == [{"id": 1, "x": None, "g": None}]
 
 
 def test_a_perfect_match_by_name_gives_no_namesake_of_another_meaning(tmp_path) -> None:
     old, new, row = typed(id="int", x="int"), typed(id="int", x="long"), {"id": 1, "x": 5}
     form = pbio.evolve(old, new, changes={"x": "x / 1000"})
-    assert read_as_new(tmp_path, form, row, readerFormat="latest") == [{"id": 1, "x": None}]
+    assert read_as_new(tmp_path, form, row, readerFormat="r@2") == [{"id": 1, "x": None}]
     with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_REJECTED.*another meaning.*writes x.*upgrade"):
-        read_as_new(tmp_path, form, row, readerFormat="latest", mismatchThreshold=0)
+        read_as_new(tmp_path, form, row, readerFormat="r@2", mismatchThreshold=0)
     filled = pbio.evolve(old, new, changes={"x": "x / 1000"}, upgrade={"x": "x * 1000L"})
-    assert read_as_new(tmp_path, filled, row, readerFormat="latest") == [{"id": 1, "x": 5000}]
+    assert read_as_new(tmp_path, filled, row, readerFormat="r@2") == [{"id": 1, "x": 5000}]
 
 
 def test_a_record_of_which_nothing_keeps_its_meaning_is_rejected(tmp_path) -> None:

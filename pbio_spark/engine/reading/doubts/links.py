@@ -10,6 +10,7 @@ import math
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from ecode.support.remedies import Remedies
 from morph.effects import effect_at
 from morph.errors import MorphError
 from morph.planning.flaws import FlawedStepError
@@ -20,6 +21,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.base.refusal import refusal
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.engine.reading.doubts.steps import find_reached
+from pbio_spark.engine.reading.planning.entry_hints import suggest_links
 
 
 def find_skipped_steps(query: ReadQuery) -> Iterator[PbioError]:
@@ -48,7 +50,9 @@ def _find_skipped(query: ReadQuery, taken: ComposedRoute, other: Route, columns:
                 f"the option transforms links {labels[0]} to {labels[1]} without the step from "
                 f"{query.label(step.source)} to {query.label(step.target)}, which changes the meaning of {column!r}"
             )
-            hint = f"add an entry between {labels[0]} and its neighbour, with the ID {source} as its `from` or `to`"
+            sides = step.source, step.target
+            links = suggest_links(source, sides, query.planner.history, query.label, query.request.ends)
+            hint = Remedies(links, "keep the entries that the query has")
             yield refusal("PBIO_TWO_MEANINGS", reason, hint, column, labels)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 
@@ -75,12 +75,19 @@ def suggest_for_conflict(
     key: Key, conflict: Conflict, missing: MissingSteps, label: Callable[[Key], str], ends: EntryEnds
 ) -> str:
     """The hint for a format that fits versions with different meanings. It offers the nearest first."""
-    history = missing.history
     nearest = missing.between(key, conflict.first.key)[-1]
+    return suggest_links(key, (nearest.target, conflict.second.key, conflict.first.key), missing.history, label, ends)
+
+
+def suggest_links(
+    key: Key, targets: Iterable[Key], history: History, label: Callable[[Key], str], ends: EntryEnds
+) -> str:
+    """The hint that offers an entry from a format to each of some versions, whose meanings it may have."""
     remedies = []
-    for target in dict.fromkeys((nearest.target, conflict.second.key, conflict.first.key)):
-        entry = _suggest_entry(MissingStep(key, target), history.graph.known(target), history.graph.known(key))
-        remedies.append(Remedy("for {}, give {}", label(target), spell_entries({entry.step: entry.unrelated}, ends)))
+    for target in dict.fromkeys(targets):
+        step = ends.orient(MissingStep(key, target), history)
+        entry = _suggest_entry(step, history.graph.known(step.target), history.graph.known(step.source))
+        remedies.append(Remedy("for {}, give {}", label(target), spell_entries({step: entry.unrelated}, ends)))
     return Remedy("link it to the version whose meanings it has: {}", Remedies(*remedies, by="; or "))
 
 

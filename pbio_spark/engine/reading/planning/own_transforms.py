@@ -14,6 +14,7 @@ from ecode.support.remedies import Remedies, Remedy, recall_hint
 from ecode.types import Record
 from morph import MorphError, Transform, compile_transform
 from morph.evolution.complete import StepWarning, complete_transform
+from morph.evolution.entry_ends import EntryEnds
 from morph.evolution.links import link_types
 from morph.shortform.expressions import text_to_path
 from morph.suspects.find import Suspect, check_step
@@ -23,6 +24,7 @@ from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.refusal import refusal
+from pbio_spark.engine.reading.planning.entry_hints import find_entry_ends, suggest_links
 from pbio_spark.engine.reading.request import ReadRequest, StepDoubt
 from pbio_spark.formats import Format
 from pbio_spark.formats.suspects import suspects_to_doubts
@@ -62,7 +64,7 @@ def bind_transforms(
     wanted = [record_to_known(record, known) for record in targets]
     transforms: dict[object, Transform] = {}
     named: dict[Format, None] = {}
-    redefined: dict[Path, Format] = {}
+    redefined: dict[Path, tuple[Format, Format]] = {}
     doubts: list[StepDoubt] = []
     for text in (text for text in texts if text.target):
         for new, old in _find_ends(text, catalogue, formats, wanted, is_stream=request.is_stream):
@@ -77,12 +79,12 @@ def bind_transforms(
                 raise PbioError("PBIO_BAD_OPTION", reason, hint="leave one of them out")
             named |= dict.fromkeys((new, old))
             computed = (name for name, change in (text.changes or {}).items() if change not in (None, name))
-            redefined |= {path: new for name in computed if (path := text_to_path(name, new.record))}
+            redefined |= {path: (new, old) for name in computed if (path := text_to_path(name, new.record))}
     own = OwnTransforms(tuple(transforms.values()), tuple(named), doubts=tuple(doubts))
     if entries := [text for text in texts if not text.target]:
         own = _link(entries, own, catalogue, [*formats, *wanted])
     if redefined and request.strict != "silent":
-        _refuse_unlinked(redefined, own, catalogue, formats)
+        _refuse_unlinked(redefined, own, catalogue, formats, find_entry_ends(request.wording, formats))
     return own
 
 
@@ -92,19 +94,25 @@ def select_named(transforms: Iterable[Transform]) -> tuple[Transform, ...]:
 
 
 def _refuse_unlinked(
-    redefined: Mapping[Path, Format], own: OwnTransforms, catalogue: Catalogue, formats: Sequence[Format]
+    redefined: Mapping[Path, tuple[Format, Format]],
+    own: OwnTransforms,
+    catalogue: Catalogue,
+    formats: Sequence[Format],
+    ends: EntryEnds,
 ) -> None:
     """Raise PBIO_TWO_MEANINGS if nothing says which meaning a redefined field has in a type that no entry names."""
     history, _ = catalogue.history_of_names((*formats, *own.formats), own.transforms)
-    for path, new in redefined.items():
+    for path, (new, old) in redefined.items():
         family = history.find_family([history.version_of(new.id.hex())])
         for form in (form for form in formats if form.name == new.name and field_at(form.record, path)):
             if history.version_of(form.id.hex()) not in family:
                 column, label = ".".join(path), history.labels[form.id.hex()]
+                sides = new.id.hex(), old.id.hex()
+                links = suggest_links(form.id.hex(), sides, history, history.labels.__getitem__, ends)
                 raise refusal(
                     "PBIO_TWO_MEANINGS",
                     f"the option transforms changes the meaning of {column!r}, but has no entry for {label}",
-                    f"add one that has the ID {form.id.hex()} as its `from` or `to`",
+                    Remedies(links, "keep the entries that the query has"),
                     column,
                     (label,),
                 )

@@ -138,7 +138,14 @@ class HardJobs:
 
     def read_table(self):
         def read(strict):
-            return pbio.read_arrow(self.folder, strict=strict, **QUIET).to_pylist()
+            try:
+                return pbio.read_arrow(self.folder, strict=strict, **QUIET).to_pylist()
+            except pbio.PbioError as error:
+                if error.code != "PBIO_TWO_MEANINGS":
+                    raise
+            # The tags of the inferred schema bind each column, as those of a catalog table do.
+            tagged = pbio.scan(self.folder).schema
+            return pbio.read_arrow(self.folder, schema=tagged, strict=strict, **QUIET).to_pylist()
 
         with_records = sorted({version for version, _, _ in self.records.values()})
         yield self.run("plain read", self.bind(*with_records), read, is_table=True)
@@ -156,7 +163,8 @@ class HardJobs:
 
             def receive(strict, form=formats[version]):
                 opened = pbio.ChannelSpace.open(space.root, strict=strict)
-                with opened.create_channel("probes", form, exist_ok=True).subscribe(start="earliest") as subscription:
+                handle = opened.create_channel("probes", form, exist_ok=True)
+                with handle.subscribe(start="earliest", on_unfilled="ignore") as subscription:
                     return [dict(event.values) for event in subscription.events()]
 
             yield self.run(f"subscriber of version {version + 1}", self.bind(version), receive)

@@ -5,7 +5,7 @@ import pytest
 from pyspark.sql.types import StructType
 
 import pbio_spark as pbio
-from tests.evolution.test_rules import refused
+from tests.evolution.refusals import refused
 from tests.spark.channels.query import Query, columns
 
 ID, DIST, STOPS, DRV = ("id", pa.int64()), ("dist", pa.float64()), ("stops", pa.int32()), ("drv", pa.string())

@@ -3,7 +3,7 @@
 import pytest
 
 import pbio_spark as pbio
-from tests.evolution.test_rules import refused
+from tests.evolution.refusals import refused
 
 
 def trip(name, unit=None, **others):

@@ -130,7 +130,8 @@ def test_that_doubt_stops_a_stream_until_its_hint_is_followed(tmp_path):
     entries = [{"changes": {"a": "b"}}]
     with pytest.raises(pbio.PbioError, match="changes the meaning of 'a'") as caught:
         job.run(transforms=json.dumps(entries))
-    entries.append({"from": re.search(r"the ID (\w+)", caught.value.hint)[1], "to": floats("ba"), "changes": {}})
+    choices = map(json.loads, re.findall(r"transforms=(\[.*?\}\])", caught.value.hint))
+    entries += next(choice for choice in choices if choice[0]["to"] == reused.id.hex())
     assert job.run(transforms=json.dumps(entries)) == [{"a": 1}, {"a": 2}, {"a": 3}]
 
 

@@ -4,7 +4,8 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from tests.evolution.test_rules import column, fill, refused, typed
+from tests.evolution.refusals import refused
+from tests.evolution.test_rules import column, fill, typed
 from tests.spark.channels.query import Query, columns
 
 SINGLE = pbio.Format.of(typed(temp="int16", volts="int32"))
@@ -38,6 +39,13 @@ def test_a_value_that_is_lost_on_the_way_stops_the_reads_that_select_it(tmp_path
     assert not caplog.text
     assert column(tmp_path, "temp", readerFormat=SEVERAL, onUnfilled="warn") == [None, [251, 252]]
     assert len(caplog.messages) == 1
+
+
+def test_only_an_upgrade_of_none_orders_the_loss(tmp_path, caplog):
+    fill(tmp_path, (SINGLE, OLD_ROW))
+    refused("PBIO_UNFILLED", tmp_path, readerFormat=pbio.evolve(SINGLE, PROBES, changes={"temp": None}))
+    ordered = pbio.evolve(SINGLE, PROBES, changes={"temp": "temp[0]"}, upgrade={"temp": None})
+    assert (column(tmp_path, "temp", readerFormat=ordered), caplog.text) == ([None], "")
 
 
 def test_a_stream_stops_before_a_lost_value_and_again_after_a_restart(tmp_path):

@@ -1,7 +1,5 @@
 """A field is null if it is computed from a null, or from a dropped field, that its program could not expect."""
 
-import re
-
 import pyarrow as pa
 import pytest
 
@@ -9,6 +7,7 @@ import ecode
 import pbio_spark as pbio
 from pbio_spark.channels import ChannelSpace, Source
 from tests.channels.spaces import values
+from tests.evolution.refusals import to_lasting
 from tests.evolution.test_tables import read, write
 from tests.evolution.test_twins import write_schema
 
@@ -31,14 +30,7 @@ def history(oldest, *steps):
 
 
 def as_oldest(folder, **options):
-    """A twin's file has no history, and beside it only an ID names the first version."""
-    try:
-        return read(folder, readerFormat="oldest", onUnfilled="ignore", **options)
-    except pbio.PbioError as error:
-        if error.code != "PBIO_UNSTABLE_NUMBER":
-            raise
-        first = re.search(r"(\w{24}) \(m@1", error.hint)[1]
-    return read(folder, readerFormat=first, onUnfilled="ignore", **options)
+    return read(folder, readerFormat=to_lasting(folder, "oldest"), onUnfilled="ignore", **options)
 
 
 def write_twin(folder, old, columns, how, rows, nulls):

@@ -7,7 +7,8 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from tests.evolution.test_rules import column, fill, refused, typed, unit
+from tests.evolution.refusals import refused
+from tests.evolution.test_rules import column, fill, typed, unit
 from tests.spark.channels.query import Query, columns
 
 KM = typed(x=unit("km"))

@@ -5,6 +5,7 @@ from decimal import Decimal
 import pytest
 
 import pbio_spark as pbio
+from tests.evolution.refusals import refused
 from tests.spark.channels.query import Query
 
 
@@ -34,8 +35,9 @@ def write(folder, *records):
     return folder
 
 
-def read(folder, reader=None, column="x", strict="all", **options):
-    return pbio.read_arrow(folder, readerFormat=reader, strict=strict, **options).sort_by("id")[column].to_pylist()
+def read(folder, reader=None, column="x", **options):
+    options = {"readerFormat": reader, "columns": ["id", column], **options}
+    return pbio.read_arrow(folder, **options).sort_by("id")[column].to_pylist()
 
 
 @pytest.mark.parametrize(
@@ -125,7 +127,7 @@ def test_a_renumbered_enumeration_keeps_its_names(tmp_path, step):
 
 def test_files_that_all_have_net_prices_are_read_as_they_are(tmp_path):
     _, net = make_prices("round((long) x * 1.19 / 100)")
-    assert read(write(tmp_path, (net, {"x": Decimal(100)})), strict=True) == [Decimal(100)]
+    assert read(write(tmp_path, (net, {"x": Decimal(100)})), net) == [Decimal(100)]
 
 
 def test_a_saturating_step_runs_although_its_upgrade_copies(tmp_path):
@@ -145,7 +147,8 @@ def test_an_integer_division_has_no_inverse(tmp_path):
     v1, v2 = make_history(probe("int32"), (probe("int32"), {"x": "x / 10"}))
     write(tmp_path, (v1, {"x": 7}), (v2, {"x": 75}))
     assert read(tmp_path, "probe@1") == [7, 7]
-    assert read(tmp_path, "probe@2") == [None, 75]
+    refused("PBIO_UNFILLED", tmp_path, readerFormat="probe@2")
+    assert read(tmp_path, "probe@2", onUnfilled="ignore") == [None, 75]
 
 
 def test_two_branches_that_add_one_name_share_it(tmp_path):
@@ -167,7 +170,7 @@ def test_two_branches_with_the_same_computation_share_its_result(tmp_path):
 def test_an_unlinked_type_keeps_a_field_that_no_step_speaks_of(tmp_path):
     v1, v2 = make_history(probe(), (probe(), {"x": "x * x"}))
     write(tmp_path, (v1, {"x": 1.0}), (v2, {"x": 2.0}), (probe(extra="int32"), {"x": 3.0, "extra": 5}))
-    assert read(tmp_path, column="extra", strict=False) == [None, None, 5]
+    assert read(tmp_path, column="extra") == [None, None, 5]
 
 
 def test_a_field_that_short_entries_leave_alone_passes_by_name(tmp_path):
@@ -180,13 +183,13 @@ def test_a_field_that_short_entries_leave_alone_passes_by_name(tmp_path):
 def test_a_name_that_returns_without_a_rollback_is_another_field(tmp_path):
     v1, _, v3 = make_history(probe(), ({"probe": {"id": "int32"}}, {"x": None}), (probe(note="string"), {}))
     write(tmp_path, (v1, {"x": 1.5}), (v3, {"x": 2.5}))
-    assert read(tmp_path, "probe@1") == [1.5, None]
+    assert read(tmp_path, "probe@1", onUnfilled="ignore") == [1.5, None]
 
 
-def test_each_of_two_programs_for_a_step_converts_its_own_records(tmp_path):
+def test_two_programs_for_a_step_are_refused(tmp_path):
     scaled, copied = (pbio.evolve(probe(), probe(note="string"), changes={"x": step}) for step in ("x * 2", "x"))
     write(tmp_path, (scaled, {"x": 1.0}), (copied, {"x": 1.0}))
-    assert read(tmp_path, "probe@1", strict=False) == [2.0, 1.0]
+    refused("PBIO_TWO_PROGRAMS", tmp_path, readerFormat="probe@1")
 
 
 def test_a_rollback_stays_one_for_the_fields_that_it_restores(tmp_path):

@@ -8,6 +8,7 @@ import pytest
 import pbio_spark as pbio
 from pbio_spark.channels import ChannelSpace
 from tests.command import pbio as command
+from tests.evolution.refusals import pinned, refused
 from tests.evolution.test_tables import read, write
 from tests.spark.channels.query import Query, columns
 
@@ -30,21 +31,6 @@ def fill(folder, *pairs):
 
 def column(folder, name, **options):
     return pbio.read_arrow(folder, **options).sort_by("id")[name].to_pylist()
-
-
-def refused(code, folder, **options):
-    """The error of a read, which `strict=False` does not turn off."""
-    for strict in (None, False):
-        with pytest.raises(pbio.PbioError) as caught:
-            pbio.read_arrow(folder, **{"strict": strict, **options})
-        assert caught.value.code == code
-    return caught.value
-
-
-def pinned(folder):
-    """The options that read all versions by a schema whose tags bind each column, as a catalog table's do."""
-    refused("PBIO_TWO_MEANINGS", folder)
-    return {"schema": pbio.scan(folder).schema}
 
 
 def passing(folder, condition, **options):

@@ -3,6 +3,7 @@
 import pytest
 
 import pbio_spark as pbio
+from tests.evolution.refusals import refused
 from tests.evolution.test_right_guesses import read, write
 
 OLD = {"trace": {"id": "int32", "n": "int32", "volts": "float64[n]", "flags": "int16[n]"}}
@@ -54,12 +55,11 @@ def test_a_subscriber_gets_the_copy(tmp_path):
 @pytest.mark.parametrize(
     ("count", "changes"), [("new.n / 2", {}), ("new.n", {"flags": None})], ids=["other count", "given up"]
 )
-def test_an_array_that_cannot_be_copied_is_null_with_a_warning(tmp_path, caplog, count, changes):
+def test_an_array_that_cannot_be_copied_is_refused_or_null(tmp_path, count, changes):
     write(tmp_path, (OLD, OLD_ROW), (pbio.evolve(OLD, NEW, make_loop(count), changes=changes), NEW_ROW))
-    for reader, flags in (("trace@1", [[7], None]), ("trace@2", [None, [5, 6]]), (None, [[7], None])):
-        caplog.clear()
-        assert read(tmp_path, reader, "flags", strict=False) == flags
-        assert "'flags'" in caplog.text
+    for reader, flags in (("trace@1", [[7], None]), ("trace@2", [None, [5, 6]])):
+        assert refused("PBIO_UNFILLED", tmp_path, readerFormat=reader, columns=["flags"]).field == "$.flags"
+        assert read(tmp_path, reader, "flags", columns=["id", "flags"], onUnfilled="ignore") == flags
 
 
 def test_a_count_of_zero_gives_empty_arrays(tmp_path):
@@ -83,7 +83,9 @@ def test_a_newer_reader_gets_null_for_the_arrays_that_no_inverse_fills(tmp_path)
     new = {"trace": {**OLD["trace"], "added": "int16[n]"}}
     v2 = pbio.evolve(OLD, new, changes={"volts": "volts * volts"})
     write(tmp_path, (OLD, OLD_ROW))
-    assert list(pbio.read(tmp_path, readerFormat=v2)) == [{"id": 0, "n": 1, "volts": None, "flags": [7], "added": None}]
+    assert list(pbio.read(tmp_path, readerFormat=v2, onUnfilled="ignore")) == [
+        {"id": 0, "n": 1, "volts": None, "flags": [7], "added": None}
+    ]
 
 
 @pytest.mark.more

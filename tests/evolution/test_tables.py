@@ -7,6 +7,7 @@ import pytest
 from pyspark.sql.types import DoubleType, LongType, StructField, StructType
 
 import pbio_spark as pbio
+from tests.evolution.refusals import pinned, refused
 from tests.spark.channels.query import Query, columns
 from tests.spark.local import batches, source
 
@@ -45,21 +46,22 @@ def sensors(tmp_path, v2):
 
 
 def test_a_plain_read_fills_every_column_for_every_version(sensors):
-    table = pbio.read_arrow(sensors)
+    table = pbio.read_arrow(sensors, **pinned(sensors))
     assert table.to_pylist() == [
         {"id": 1, "rh": 0.25, "temp": 212.0, "humidity": 0.25, "site": None},
         {"id": 2, "rh": 0.5, "temp": 32.0, "humidity": 0.5, "site": "roof"},
     ]
-    assert pbio.read_arrow(sensors, schema=table.schema) == table
+    others = ["id", "rh", "humidity", "site"]
+    assert read(sensors, columns=others) == table.select(others).to_pylist()
 
 
 def test_the_oldest_form_does_not_depend_on_the_names_of_files(sensors):
     (sensors / "1.ffs").rename(sensors / "3.ffs")
-    assert [row["temp"] for row in read(sensors)] == [32.0, 212.0]
+    assert [row["temp"] for row in read(sensors, **pinned(sensors))] == [32.0, 212.0]
 
 
 def test_a_body_without_records_changes_no_column(sensors):
-    assert read(sensors / "2.ffs") == [NEW_ROW]
+    assert read(sensors / "2.ffs", **pinned(sensors / "2.ffs")) == [NEW_ROW]
 
 
 @pytest.mark.parametrize(
@@ -70,21 +72,21 @@ def test_a_body_without_records_changes_no_column(sensors):
     ],
 )
 def test_predicates_and_filters_see_what_the_table_shows(sensors, option):
-    assert read(sensors, columns=["id"], **option) == [{"id": 2}]
+    refused("PBIO_TWO_MEANINGS", sensors, columns=["id"], **option)
+    assert [row["id"] for row in read(sensors, **pinned(sensors), **option)] == [2]
 
 
 def test_a_transform_of_the_reader_sees_what_the_table_shows(sensors):
-    program = "{ output.sum = input.temp + input.humidity; }"
-    assert read(sensors, schema=pa.schema([("sum", pa.float64())]), transform=program) == [
-        {"sum": 212.25},
-        {"sum": 32.5},
-    ]
+    program = "{ output.sum = input.rh + input.humidity; }"
+    sums = pa.schema([("sum", pa.float64())])
+    assert read(sensors, schema=sums, transform=program) == [{"sum": 0.5}, {"sum": 1.0}]
+    refused("PBIO_TWO_MEANINGS", sensors, schema=sums, transform=program.replace("rh", "temp"))
 
 
 def test_a_scaled_column_has_the_bits_that_the_transform_gives(tmp_path):
     write(tmp_path / "1.ffs", EUROS, {"id": 0, "price": 2.5})
     write(tmp_path / "2.ffs", CENTS, *({"id": n, "price": n, "shop": "north"} for n in range(1, 200)))
-    assert [row["price"] for row in read(tmp_path)] == [2.5, *(n / 100 for n in range(1, 200))]
+    assert [row["price"] for row in read(tmp_path, **pinned(tmp_path))] == [2.5, *(n / 100 for n in range(1, 200))]
 
 
 def test_a_transform_that_may_trap_fills_no_column_of_a_plain_read(tmp_path):
@@ -113,7 +115,7 @@ def test_where_shapes_conflict_the_transforms_run_and_no_field_is_lost(tmp_path)
         {"cpus": 1, "load": [4.0], "tags": ["a"], "user": 7},
         {"cpus": 0, "load": [], "tags": []},
     )
-    assert read(tmp_path) == [
+    assert read(tmp_path, **pinned(tmp_path)) == [
         {"load": 1.0, "cpus": None, "tags": None, "user": None},
         {"load": 3.0, "cpus": 2, "tags": None, "user": None},
         {"load": 4.0, "cpus": 1, "tags": ["a"], "user": 7},
@@ -144,7 +146,8 @@ def test_a_renamed_array_of_structures_keeps_its_elements(tmp_path):
 
 
 def test_latest_and_oldest(sensors):
-    assert read(sensors, readerFormat="latest") == AS_LATEST
+    refused("PBIO_TWO_MEANINGS", sensors, readerFormat="latest")
+    assert read(sensors, readerFormat="latest", columns=["humidity"]) == [{"humidity": 0.25}, {"humidity": 0.5}]
     assert read(sensors, readerFormat="oldest") == AS_OLDEST
     assert read(sensors / "2.ffs", readerFormat="oldest") == AS_OLDEST[1:]
 
@@ -163,10 +166,11 @@ def test_a_missing_body_is_found_among_the_layouts_of_the_readers_type(tmp_path)
     assert read(tmp_path, readerFormat=EUROS.record) == [{"id": 2, "price": 2.5}]
 
 
-def test_a_transform_that_cannot_be_resolved_is_reported(tmp_path, caplog):
+def test_a_transform_that_cannot_be_resolved_is_refused_until_the_read_names_the_stored_format(tmp_path):
     write(tmp_path / "2.ffs", CENTS, {"id": 2, "price": 250, "shop": "north"})
-    read(tmp_path, schema=pa.schema([("price", pa.float64())]))
-    assert "MORPH_MISSING_BODY" in caplog.text
+    prices = pa.schema([("price", pa.float64())])
+    assert CENTS.id.hex() in refused("PBIO_TWO_MEANINGS", tmp_path, schema=prices).hint
+    assert read(tmp_path, schema=prices, readerFormat=CENTS.id.hex()) == [{"price": 250}]
 
 
 def test_a_stream_remembers_bodies_when_their_files_are_gone(tmp_path):
@@ -202,7 +206,8 @@ def test_a_stream_fixes_latest_at_its_first_start(growing, v2):
         Query(place, query.offset, readerFormat="latest", **options).batch()
     temps = StructType([StructField("temp", DoubleType())])
     assert Query(place, query.offset, temps, readerFormat="latest", **options).batch() == [{"temp": pytest.approx(0)}]
-    assert Query(place, query.offset, temps, readerFormat=v3.id.hex(), **options).batch() == [{"temp": 273.15}]
+    with pytest.raises(pbio.PbioError, match="PBIO_MEANING_CHANGED"):
+        Query(place, query.offset, temps, readerFormat=v3.id.hex(), **options).batch()
     assert query.batch() == [{**NEW_ROW, "id": 3, "temp": pytest.approx(0)}]
 
 
@@ -216,24 +221,24 @@ def test_latest_is_of_all_files_whatever_the_first_batch_has(sensors):
 def test_events_reach_the_type_of_their_channel_before_a_projection(tmp_path):
     sales = pbio.ChannelSpace.create(tmp_path).create_channel("sales", EUROS)
     sales.submit({"id": 2, "price": 250, "shop": "north"}, format=CENTS)
-    columns = pa.schema([("price", pa.float64()), ("shop", pa.string())])
-    assert read(tmp_path, channel="sales", schema=columns) == [{"price": 2.5, "shop": "north"}]
+    columns = pa.schema([pinned(tmp_path, channel="sales")["schema"].field("price"), ("shop", pa.string())])
+    assert read(tmp_path, schema=columns, channel="sales") == [{"price": 2.5, "shop": "north"}]
 
 
 @pytest.mark.triggers
 def test_a_limit_does_not_hide_the_versions_of_later_batches(sensors):
     rows = Query(sensors, schemaInference=True, maxFilesPerTrigger=1).batches()
-    assert rows == [[row] for row in read(sensors)]
+    assert rows == [[row] for row in read(sensors, **pinned(sensors))]
 
 
 @pytest.mark.parametrize("folder", [".", "day=1"])
 def test_a_stream_warns_once_of_a_transform_that_it_cannot_use(tmp_path, caplog, folder):
-    counting = pbio.evolve(V1, V2, "{ static int n; old.id = new.id; old.rh = n++; old.temp = new.temp; }")
+    counting = pbio.evolve(V1, V2, "{ static int n; old.id = new.id; old.rh = n++; old.temp = new.temp + 0; }")
     (tmp_path / folder).mkdir(exist_ok=True)
     query = Query(tmp_path, schema=columns(("id", pa.int64()), ("rh", pa.float64())))
     for n in range(3):
-        write(tmp_path / folder / f"{n}.ffs", counting, NEW_ROW)
-        assert query.batch() == [{"id": 2, "rh": None}]
+        write(tmp_path / folder / f"{n}.ffs", counting, NEW_ROW | {"id": n})
+        assert query.batch() == [{"id": n, "rh": None}]
     assert caplog.text.count("it keeps state") == 1
 
 
@@ -243,26 +248,27 @@ def test_versions_of_different_names_are_one_table_if_a_transform_links_them(tmp
     assert query.batch() == [OLD_ROW]
     write(tmp_path / "2.ffs", pbio.evolve(V1, {"probe": V2["sensor"]}, changes={"rh": "humidity"}), NEW_ROW)
     assert query.batch() == AS_OLDEST[1:]
-    assert read(tmp_path, columns=["id", "rh", "temp"]) == AS_OLDEST
+    assert read(tmp_path, readerFormat="oldest") == AS_OLDEST
     write(tmp_path / "3.ffs", {"other": V1["sensor"]}, OLD_ROW)
     with pytest.raises(pbio.PbioError, match="PBIO_SEVERAL_FORMATS"):
         read(tmp_path)
 
 
-def test_a_dataframe_of_a_channel_keeps_the_version_that_was_the_latest(tmp_path, v2):
+def test_a_dataframe_of_latest_is_refused_once_its_channel_has_another_meaning(tmp_path, v2):
     channel = pbio.ChannelSpace.create(tmp_path).create_channel("sensors", V1)
     channel.submit(OLD_ROW)
     loaded = source(tmp_path, channel="sensors", readerFormat="latest")
     columns = loaded.schema()
     channel.submit(NEW_ROW, format=v2)
-    assert [row for batch in batches(loaded.reader(columns)) for row in batch.to_pylist()] == AS_OLDEST
+    with pytest.raises(Exception, match="PBIO_TWO_MEANINGS"):
+        list(batches(loaded.reader(columns)))
 
 
 def test_a_restart_does_not_infer_another_unit_for_a_column(sensors, v2):
     query = Query(sensors, schemaInference=True)
     assert [row["temp"] for row in query.batch()] == [212.0, 32.0]
     (sensors / "1.ffs").unlink()
-    write(sensors / "3.ffs", v2, NEW_ROW)
+    write(sensors / "3.ffs", v2, NEW_ROW | {"id": 3})
     with pytest.raises(Exception, match=r"PBIO_CANNOT_MERGE.* in degF in this stream.* in degC"):
         Query(sensors, query.offset, schemaInference=True).batch()
     temps = StructType([StructField("temp", DoubleType())])
@@ -298,5 +304,4 @@ def test_an_inverse_does_not_empty_a_column_that_has_the_oldest_meaning(tmp_path
     old, new = {"s": {"id": "int32", "x": "int32"}}, {"s": {"id": "int32", "x": "int32", "z": "int32"}}
     write(tmp_path / "1.ffs", old, {"id": 1, "x": 5})
     write(tmp_path / "2.ffs", pbio.evolve(old, new, changes={"x": "x / 1000"}), {"id": 2, "x": 7000, "z": 1})
-    rows = read(tmp_path, schema=pa.schema([(name, pa.int32()) for name in new["s"]]))
-    assert rows == read(tmp_path) == [{"id": 1, "x": 5, "z": None}, {"id": 2, "x": 7, "z": 1}]
+    assert read(tmp_path, **pinned(tmp_path)) == [{"id": 1, "x": 5, "z": None}, {"id": 2, "x": 7, "z": 1}]

@@ -4,6 +4,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
+from tests.evolution.refusals import pinned, refused, to_lasting
 from tests.evolution.test_tables import read, write
 
 
@@ -57,7 +58,7 @@ def wanted(*names):
 
 @pytest.mark.parametrize("version", ["oldest", V1], ids=["word", "type"])
 def test_twins_reach_the_oldest_version(history, version):
-    assert read(history, readerFormat=version) == wanted("id", "rh", "temp")
+    assert read(history, readerFormat=to_lasting(history, version)) == wanted("id", "rh", "temp")
 
 
 @pytest.mark.parametrize("version", ["latest", V3], ids=["word", "type"])
@@ -66,11 +67,11 @@ def test_twins_reach_the_latest_version(history, version):
 
 
 def test_a_plain_read_fills_the_columns_of_twins(history):
-    assert read(history) == wanted("id", "rh", "temp", "hum", "tk")
+    assert read(history, **pinned(history)) == wanted("id", "rh", "temp", "hum", "tk")
 
 
 def test_a_twin_takes_no_number(history):
-    columns = [list(read(history, readerFormat=f"m@{number}")[0])[1:] for number in (1, 2, 3)]
+    columns = [list(read(history, readerFormat=to_lasting(history, f"m@{number}"))[0])[1:] for number in (1, 2, 3)]
     assert columns == [["rh", "temp"], ["hum", "temp"], ["hum", "tk"]]
 
 
@@ -81,9 +82,9 @@ def test_a_chain_passes_from_one_twin_to_another(tmp_path, nulls):
     write(tmp_path / "3.ffs", pbio.evolve(V1, V2, changes={"rh": "hum"}), {"id": 3, "hum": 0.3, "temp": 100.0})
     write(tmp_path / "5.ffs", pbio.evolve(twin, V3, changes={"temp": "tk"}), {"id": 6, "hum": 0.6, "tk": 373.15})
     for options, names in (
-        ({"readerFormat": "oldest"}, ("id", "rh", "temp")),
+        ({"readerFormat": to_lasting(tmp_path, "oldest")}, ("id", "rh", "temp")),
         ({"readerFormat": "latest"}, ("id", "hum", "tk")),
-        ({}, ("id", "rh", "temp", "hum", "tk")),
+        (pinned(tmp_path), ("id", "rh", "temp", "hum", "tk")),
     ):
         first, _, *others = wanted(*names)
         assert read(tmp_path, **options) == [first, *others]
@@ -103,7 +104,8 @@ def test_null_elements_stay_null(tmp_path, nulls, has_old_twin):
     rows = {"id": 2, name: [None, value]}, {"id": 2, name: None}
     write_schema(tmp_path / "2.ffs", lengths(name, units), *rows, nulls=nulls)
     meters, centimeters = [[1.0], [None, 2.0], None, [3.0]], [[100.0], [None, 200.0], None, [300.0]]
-    assert [row["v"] for row in read(tmp_path, readerFormat="oldest")] == meters
+    if has_old_twin:  # A new one cuts the history, and the first version's ID allows no null elements.
+        assert [row["v"] for row in read(tmp_path, readerFormat="oldest")] == meters
     assert [row["w"] for row in read(tmp_path, readerFormat="latest")] == centimeters
     assert [(row["v"], row["w"]) for row in read(tmp_path)] == list(zip(meters, centimeters, strict=True))
 
@@ -205,14 +207,14 @@ def test_no_expression_takes_the_null_of_a_twin_for_zero(tmp_path, nulls, hops):
     columns = pa.schema([("id", pa.int64()), ("total", pa.float64()), (name, pa.float64())])
     rows = {"id": 2, "total": 5.0, name: 2.0}, {"id": 3, "total": 5.0, name: None}
     write_schema(tmp_path / "2.ffs", columns, *rows, nulls=nulls)
-    assert [row["free"] for row in read(tmp_path, readerFormat="oldest")] == [4.0, 3.0, None]
+    assert [row["free"] for row in read(tmp_path, readerFormat=to_lasting(tmp_path, "oldest"))] == [4.0, 3.0, None]
 
 
 def test_twins_that_a_transform_links_are_two_versions(tmp_path):
     share, percent = {"m": {"a": "float64"}}, {"m": {"a": "*float64"}}
     write(tmp_path / "1.ffs", share, {"a": 0.5})
     write(tmp_path / "2.ffs", pbio.evolve(share, percent, changes={"a": "a / 100"}), {"a": 25.0})
-    assert read(tmp_path) == [{"a": 0.5}, {"a": 0.25}]
+    assert read(tmp_path, **pinned(tmp_path)) == [{"a": 0.5}, {"a": 0.25}]
 
 
 def test_a_history_may_return_to_an_earlier_type(tmp_path):
@@ -221,17 +223,16 @@ def test_a_history_may_return_to_an_earlier_type(tmp_path):
     write(tmp_path / "1.ffs", meters, {"x": 1.0})
     write(tmp_path / "2.ffs", second, {"x": 200.0})
     write(tmp_path / "3.ffs", pbio.evolve(second, meters, changes={}), {"x": 3.0})
-    for options in ({}, {"readerFormat": "latest"}, {"readerFormat": "oldest"}):
+    for options in (pinned(tmp_path), {"readerFormat": "s@3"}, {"readerFormat": "oldest"}):
         assert [row["x"] for row in read(tmp_path, **options)] == [1.0, 2.0, 3.0]
 
 
-def test_warnings_number_versions_as_reader_format_does(tmp_path, caplog):
+def test_errors_number_versions_as_reader_format_does(tmp_path):
     types = [{"s": dict.fromkeys(names, "int32")} for names in ("ab", "abc", "abcd")]
     second = pbio.evolve(types[0], types[1], changes={})
     write(tmp_path / "2.ffs", second, dict.fromkeys("abc", 2))
-    write(tmp_path / "3.ffs", pbio.evolve(second, types[2], changes={}), dict.fromkeys("abcd", 3))
-    assert [row["d"] for row in read(tmp_path, readerFormat="s@3")] == [None, 3]
-    assert f"s@2 ({second.id.hex()})" in caplog.text
+    write(tmp_path / "3.ffs", pbio.evolve(second, types[2], changes={"c": "c / 10"}), dict.fromkeys("abcd", 3))
+    assert f"s@2 ({second.id.hex()})" in refused("PBIO_UNFILLED", tmp_path, readerFormat="s@3").reason
 
 
 def test_nulls_stay_null_in_structures_and_their_arrays(tmp_path, nulls):
@@ -248,6 +249,6 @@ def test_nulls_stay_null_in_structures_and_their_arrays(tmp_path, nulls):
     write_schema(tmp_path / "2.ffs", columns("x", "m"), row(x=None), row(x=2.0), nulls=nulls)
     write_schema(tmp_path / "4.ffs", columns("y", "cm"), row(y=None), row(y=400.0), nulls=nulls)
     points = [(x, x and x * 100) for x in (1.0, None, 2.0, 3.0, None, 4.0)]
-    assert read(tmp_path, readerFormat="oldest") == [row(x=x) for x, _ in points]
+    assert read(tmp_path, readerFormat=to_lasting(tmp_path, "oldest")) == [row(x=x) for x, _ in points]
     assert read(tmp_path, readerFormat="latest") == [row(y=y) for _, y in points]
     assert read(tmp_path) == [row(x=x, y=y) for x, y in points]

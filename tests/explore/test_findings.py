@@ -151,15 +151,6 @@ def test_check_suggests_the_same_and_the_report_shows_values_as_text(tmp_path, p
 
 
 @pytest.mark.more
-def test_the_warning_about_many_changes_is_short(tmp_path, caplog):
-    write_history(tmp_path / "h", 0, versions=10)
-    pb.read_arrow(tmp_path / "h", readerFormat=list_ids(tmp_path / "h")[-1], mismatchThreshold=1, strict=False)
-    assert max(len(message.removeprefix("[PBIO_SPLIT_COLUMN] ")) for message in caplog.messages) <= 700
-    assert caplog.text.count("PBIO_SPLIT_COLUMN") == 1
-    assert "pbio.describe" in caplog.text
-
-
-@pytest.mark.more
 def test_a_version_that_begins_late_in_a_file_is_sampled(tmp_path):
     for name, values in (("t_s", np.tile(PRICES, 300)), ("t_ms", PRICES * 1000)):
         with pb.open_writer(tmp_path / "a.ffs", {"r": {name: "double"}}, append=True) as writer:

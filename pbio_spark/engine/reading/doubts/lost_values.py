@@ -63,12 +63,20 @@ def _list_lost(query: ReadQuery, form: Format) -> Iterator[str]:
 
 
 def _list_given_up(query: ReadQuery, form: Format) -> set[str]:
-    """List the fields that an `upgrade` on the way of a format's records orders to be null."""
-    key = form.id.hex()
-    routes = query.planner.history.find_routes(key)
+    """List the fields that an `upgrade` on the way of a format's records orders to be null.
+
+    A null in `changes` is stored with such an `upgrade` too, but says only what older readers get. So a field counts
+    only if its step reads it.
+    """
+    key, history = form.id.hex(), query.planner.history
+    routes = history.find_routes(key)
     versions = set(query.planner.plan(key).binding.references.values())
-    steps = (step for version in versions for step in routes.get(version, ()) if step.is_derived)
-    return {name for step in steps for name, text in step.upgrade if text is None}
+    given_up = set()
+    for step in (step for version in versions for step in routes.get(version, ()) if step.is_derived):
+        if nulls := {name for name, text in step.upgrade if text is None}:
+            effects = history.graph.effects((step.invert(),)).values()
+            given_up |= nulls & {".".join(field) for effect in effects for field in effect.sources}
+    return given_up
 
 
 def _has_values(form: Format, path: str) -> bool:

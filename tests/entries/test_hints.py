@@ -156,7 +156,7 @@ def test_a_stream_with_a_stored_schema_is_offered_no_option_that_excludes_it(spa
     assert not EXCLUDED_BY_STORED_SCHEMAS & find_options(" ".join(hints))
 
 
-def test_subscribers_and_deserialisers_are_offered_types_that_end_their_doubt(tmp_path, caplog):
+def test_subscribers_and_deserialisers_are_offered_the_type_of_each_meaning(tmp_path, caplog):
     new = pb.evolve(OLD, NEW, changes={})
     space = pb.ChannelSpace.create(tmp_path)
     space.create_channel("c", OLD)
@@ -170,9 +170,9 @@ def test_subscribers_and_deserialisers_are_offered_types_that_end_their_doubt(tm
         return PbioDeserializer(space.formats, type_)(pb.encode(new, {"t": 100.0}))
 
     for read in (subscribe, deserialise):
-        caplog.clear()
-        read(pb.Format.of({"r": {"t": "double"}}).record)
-        (doubt,) = caplog.messages
-        assert find_options(doubt) == set()
-        assert [read(type_)["t"] for type_ in re.findall(r"as the type ([\w@]+)", doubt)] == [212.0, 100.0]
-        assert caplog.messages == [doubt]
+        with pytest.raises(pb.PbioError, match="PBIO_TWO_MEANINGS") as refusal:
+            read(pb.Format.of({"r": {"t": "double"}}).record)
+        hint = refusal.value.hint
+        assert find_options(hint) == set()
+        assert [read(type_)["t"] for type_ in re.findall(r"as the type ([\w@]+)", hint)] == [212.0, 100.0]
+        assert caplog.messages == []

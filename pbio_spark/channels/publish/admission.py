@@ -30,7 +30,7 @@ from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.engine.reading.planning.compile import with_checked_columns
+from pbio_spark.engine.reading.planning.trial_read import with_value_checks
 from pbio_spark.engine.reading.request import ReadRequest, Selection
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
@@ -188,7 +188,7 @@ def plan_as(
     """
     planner = ReadPlanner.among(ReadRequest.of_type(version, on_reject="drop"), (), store)
     plan = planner.plan(InputSummary(forms, versions.describe(forms), channel=version))
-    return with_checked_columns(replace(plan, strict=strict), forms)
+    return with_value_checks(plan, forms, strict)
 
 
 def ambiguity_to_error(channel: str, versions: ChannelVersions, ambiguity: Ambiguity, hint: str) -> PbioError:

@@ -35,6 +35,7 @@ from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import ReadPlanner
 from pbio_spark.engine.reading.planning.column_paths import is_below
+from pbio_spark.engine.reading.planning.trial_read import may_find_misfits
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
@@ -203,8 +204,7 @@ class Evolution:
                 pair.comparison.mismatch_ratio == 1 for pair in answer.considered[:1]
             ):
                 raise reject_events(answer)  # it is not due to a step without a way back
-            has_checks = any(plan.checked.values()) or any(plan.probes.values())
-            return plan if has_checks or may_refuse_values(answer) else None
+            return plan if may_find_misfits(plan, form) or may_refuse_values(answer) else None
 
         for piece in follower.pieces(LogOffset(start), end):
             follower.forget(piece.version)

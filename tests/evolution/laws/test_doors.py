@@ -153,9 +153,7 @@ def test_an_evolution_judges_kept_and_later_events_as_dicts(tmp_path, name, plac
     assert is_refused(earlier.submit, row_with(place, beyond))
 
 
-@pytest.mark.parametrize(
-    ("name", "place"), [("uint32", "top"), ("float32", "map"), ("symbol", "list"), ("code", "top")]
-)
+@pytest.mark.parametrize(("name", "place"), [("uint32", "top"), ("symbol", "list"), ("code", "top")])
 def test_an_evolution_to_a_type_that_cannot_hold_a_kept_value_is_a_doubt(tmp_path, caplog, name, place):
     beyond = RANGES[name][2]
     assert outcome(narrow, tmp_path / "all", name, place, beyond, "all") == "PBIO_CANNOT_EVOLVE"
@@ -163,6 +161,10 @@ def test_an_evolution_to_a_type_that_cannot_hold_a_kept_value_is_a_doubt(tmp_pat
     assert "PBIO_VALUE_BEYOND_TYPE" in caplog.text
     earlier.submit(row_with(place, beyond))
     assert receive(earlier, "r@1") == [row_with(place, beyond)] * 2
+
+
+def test_no_switch_lets_a_channel_evolve_to_floats_too_small_for_a_kept_value(tmp_path):
+    assert outcome(narrow, tmp_path, "float32", "map", RANGES["float32"][2], False) == "PBIO_CANNOT_EVOLVE"
 
 
 @pytest.mark.parametrize("live", [False, True])

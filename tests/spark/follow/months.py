@@ -73,7 +73,7 @@ class Month:
         self.encoding = encoding_of(kind)
         (root / "in").mkdir()
         self.job = Ingest(root, root / "in", is_nightly, **self.encoding.options)
-        self.job.options |= {"strict": "all"} if is_strict else {}
+        self.job.options |= {} if is_strict else {"strict": False}
         self.now = time.time() + DAY
         self.numbers, self.serials = count(100), count(10)
         self.logged, self.seen, self.reports, self.archived = Counter(), set(), [], []

@@ -76,7 +76,7 @@ def test_a_file_that_stays_short_is_a_doubt_until_it_is_whole(read):
     assert read.run() == [101]
 
 
-@pytest.mark.parametrize("options", [{"strict": False}, {"strict": True}, {"acceptDoubts": "zeros,repeats"}])
+@pytest.mark.parametrize("options", [{"strict": False}, {"acceptDoubts": "zeros,repeats"}])
 def test_other_jobs_then_read_it_from_its_start(read, options, caplog):
     read.put("a.log", ids(40))
     assert read.run(**options) == []

@@ -167,6 +167,7 @@ def test_a_framed_log_with_a_hole_stops_a_stream_until_it_is_filled(tmp_path):
 
 
 @pytest.mark.parametrize("kind", ["framed", "ffs"])
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_record_that_may_be_half_written_comes_after_ten_minutes_with_a_doubt(tmp_path, caplog, pass_time, kind):
     options, count, data = FRAMED["range"][0], 22, pack(1, 23)[:512] + bytes(16)
     if kind == "ffs":
@@ -351,7 +352,7 @@ def test_exactly_the_long_runs_of_zeros_are_doubts_wherever_chunks_end(tmp_path,
 @pytest.mark.triggers
 def test_another_job_delivers_zeros_with_one_warning(job, caplog):
     upload(job.folder / "log", pack(1, 3) + bytes(2400))
-    assert times(job.run(strict=True, maxBytesPerTrigger=500)) == [1, 2] + [0] * 100
+    assert times(job.run(strict=False, maxBytesPerTrigger=500)) == [1, 2] + [0] * 100
     assert len(caplog.messages) == 1
 
 

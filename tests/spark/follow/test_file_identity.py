@@ -56,6 +56,7 @@ def test_a_file_that_is_written_over(stream: Stream, new: tuple[int, ...], in_pl
     assert stream.batch() == [*new]
 
 
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_new_file_is_not_one_that_had_been_missed(stream: Stream) -> None:
     """Heartbeats: each file like the last one, which has been removed, and whose inode the next one may get."""
     for n in range(5):
@@ -66,6 +67,7 @@ def test_a_new_file_is_not_one_that_had_been_missed(stream: Stream) -> None:
 
 
 @pytest.mark.parametrize("keep_time", [False, True])
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_copy_is_a_file_and_without_the_original_a_move(stream: Stream, keep_time: bool) -> None:
     path = write(stream.folder / "a", range(3))
     assert stream.batch() == [0, 1, 2]
@@ -298,6 +300,7 @@ def test_a_file_that_came_back_and_was_copied_and_truncated_before_a_look(stream
 
 
 @pytest.mark.parametrize("restart", [False, True])
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_new_file_is_not_one_whose_object_has_long_come_back_as_another(stream: Stream, restart: bool) -> None:
     path = values(stream.folder / "a", 0)
     assert stream.batch() == [0]
@@ -357,6 +360,7 @@ def test_a_file_that_was_renamed_is_known_under_its_new_path(stream: Stream) -> 
 
 @pytest.mark.parametrize("restart", [False, True])
 @pytest.mark.parametrize("is_read", [False, True])
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_new_file_is_not_one_whose_object_has_long_come_back_without_records(
     stream: Stream, restart: bool, is_read: bool
 ) -> None:
@@ -376,6 +380,7 @@ def test_a_new_file_is_not_one_whose_object_has_long_come_back_without_records(
 
 
 @pytest.mark.parametrize("restart", [False, True])
+@pytest.mark.usefixtures("doubts_warn")
 def test_a_new_file_is_not_one_that_was_emptied_long_ago(stream: Stream, restart: bool) -> None:
     path = values(stream.folder / "a", 0, 0)
     assert stream.batch() == [0, 0]

@@ -188,6 +188,7 @@ def test_old_files_that_are_gone_are_forgotten_and_offsets_stay_small(tmp_path: 
 
 
 def test_new_formats(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level("INFO", "pbio_spark")
     for policy in ("log", "ignore", "fail"):
         caplog.clear()
         folder = tmp_path / policy

@@ -46,7 +46,7 @@ def test_an_archive_that_grows_beside_its_original_gives_no_row_twice(tmp_path, 
 def test_an_archive_whose_original_stays_is_a_copy(tmp_path, monkeypatch):
     append(tmp_path / "a.ffs", [1])
     (tmp_path / "a.ffs.gz").write_bytes(gzip.compress((tmp_path / "a.ffs").read_bytes()))
-    query = Query(tmp_path, schema=SCHEMA)
+    query = Query(tmp_path, schema=SCHEMA, acceptDoubts="repeats")
     assert drain(query) == [1]
     monkeypatch.setattr(archives, "GRACE", -1)
     assert drain(query) == [1]

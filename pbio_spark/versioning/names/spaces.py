@@ -83,7 +83,7 @@ def _check_branches(name: str, versions: ChannelVersions, store: FormatStore) ->
     """Look a number up among all types that a channel has had, and not only in the history of its current one."""
     current = versions.formats[-1]
     try:
-        find_format(name, Catalogue(versions.formats, store, channel=current), [current])
+        find_format(name, Catalogue.of_store(store).with_formats(versions.formats, channel=current), [current])
     except PbioError as error:
         if error.code == "PBIO_UNSTABLE_NUMBER":
             raise

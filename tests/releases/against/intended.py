@@ -1,10 +1,11 @@
 """The differences from the release that are intended. Each function tells whether a trial shows one.
 
-Three more need no exception, since they break no rule. `strict=all` already refused a conversion by tags, and an unnamed
-read of two meanings. A change of unit without `evolve` is judged only where the release rejects its records.
+A conversion by tags and an unnamed read of two meanings are new errors too, but `strict=all` already refused them.
 """
 
 from tests.releases.against.channels import ChannelUse
+from tests.releases.against.jobs import Job
+from tests.releases.against.restarts import Restart
 from tests.releases.against.steps import NULLS
 from tests.releases.against.writes import Write
 
@@ -25,4 +26,39 @@ def refuses_lost_column(_job, trial):
     return trial.now.code == "PBIO_UNFILLED" and NULLS in trial.default.warnings
 
 
-INTENDED = (keeps_version_of_handle, refuses_step_to_latest, refuses_lost_column)
+def refuses_restart_by_unfixed_number(job, trial):
+    """A number that a fork or an unlinked type has unsettled is an error, also if a checkpoint has its version."""
+    return isinstance(job, Restart) and job.naming == "number" and trial.now.code == "PBIO_UNSTABLE_NUMBER"
+
+
+def warns_of_format_after_inference(job, trial):
+    """A stream that has inferred its columns still warns of a new format, whose further fields it may leave out."""
+    is_inferred = isinstance(job, Restart) and job.naming == "inference"
+    is_only_that = all(warning.startswith("a new format appeared") for warning in trial.now.warnings)
+    return is_inferred and is_only_that and trial.now.is_right and trial.now.values == trial.default.values
+
+
+def fills_fields_beside_unannounced_unit(job, trial):
+    """The fields that a change of unit without `evolve` left alone were null."""
+    versions = job.versions if isinstance(job, Job) else ()
+    has_such_change = any(not one.is_linked and one.unit != one.parent.unit for one in versions)
+    before, now = trial.default.values, trial.now.values
+    return has_such_change and trial.now.is_right and before is not None and before != now and _only_fills(before, now)
+
+
+def _only_fills(before, now):
+    if isinstance(before, dict) and isinstance(now, dict):
+        return before.keys() == now.keys() and all(_only_fills(before[key], now[key]) for key in before)
+    if isinstance(before, list) and isinstance(now, list):
+        return len(before) == len(now) and all(map(_only_fills, before, now))
+    return before is None or before == now
+
+
+INTENDED = (
+    keeps_version_of_handle,
+    refuses_step_to_latest,
+    refuses_lost_column,
+    refuses_restart_by_unfixed_number,
+    warns_of_format_after_inference,
+    fills_fields_beside_unannounced_unit,
+)

@@ -1,5 +1,7 @@
 """Draws writes and copies: rows of one version go to a folder or a channel, which is then read back."""
 
+from dataclasses import replace
+
 import pandas as pd
 import pyarrow as pa
 import pyarrow.compute as pc
@@ -7,7 +9,7 @@ import pyarrow.compute as pc
 import pbio_spark as pbio
 from tests.releases.against.jobs import Job
 from tests.releases.against.outcomes import ERRORS, Outcome
-from tests.releases.against.trips import FIRST, by_id, describe, draw_some, find_changes, store
+from tests.releases.against.trips import FIRST, PER_KILOMETRE, by_id, describe, draw_some, find_changes, store
 
 NEW_ID = 11
 MADE_ROWS = ("fresh frame", "fresh table")
@@ -65,6 +67,8 @@ class Write(Job):
             store(folder / "earlier", self.held)
             scan = pbio.scan(folder / "earlier", readerFormat=self.held[0].format)
             pbio.write(scan if self.target == "copy" else scan.to_pandas(), target)
+            (file,) = target.glob("*.ffs")
+            (folder / "id").write_text(list(pbio.read_formats(file))[-1].id.hex())
 
     def run(self, folder, **options):
         """Of the options of a hint, those of reads go to the read, as does an entry of `transforms` with `from`."""
@@ -92,15 +96,25 @@ class Write(Job):
         return {"nulls": self.nulls} | options
 
     def list_changes(self):
-        if self.rows != "some columns":
-            return super().list_changes()
-        pairs = ((one, find_changes(one, self.version)) for one in self.versions)
-        return [changes | dict.fromkeys((one.price, *one.extras)) for one, changes in pairs]
+        """An export states no unit, so a step to it must convert the length. Some columns leave the others null."""
+        if self.target == "export":
+            factor = PER_KILOMETRE[self.held[0].unit] / PER_KILOMETRE[self.version.unit]
+            steps = [(self.held[0], find_changes(self.held[0], self.version) | {"length": f"length * {factor}"})]
+        else:
+            steps = []
+        steps += [(one, find_changes(one, self.version)) for one in self.versions]
+        if self.rows == "some columns":
+            return [changes | dict.fromkeys((one.price, *one.extras)) for one, changes in steps]
+        return [*(changes for _, changes in steps), *super().list_changes()]
 
     def list_own_remedies(self, hint):
-        """No hint can offer a version that the target has never had."""
-        is_unknown = not any(self.version in one.lineage for one in self.held)
-        return [{"writeFormat": self.version.format}] if is_unknown and "writeFormat" in hint else []
+        """No hint can offer a version that the target has never had. The author names it, or evolves it anew."""
+        if any(self.version in one.lineage for one in self.held):
+            return []
+        if "evolve it from" in hint:
+            named = [one for end in self.held for one in end.lineage if one.format.id.hex() in hint]
+            return [{"writeFormat": replace(self.version, parent=one, is_linked=True).format} for one in named]
+        return [{"writeFormat": self.version.format}] if "writeFormat" in hint else []
 
     def make_rows(self, _folder, _options):
         rows = [self.version.show(NEW_ID)]
@@ -110,13 +124,26 @@ class Write(Job):
         """Read the target as the version that it had, and as the first one."""
         kept = self.held if self.mode == "append" else []
         reader = kept[0] if kept else self.version
-        rows = _try_reading(reader, target, strict=False, onUnfilled="ignore", **place)
-        as_first = _try_reading(FIRST, target, strict=False, onUnfilled="ignore", **place)
+        names = [(target.parent / "id").read_text()] if kept and self.target == "export" else _list_names(reader)
+        lenient = {"strict": False, "onUnfilled": "ignore", **place}
+        rows = _try_reading(names, target, **lenient)
+        as_first = _try_reading(_list_names(FIRST), target, **lenient)
         columns = SOME_COLUMNS if self.rows == "some columns" else None
-        is_right = rows is not None and reader.accepts(rows, [*range(1, len(kept) + 1), NEW_ID], columns)
-        is_noticed = not is_right and _try_reading(reader, target, **place) is None
+
+        def accepts(found):
+            return found is not None and reader.accepts(found, [*range(1, len(kept) + 1), NEW_ID], columns)
+
+        is_right = accepts(rows) or accepts(_try_reading(names, target, transforms=self._list_repairs(), **lenient))
+        is_noticed = not is_right and _try_reading(names, target, **place) is None
         ids = {one.id.hex() for path in target.rglob("*.ffs") for one in pbio.read_formats(path)}
         return Outcome([rows, as_first], is_right, is_noticed, sorted(ids))
+
+    def _list_repairs(self):
+        """List the entries with which any reader must link a version that was made without `evolve`."""
+        unlinked = [one for one in self.versions if not one.is_linked]
+        return [
+            {"from": one.format, "to": one.parent.format, "changes": find_changes(one.parent, one)} for one in unlinked
+        ]
 
     def __str__(self):
         naming = f"{'a step to ' * self.is_step}{self.naming}"
@@ -124,11 +151,16 @@ class Write(Job):
         return f"{self.mode} {self.rows} of {self.version} by {naming} to {target}, nulls={self.nulls}"
 
 
-def _try_reading(version, target, **options):
-    """Return the rows of a target as a version, or None if that is refused. Rows of a new type are called `record`."""
-    for reader in (version.format, {"record": version.type["trip"]}):
+def _list_names(version):
+    """List the ways to read rows as a version. Those that have become a new type are called `record`."""
+    return [version.format, {"record": version.type["trip"]}]
+
+
+def _try_reading(names, target, **options):
+    """Return the rows of a target as the first of some types that does not reject them, or None if that is refused."""
+    for name in names:
         try:
-            return by_id(pbio.read_arrow(target, readerFormat=reader, **options).to_pylist())
+            return by_id(pbio.read_arrow(target, readerFormat=name, **options).to_pylist())
         except ERRORS as error:
             if error.code != "PBIO_REJECTED":
                 break

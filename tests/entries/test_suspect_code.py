@@ -301,29 +301,28 @@ def test_a_power_leads_to_pow_in_an_upgrade_and_in_a_program() -> None:
     assert "pow" in hint_of(code, lambda: pbio.evolve(OLD, NEW, "old.v = new.x ** 2;"))
 
 
-def read_gps(folder: Path, files: str, name: str, field: str, source: str) -> Any:
+def read_gps(folder: Path, files: str, name: str, field: str, source: str, **options: Any) -> Any:
     if not any(folder.iterdir()):
         write(folder / "1.ffs", {"gps": {"id": "int64", "alt": "int64"}}, {"id": 1, "alt": 5000})
         write(folder / "2.ffs", {"gps": {"id": "int64", "altitude_m": "float64"}}, {"id": 2, "altitude_m": 6.0})
     entry = {"formatName": name, "changes": {field: f"round({source} * 1000)"}}
-    return pbio.scan(str(folder / files), transforms=[entry], strict="all", onUnfilled="fail").to_arrow()
+    return pbio.scan(str(folder / files), transforms=[entry], **options).to_arrow()
 
 
 @pytest.mark.parametrize(
     "words", ["gps alt altitude", "gps altt altitude_m", "gsp alt altitude_m", "GPS alt altitude_m"]
 )
-def test_a_misspelt_entry_only_warns_and_its_hint_links(tmp_path: Path, caplog: Log, words: str) -> None:
-    assert read_gps(tmp_path, "?.ffs", *words.split())["alt"].to_pylist() == [5000, None]
-    ((wrong, right),) = re.findall(r"PBIO_UNUSED_TRANSFORM.*'(\w+)'; did you mean '(\w+)'", caplog.text)
-    caplog.clear()
-    assert read_gps(tmp_path, "?.ffs", *words.replace(wrong, right).split())["alt"].to_pylist() == [5000, 6000]
-    assert not caplog.messages
+def test_a_misspelt_entry_leaves_no_null_in_the_type_of_a_reader(tmp_path: Path, words: str) -> None:
+    old = {"gps": {"id": "int64", "alt": "int64"}}
+    with pytest.raises(pbio.PbioError, match="PBIO_SPLIT_COLUMN"):
+        read_gps(tmp_path, "?.ffs", *words.split(), readerFormat=old)
+    assert read_gps(tmp_path, "?.ffs", "gps", "alt", "altitude_m", readerFormat=old)["alt"].to_pylist() == [5000, 6000]
 
 
 @pytest.mark.parametrize(("files", "name"), [("2.ffs", "gps"), ("?.ffs", "baro"), ("?.ffs", "gps2")])
 def test_one_layout_and_other_topics_are_quiet(tmp_path: Path, caplog: Log, files: str, name: str) -> None:
     read_gps(tmp_path, files, name, "alt", "altitude")
-    assert "PBIO_UNUSED_TRANSFORM" not in caplog.text
+    assert not caplog.text
 
 
 @pytest.mark.parametrize("expression", ["day + night", "(day + night) * 1000.0"])

@@ -94,7 +94,8 @@ def check_named_tags(request: WriteRequest, form: Format) -> None:
         return
     conflict = tags.find_conflict(*request.target.find_joined(form))
     if conflict is not None and conflict.is_certain:
-        raise conflict.to_error(NAME_ONE_VERSION, request.target.path)
+        as_read = Remedy("for {}, give {writeFormat}={}", conflict.read_as, conflict.tag.id.hex())
+        raise conflict.to_error(Remedies(NAME_ONE_VERSION, as_read), request.target.path)
 
 
 def check_tags(request: WriteRequest, form: Format) -> None:

@@ -12,11 +12,21 @@ from tests.releases.against.hints import list_remedies
 from tests.releases.against.outcomes import ERRORS, Outcome
 from tests.releases.against.reads import Read
 from tests.releases.against.restarts import Restart
-from tests.releases.against.steps import HardHistory, RiskyRead, TypedChange
+from tests.releases.against.steps import HardHistory, RiskyRead, TripHistory, TypedChange
 from tests.releases.against.verdicts import Trial
 from tests.releases.against.writes import Copy, Write
 
-JOBS_PER_SEED = {Read: 3, Write: 1, Copy: 2, ChannelUse: 2, Restart: 2, HardHistory: 1, TypedChange: 2, RiskyRead: 4}
+JOBS_PER_SEED = {
+    Read: 3,
+    Write: 1,
+    Copy: 2,
+    ChannelUse: 2,
+    Restart: 2,
+    TripHistory: 1,
+    HardHistory: 1,
+    TypedChange: 2,
+    RiskyRead: 4,
+}
 MOST_HINTS = 3
 """How many errors in a row a user may have to settle."""
 

@@ -2,12 +2,14 @@
 
 from dataclasses import replace
 from functools import cache
+from random import Random
 
 from pbio_spark.formats.formats_to_graph import formats_to_history
 from tests.evolution.hard_jobs import HardJobs, Result
 from tests.evolution.laws.runs import Run
 from tests.releases.against.outcomes import Outcome, observe
 from tests.releases.against.risky_jobs import NOTICED, draw_job, to_text
+from tests.releases.against.trips import describe, draw_history
 
 NULLS = "the changed field is null"
 """Stands for the warning that says so."""
@@ -23,6 +25,17 @@ class Survey:
 
     def prepare(self, _folder):
         pass
+
+
+class TripHistory(Survey):
+    """The IDs that a sender gets if it makes the versions of a history of `trips` again."""
+
+    def observe(self, _folder):
+        versions = draw_history(Random(self.seed))
+        return {"IDs": observe(lambda: Outcome([one.format.id.hex() for one in versions], is_right=True))}
+
+    def __str__(self):
+        return describe(draw_history(Random(self.seed)))
 
 
 class HardHistory(Survey):

@@ -67,7 +67,8 @@ def read_without_spark(folder: str) -> Iterator[Row]:
 def plan_stream(path: str) -> None:
     """Call the planner as Spark does, in this process."""
     with TemporaryDirectory() as state:
-        source = PbioDataSource(CaseInsensitiveDict({"path": path, "schemaLocation": state}))
+        options = {"path": path, "schemaLocation": state, "acceptDoubts": "repeats"}  # All files are equal.
+        source = PbioDataSource(CaseInsensitiveDict(options))
         reader = source.streamReader(source.schema())
         start = reader.initialOffset()
         if not reader.partitions(start, reader.latestOffset(start, ReadAllAvailable())):

@@ -76,7 +76,7 @@ def test_a_later_version_joins_an_export_by_its_origin(root):
     sale = {"sale": {"price": "float64"}}
     space = pbio.ChannelSpace.open(root / "exported")
     space.evolve_channel("sales", pbio.evolve(sale, sale, changes={"price": "price / 100.0"}))
-    with pytest.raises(pbio.PbioError, match='(?s)PBIO_TWO_MEANINGS.*readerFormat="sale@2"'):
+    with pytest.raises(pbio.PbioError, match=r'(?s)PBIO_TWO_MEANINGS.*readerFormat="sale@2"'):
         pbio.write(pbio.scan(space.root, channel="sales"), root / "export", mode="append")
     pbio.write(pbio.scan(space.root, channel="sales", readerFormat="sale@2"), root / "export", mode="append")
     assert pbio.read_arrow(root / "export", readerFormat="record@1")["price"].to_pylist() == [2.5, 2.5]

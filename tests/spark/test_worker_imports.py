@@ -50,7 +50,7 @@ context = TaskContext._getOrCreate()
 context._partitionId = 0
 context._localProperties = {"sql.streaming.queryId": "query"}
 import pbio_spark as pbio
-send("message", receive("writer").write(pbio.read_batches("2.ffs")))
+send("message", receive("writer").write(pbio.read_batches("2.ffs", readerFormat="sensor@2")))
 """
 
 
@@ -100,4 +100,4 @@ def test_a_sink_plans_writes_and_commits_without_needless_libraries(tmp_path, ve
     assert loaded_by(MAKE_SINK + "send('writer', writer)", tmp_path, has_cache=True) & NEVER == set()
     assert loaded_by(WRITE, tmp_path) & (NEVER | {"numba"}) == set()
     assert loaded_by(MAKE_SINK + "writer.commit([receive('message')], 0)", tmp_path, has_cache=True) & NEVER == set()
-    assert pbio.read_arrow(tmp_path / "events", channel="sensors")["temp"].to_pylist() == [20]
+    assert pbio.read_arrow(tmp_path / "events", channel="sensors", readerFormat=version)["temp"].to_pylist() == [20]

@@ -28,7 +28,7 @@ from ecode.support.suggest import did_you_mean
 from morph import Key
 from morph.history import History
 from morph.twins import count_nullable
-from morph.units import NO_UNITS
+from morph.units import NO_UNITS, record_to_leaves
 from morph.versions import Version
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.refusal import refusal
@@ -120,15 +120,18 @@ def _suggest_name(label: str, labelled: Mapping[str, Version]) -> str:
 def suggest_ids(key: Key, history: History) -> str:
     """Return the hint for a number that may already have moved, so that no single ID is sure to keep its meaning.
 
-    It lists the ID `key` and then those of the other versions of its name, each with the units that tell it apart.
+    It lists the ID `key` and then those of the other versions of its name, each with the units or fields that
+    tell it apart.
     """
     named = history.version_of(key)
     others = [other for other in find_called(named.name, history) if other is not named and other.base is None]
     units = {version: set(NO_UNITS.stated_by(version.shape).wanted) for version in (named, *others)}
-    shared = set.intersection(*units.values())
+    fields = {version: set(record_to_leaves(history.graph.known(version.key))) for version in units}
+    shared_units, shared_fields = set.intersection(*units.values()), set.intersection(*fields.values())
 
     def show(version: Version, version_key: Key) -> str:
-        distinct = [f"{'.'.join(path)} in {unit}" for path, unit in sorted(units[version] - shared)[:2]]
+        distinct = [f"{'.'.join(path)} in {unit}" for path, unit in sorted(units[version] - shared_units)[:2]]
+        distinct = distinct or [f"with {'.'.join(path)}" for path in sorted(fields[version] - shared_fields)[:2]]
         return f"{version_key} ({', '.join([history.label(version), *distinct])})"
 
     choices = [show(named, key), *(show(other, other.key) for other in others[:MAX_SHOWN])]

@@ -353,7 +353,9 @@ def cut_into_frames(data: bytes, states_sizes: bool) -> list[bytes]:
 
 @pytest.mark.more
 @pytest.mark.parametrize("states_sizes", [True, False])
-@pytest.mark.parametrize(("options", "passes"), [({}, 2), ({"schema": SCHEMA}, 1)])
+@pytest.mark.parametrize(
+    ("options", "passes"), [({}, 2), ({"schema": SCHEMA}, 2), ({"schema": SCHEMA, "strict": False}, 1)]
+)
 def test_passes_over_a_file_without_a_sidecar(tmp_path, monkeypatch, states_sizes, options, passes) -> None:
     data, path = plain(tmp_path, 3 * MANY), tmp_path / "a.ffs.zst"
     path.write_bytes(b"".join(cut_into_frames(data, states_sizes)))
@@ -374,7 +376,7 @@ def test_a_single_pass_gives_no_row_of_a_corrupt_frame(tmp_path) -> None:
     first, second = (gzip.compress(part, 1) for part in (data[: len(data) // 2], data[len(data) // 2 :]))
     path.write_bytes(first + second[:-8] + bytes(4) + second[-4:])
     with pytest.raises(PbioError, match="PBIO_BAD_COMPRESSION"):
-        rows.extend(map(len, pb.read_batches(path, schema=SCHEMA)))
+        rows.extend(map(len, pb.read_batches(path, schema=SCHEMA, strict=False)))
     assert 0 < sum(rows) <= MANY // 2
     assert numbers(path, schema=SCHEMA, ignoreCorruptFiles=True) == []
 
@@ -384,6 +386,6 @@ def test_a_single_pass_gives_no_row_of_a_corrupt_frame(tmp_path) -> None:
 def test_a_single_pass_finds_a_truncated_frame(tmp_path, lost) -> None:
     path = tmp_path / "a.ffs.zst"
     path.write_bytes(b"".join(cut_into_frames(plain(tmp_path, MANY), True))[:-lost])
-    assert code_of(path, schema=SCHEMA) == code_of(path) == "PBIO_TRUNCATED"
-    found = numbers(path, schema=SCHEMA, truncatedTail="ignore")
+    assert code_of(path, schema=SCHEMA, strict=False) == code_of(path) == "PBIO_TRUNCATED"
+    found = numbers(path, schema=SCHEMA, strict=False, truncatedTail="ignore")
     assert found == numbers(path, truncatedTail="ignore") == list(range(max(len(found), MANY // 2)))

@@ -19,7 +19,7 @@ SPLIT = {"id": 2, "rh": None, "temp": None, "humidity": 41, "temp_2": 100}
 
 @pytest.fixture
 def job(tmp_path):
-    return Job(tmp_path / "landing", schemaLocation=tmp_path / "schema", strict="all")
+    return Job(tmp_path / "landing", schemaLocation=tmp_path / "schema")
 
 
 def ingest(job, form, row, **options):
@@ -42,7 +42,7 @@ def read_schemas(job):
 @pytest.mark.more
 @pytest.mark.parametrize("is_running", [False, True])
 @pytest.mark.parametrize(("choice", "row"), [(0, LINKED), (1, SPLIT)])
-def test_a_strict_ingest_stops_before_it_stores_anything_and_goes_on_with_either_entry(job, is_running, choice, row):
+def test_an_ingest_stops_before_it_stores_anything_and_goes_on_with_either_entry(job, is_running, choice, row):
     job.land(OLD, OLD_ROW)
     job.drain(query := job.load())
     stored = read_schemas(job)
@@ -58,7 +58,7 @@ def test_a_strict_ingest_stops_before_it_stores_anything_and_goes_on_with_either
 
 def test_a_lenient_ingest_warns_once_and_the_split_is_no_doubt_afterwards(job, caplog):
     ingest(job, OLD, OLD_ROW)
-    assert ingest(job, NEW, NEW_ROW, strict=True) == [SPLIT]
+    assert ingest(job, NEW, NEW_ROW, strict=False) == [SPLIT]
     assert ingest(job, NEW, NEW_ROW | {"id": 3}) == [SPLIT | {"id": 3}]
     later = {"sensor": NEW["sensor"] | {"site": "string"}}
     assert ingest(job, later, NEW_ROW | {"site": "roof"}) == [SPLIT | {"site": "roof"}]

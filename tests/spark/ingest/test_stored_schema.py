@@ -105,9 +105,12 @@ def test_a_field_is_new_unless_a_column_determines_it(job, name):
     assert job.run() == [old_record]
     job.archive()
     job.land(typed(**new) if changes is None else pbio.evolve(old, typed(**new), changes=changes), new_record)
-    assert job.run() == [new_row]
+    if None in new_row.values():
+        with fails("PBIO_SPLIT_COLUMN"):
+            job.run()
+    assert job.run(strict=None not in new_row.values()) == [new_row]
     job.land(old, old_record)
-    assert job.run() == [old_row]
+    assert job.run(acceptDoubts="repeats") == [old_row]
     columns = job.schema
     job.archive()
     assert (job.run(), job.schema, columns.names) == ([], columns, list(new_row))
@@ -225,12 +228,12 @@ def test_a_column_that_cannot_hold_a_conversion_can_be_removed(job, tmp_path):
     assert job.run() == [{"n_2": 10**8}, {"n_2": 2000}]
 
 
-def test_two_units_for_a_column_without_one_stop_nothing(job):
+def test_two_units_for_a_column_without_one_get_a_column_each(job):
     job.land(typed(u="float64"), {"u": 1})
     job.run()
     for value, kind in enumerate(("float64", "float64 m", "float64 km")):
         job.land(typed(u=kind), {"u": value})
-    assert [[*row.values()] for row in job.run()] == [[0, None, None], [None, 1, None], [None, None, 2]]
+    assert [[*row.values()] for row in job.run(strict=False)] == [[0, None, None], [None, 1, None], [None, None, 2]]
 
 
 @pytest.mark.more
@@ -246,7 +249,7 @@ def test_an_unchanged_sender_keeps_its_column_beside_a_new_one(job, kinds, is_ar
     if is_archived:
         job.archive()
     job.land(newcomer, {"depth": 3})
-    assert job.run() == [{"depth": None, "depth_2": 3}]
+    assert job.run(strict=False) == [{"depth": None, "depth_2": 3}]
     job.land(unchanged, {"depth": 4})
     assert job.run() == [{"depth": 4, "depth_2": None}]
 
@@ -256,7 +259,7 @@ def test_a_new_sender_without_a_unit_takes_neither_of_two_units(job):
     job.run()
     job.land(typed(depth="float64 m"), {"depth": 2})
     job.land(typed(depth="float64"), {"depth": 3})
-    assert [row["depth"] for row in job.run()] == [None, None]
+    assert [row["depth"] for row in job.run(strict=False)] == [None, None]
     assert job.schema.names == ["depth", "depth_2", "depth_3"]
 
 
@@ -265,7 +268,7 @@ def test_columns_that_1_3_0_has_split_stay(job, tmp_path):
     job.land(unchanged := typed(depth="float64"), {"depth": 2})
     job.run()
     job.land(typed(depth="float64 m"), {"depth": 3})
-    job.run()
+    job.run(strict=False)
     stored = json.loads((path := max((tmp_path / "schema").iterdir())).read_text())
     (sender,) = stored.pop("senders")
     stored["columns"].append(sender | {"column": ["depth_3"]})
@@ -399,7 +402,7 @@ def test_two_queries_that_store_at_once_lose_no_column(job, tmp_path, monkeypatc
         return create(*arguments)
 
     monkeypatch.setattr(location, "create_file", slow)
-    assert job.run() == [{"b": None, "a": 1}]
+    assert job.run(strict=False) == [{"b": None, "a": 1}]
 
 
 @pytest.mark.more

@@ -28,6 +28,7 @@ V2 = json_to_record('{"sensor": {"id": "int64", "kelvin": "float64", "place": "s
 MACHINES = ("x86-64", "i386", "sparc")
 KELVIN = StructType([StructField("kelvin", DoubleType())])
 UP = "{ old.id = new.id; old.kelvin = new.temp + 273.0; old.place = new.place; }"
+OLD, NEW = record_to_format(V1).id.hex(), record_to_format(V2).id.hex()
 IDS = {machine: record_to_format(V1, machine).id.hex() for machine in MACHINES}
 
 
@@ -54,8 +55,8 @@ def option(source: Any, target: Any, ecode: str = UP) -> str:
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("source", [*IDS.values(), "sensor@1", record_to_json(V1), json.loads(record_to_json(V1))])
-@pytest.mark.parametrize("target", [record_to_format(V2).id.hex(), "sensor@2", record_to_json(V2)])
+@pytest.mark.parametrize("source", [*IDS.values(), record_to_json(V1), json.loads(record_to_json(V1))])
+@pytest.mark.parametrize("target", [NEW, record_to_json(V2)])
 def test_a_transform_is_of_record_types_however_they_are_named(sensors: Path, source: Any, target: Any) -> None:
     rows = load(sensors, readerFormat=record_to_json(V2), transforms=option(source, target))
     assert [row["kelvin"] for row in rows] == [274.0, 274.0, 274.0, 300.0]
@@ -63,7 +64,7 @@ def test_a_transform_is_of_record_types_however_they_are_named(sensors: Path, so
 
 def test_the_order_of_fields_is_not_part_of_the_type(sensors: Path) -> None:
     turned = '{"sensor": {"place": "string", "temp": "float64", "id": "int64"}}'
-    rows = load(sensors, readerFormat="sensor@2", transforms=option(turned, "sensor@2"))
+    rows = load(sensors, readerFormat=NEW, transforms=option(turned, NEW))
     assert [row["kelvin"] for row in rows] == [274.0, 274.0, 274.0, 300.0]
 
 
@@ -80,14 +81,16 @@ def test_a_type_may_be_one_that_only_the_reader_has(sensors: Path) -> None:
 def test_a_reader_calls_the_two_records_as_he_likes(sensors: Path, words: tuple[str, str]) -> None:
     source, target = words
     ecode = UP.replace("new.", f"{source}.").replace("old.", f"{target}.")
-    said: dict[str, Any] = {"readerFormat": "sensor@2", "transforms": option("sensor@1", "sensor@2", ecode)}
+    said: dict[str, Any] = {"readerFormat": NEW, "transforms": option(OLD, NEW, ecode)}
     assert [row["kelvin"] for row in load(sensors, **said)] == [274.0, 274.0, 274.0, 300.0]
     assert [row["id"] for row in load(sensors, **said, filter="{ return input.kelvin > 280; }")] == [2]
 
 
 def test_a_name_that_several_types_have_lists_their_versions(sensors: Path) -> None:
     with pytest.raises(PbioError, match=r"(?s)PBIO_SEVERAL_FORMATS.*2 record types.*'sensor'.*sensor@1 \("):
-        load(sensors, transforms=option("sensor", "sensor@2"))
+        load(sensors, transforms=option("sensor", NEW))
+    with pytest.raises(PbioError, match=rf"(?s)PBIO_UNSTABLE_NUMBER.*{NEW} \(sensor@2, with kelvin\).*with temp"):
+        load(sensors, readerFormat="sensor@2")
     with pytest.raises(PbioError, match=r"(?s)PBIO_UNKNOWN_FORMAT.*hint.*the result of evolve"):
         load(sensors, readerFormat="sensor@3")
 
@@ -109,8 +112,9 @@ def test_how_nulls_are_written_makes_no_difference_to_what_a_transform_leads_fro
     said: dict[str, Any] = {"readerFormat": record_to_json(V2)}
     rows = load(nullable, **said, transforms=option(source, "sensor", UP))
     assert [row["kelvin"] for row in rows] == [274.0, None] * 2
+    copies = "to.id = from.id; to.place = from.place;"
     kelvin = "if (present(from.temp)) to.kelvin = from.temp + 273.0; else to.kelvin = -1;"
-    rows = load(nullable, **said, transforms=option(source, "sensor", f"{{ to.id = from.id; {kelvin} }}"))
+    rows = load(nullable, **said, transforms=option(source, "sensor", f"{{ {copies} {kelvin} }}"))
     assert [row["kelvin"] for row in rows] == [274.0, -1.0] * 2
 
 
@@ -120,40 +124,42 @@ def test_what_the_reader_calls_so_is_meant_where_the_files_have_other_types_of_t
 
 
 def test_a_transform_that_fits_no_record_says_how_the_nearest_type_differs(sensors: Path) -> None:
-    """It may be why a column is empty, so it is told before that."""
     (sensors / "2.ffs").unlink()
     near = {"sensor": {"id": "int32", "temp": "float64", "place": "string"}}
     rows = load(sensors, readerFormat=record_to_json(V2), transforms=option(near, "sensor"))
     assert [row["kelvin"] for row in rows] == [274.0] * 3
     far = {"sensor": {"id": "int32", "temp": "float64", **dict.fromkeys("abcdefg", "int8")}}
+    said = {"readerFormat": record_to_json(V2), "transforms": option(far, "sensor", "{ old.kelvin = new.temp; }")}
+    with pytest.raises(PbioError, match=rf"(?s)PBIO_SPLIT_COLUMN.*transforms=.*{IDS['i386']}"):
+        load(sensors, **said)
     with pytest.raises(PbioError, match=r"PBIO_UNFILLED(.|\n)*the nearest, differs: .*id: int32 -> int64") as caught:
-        load(sensors, readerFormat=record_to_json(V2), transforms=option(far, "sensor", "{ old.kelvin = new.temp; }"))
+        load(sensors, **said, strict=False)
     assert "did you mean" not in str(caught.value)
 
 
 def test_what_does_not_work_is_an_error(sensors: Path) -> None:
     def refused(source: str, target: str, ecode: str = UP) -> PbioError:
         with pytest.raises(PbioError) as caught:
-            load(sensors, readerFormat="sensor@2", transforms=option(source, target, ecode))
+            load(sensors, readerFormat=NEW, transforms=option(source, target, ecode))
         return caught.value
 
-    wrong = refused("sensor@1", "sensor@2", "{ old.id = new.idd; }")
+    wrong = refused(OLD, NEW, "{ old.id = new.idd; }")
     assert wrong.code == "PBIO_BAD_PROGRAM"
     assert "{ old.id = new.idd; }" in str(wrong)
     assert "^^^" in str(wrong)
     assert "did you mean 'id'" in str(wrong)
     for word in ("to.id = from.idd", "output.id = input.idd"):
-        assert "has no field 'idd'" in str(refused("sensor@1", "sensor@2", f"{{ {word}; }}"))
+        assert "has no field 'idd'" in str(refused(OLD, NEW, f"{{ {word}; }}"))
     assert "to itself" in str(refused(IDS["i386"], IDS["sparc"]))
-    assert "keeps state" in str(refused("sensor@1", "sensor@2", "{ static int n = 0; n++; old.id = n; }"))
-    assert refused("sensr", "sensor@2").code == "PBIO_UNKNOWN_FORMAT"
-    assert "lacks its `from`" in str(refused("", "sensor@2"))
+    assert "keeps state" in str(refused(OLD, NEW, "{ static int n = 0; n++; old.id = n; }"))
+    assert refused("sensr", NEW).code == "PBIO_UNKNOWN_FORMAT"
+    assert "lacks its `from`" in str(refused("", NEW))
 
 
 def test_two_programs_between_the_same_types_contradict_each_other(sensors: Path) -> None:
-    two = json.loads(option(IDS["i386"], "sensor@2")) + json.loads(option(IDS["sparc"], "sensor@2", "{ old.id = 1; }"))
+    two = json.loads(option(IDS["i386"], NEW)) + json.loads(option(IDS["sparc"], NEW, "{ old.id = 1; }"))
     with pytest.raises(PbioError, match=r"PBIO_BAD_OPTION(.|\n)*two programs"):
-        load(sensors, readerFormat="sensor@2", transforms=json.dumps(two))
+        load(sensors, readerFormat=NEW, transforms=json.dumps(two))
 
 
 @pytest.mark.parametrize("schema", [True, False], ids=["a schema", "readerFormat"])
@@ -172,7 +178,7 @@ def test_a_reader_has_the_word_over_what_formats_carry(tmp_path: Path) -> None:
     file_of(
         tmp_path / "1.ffs", evolve(old, record_to_format(V1), UP), {"id": 1, "temp": 1.0, "place": "a"}, also=(old,)
     )
-    own = option(record_to_json(V1), "sensor@1", "{ to.kelvin = from.temp + 1000.0; }")
+    own = option(record_to_json(V1), "sensor@1", UP.replace("273", "1000"))
     assert load(tmp_path, readerFormat=record_to_json(V2), transforms=own)[0]["kelvin"] == 1001.0
 
 
@@ -200,6 +206,6 @@ def test_a_stream_takes_names_that_last() -> None:
 def test_a_store_knows_types_too(sensors: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
     store = str(tmp_path_factory.mktemp("store"))
     FolderStore(store).put(record_to_format(json_to_record('{"later": {"x": "float64"}}')))
-    said = option("sensor@1", "later", "{ output.x = input.temp; }")
+    said = option(OLD, "later", "{ output.x = input.temp; }")
     rows = load(sensors, readerFormat="later", formatStore=store, transforms=said, onReject="drop")
     assert rows == [{"x": 1.0}] * 3

@@ -1,4 +1,4 @@
-"""Never a silent null: an unfilled column is an error with a suggestion, or a warning where more formats may come."""
+"""Never a silent null: a misspelt column, a lost value and a likely rename are errors with a suggestion."""
 
 from __future__ import annotations
 
@@ -12,7 +12,6 @@ import pyarrow as pa
 import pytest
 from pyspark.sql.types import DataType, DoubleType, IntegerType, LongType, StringType, StructField, StructType
 
-from ecode.types import FLOAT64, INT64, Field, Notes, record
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.formats import Format
@@ -49,10 +48,10 @@ def sensors(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def refused(folder: Path, **options: Any) -> PbioError:
+def refused(folder: Path, code: str = "PBIO_UNFILLED", **options: Any) -> PbioError:
     with pytest.raises(PbioError) as caught:
         plan(folder, **options)
-    assert caught.value.code == "PBIO_UNFILLED"
+    assert caught.value.code == code
     return caught.value
 
 
@@ -62,7 +61,7 @@ def test_a_reader_may_be_deployed_before_its_senders(sensors: Path, option: str,
     schema = columns(id=LongType(), temp=DoubleType(), **{name: DoubleType()})
     asked = {option: schema if option == "schema" else json.dumps({"sensor": dict.fromkeys(schema.names, "double")})}
     assert load(sensors / "1.ffs", **asked) == [{"id": n, "temp": n, name: None} for n in range(3)]
-    assert [repr(name) in message for message in caplog.messages] == [True]
+    assert not caplog.messages
     assert refused(sensors / "1.ffs", onUnfilled="fail", **asked).field == f"$.{name}"
 
 
@@ -73,7 +72,7 @@ def test_a_misspelling_beside_a_new_column_and_a_table_of_nulls_are_refused(sens
 
 def test_thresholds_without_a_reader_type_drop_nothing(sensors: Path, caplog) -> None:
     assert load(sensors, onReject="drop", mismatchThreshold=0, diffThreshold=0) == load(sensors)
-    schema = columns(id=LongType(), quality=LongType())
+    schema = columns(id=LongType(), place=StringType())
     assert len(load(sensors, schema=schema, onReject="drop", mismatchThreshold=0, diffThreshold=0)) == 4
     assert "onReject" in caplog.text
 
@@ -92,23 +91,12 @@ def test_a_column_that_no_record_can_fill(sensors: Path, caplog: pytest.LogCaptu
     assert load(sensors, schema=schema, defaults='{"tmep": 7.5}')[0]["tmep"] == 7.5
 
 
-@pytest.mark.parametrize(("unit", "is_suspected"), [("K", True), ("degC", False)])
-def test_a_field_of_another_unit_is_not_a_rename(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture, unit: str, is_suspected: bool
-) -> None:
-    old = record("sensor", [Field("id", INT64), Field("temp", FLOAT64, Notes(units=unit))])
-    new = record("sensor", [Field("id", INT64), Field("temperature_k", FLOAT64, Notes(units="K"))])
-    file_of(tmp_path / "1.ffs", record_to_format(old), {"id": 1, "temp": 20.0})
-    file_of(tmp_path / "2.ffs", record_to_format(new), {"id": 2, "temperature_k": 300.0})
-    load(tmp_path, readerFormat="sensor@2")
-    assert ("if that means the same in the same unit, use fieldAliases" in caplog.text) == is_suspected
-
-
 def test_the_same_of_the_fields_of_readerFormat(sensors: Path) -> None:  # noqa: N802 - the option's name
     wanted = '{"sensor": {"id": "int64", "palce": "string"}}'
     assert "did you mean 'place'?" in str(refused(sensors, readerFormat=wanted))
     filled = '{"sensor": {"id": "int64", "palce": ["string", "nowhere"]}}'
-    assert {row["palce"] for row in load(sensors, readerFormat=filled)} == {"nowhere"}
+    assert refused(sensors, "PBIO_SPLIT_COLUMN", readerFormat=filled).field == "$.palce"
+    assert {row["palce"] for row in load(sensors, readerFormat=filled, onUnfilled="ignore")} == {"nowhere"}
 
 
 @pytest.mark.parametrize(
@@ -176,17 +164,11 @@ def test_an_alias_that_no_format_needs_any_more(sensors: Path) -> None:
     assert load(sensors, fieldAliases='{"temperature_k": "temp"}')[0]["temperature_k"] == 300.0
 
 
-def test_what_only_some_formats_lack_is_said_once(sensors: Path, caplog: pytest.LogCaptureFixture) -> None:
-    rows = load(sensors, readerFormat=record_to_json(V2))
+def test_a_dropped_and_an_added_field_stop_a_reader_who_names_one(sensors: Path, caplog) -> None:
+    error = refused(sensors, "PBIO_SPLIT_COLUMN", readerFormat=record_to_json(V2))
+    assert '"temp": "temperature_k"' in error.hint
+    rows = load(sensors, readerFormat=record_to_json(V2), onUnfilled="ignore")
     assert [row["temperature_k"] for row in rows] == [None] * 3 + [300.0]
-    doubt, said = caplog.messages
-    assert doubt.startswith("[PBIO_SPLIT_COLUMN]")
-    assert "the columns 'temperature_k', 'quality' are null for 3 of 4 records, which lack them" in said
-    assert f"sensor@1 ({record_to_format(V1, 'sparc').id.hex()})" in said
-    assert "'temperature_k' may be called 'temp' there" in said
-    assert said.count("may be called") == 1
-    caplog.clear()
-    load(sensors, readerFormat=record_to_json(V2), onUnfilled="ignore")
     load(sensors)  # the columns of the union were not named by a user
     load(sensors, schema=columns(temperature_k=DoubleType()), defaults='{"temperature_k": 0.0}')
     assert not caplog.messages
@@ -199,19 +181,16 @@ def test_a_reader_that_names_all_columns_chose_none(sensors: Path, caplog: pytes
     )
     assert [row["Quality"] for row in load(sensors, schema=every)] == [None] * 3 + [1]
     assert not caplog.messages
-    load(sensors, schema=StructType(every.fields[:3]))  # a table that is older than the new version
-    (said,) = caplog.messages
-    assert "the column 'temp' is null for 1 of 4 records" in said
+    of_older_table = StructType(every.fields[:3])
+    assert refused(sensors, "PBIO_SPLIT_COLUMN", schema=of_older_table).field == "$.temp"
 
 
 def test_an_own_transform_that_no_record_goes_through(sensors: Path) -> None:
-    up = json.dumps([{"from": "sensor@1", "to": "sensor@2", "ecode": "{ to.temperature_k = from.temp; }"}])
-    assert None not in [row["temperature_k"] for row in load(sensors, transforms=up)]
-    gone = json.dumps(
-        [{"from": {"sensor": {"tt": "float64"}}, "to": "sensor@2", "ecode": "{ to.temperature_k = from.tt; }"}]
-    )
-    assert "no record uses the transform" in str(refused(sensors, readerFormat=record_to_json(V2), transforms=gone))
-    assert load(sensors, readerFormat=record_to_json(V2), transforms=gone, onUnfilled="warn")
+    old, new = record_to_format(V1, "sparc").id.hex(), record_to_format(V2).id.hex()
+    up = json.dumps([{"from": new, "to": old, "changes": {"temp": "temperature_k"}}])
+    assert None not in [row["temperature_k"] for row in load(sensors, readerFormat=new, transforms=up)]
+    gone = json.dumps([{"from": {"sensor": {"tt": "float64"}}, "to": new, "ecode": "{ to.temperature_k = from.tt; }"}])
+    assert "no record uses the transform" in str(refused(sensors, readerFormat=new, transforms=gone, strict=False))
 
 
 def test_a_program_that_never_writes_a_column(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
@@ -220,12 +199,10 @@ def test_a_program_that_never_writes_a_column(tmp_path: Path, caplog: pytest.Log
     with FileWriter(tmp_path / "a.ffs") as writer:
         writer.describe(old)
         writer.data(form, {"id": 1, "temp": 1.0, "place": "x"})
-    assert refused(tmp_path, readerFormat=record_to_json(V2), onUnfilled="fail").field == "$.temperature_k"
-    # A user who names an existing type has not written its fields.
-    assert load(tmp_path, readerFormat="sensor@1")[0]["quality"] == 1
-    (said,) = caplog.messages
-    assert "'temperature_k' is null for 1 of 1 records, which lack it" in said
-    assert "'place' is null for 1 of 1 records, which lose it on the way to the reader schema" in said
+    assert refused(tmp_path, readerFormat="sensor@1").field == "$.place"
+    (row,) = load(tmp_path, readerFormat="sensor@1", defaults='{"place": "?"}')
+    assert row == {"id": 1, "temperature_k": None, "place": "?", "quality": 1}
+    assert not caplog.messages
     made = columns(a=LongType(), b=LongType())
     assert refused(tmp_path, schema=made, transform="{ output.a = input.id; }").field == "$.b"
 
@@ -247,37 +224,33 @@ def test_special_columns_are_the_sources(tmp_path: Path) -> None:
 
 
 def test_formats_that_are_left_out_fill_nothing(sensors: Path) -> None:
-    schema = columns(quality=LongType())
-    assert len(load(sensors, schema=schema)) == 4
-    assert refused(sensors, schema=schema, formatId=record_to_format(V1, "sparc").id.hex()).field == "$.quality"
+    said = {"schema": columns(quality=LongType()), "strict": False}
+    assert len(load(sensors, **said)) == 4
+    assert refused(sensors, **said, formatId=record_to_format(V1, "sparc").id.hex()).field == "$.quality"
 
 
-def test_planning_looks_further_before_it_refuses(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_planning_looks_further_before_it_refuses(tmp_path: Path) -> None:
     """The only format with the field comes beyond the head of a file that is too small to be split."""
+    later = json_to_record('{"sensor": {"id": "int64", "temp": "float64", "place": "string", "quality": "int32"}}')
     with FileWriter(tmp_path / "a.ffs") as writer:
         for n in range(3):
             writer.data(record_to_format(V1), {"id": n, "temp": 0.0, "place": "x" * 500_000})
-        writer.data(record_to_format(V2), {"id": 9, "temperature_k": 1.0, "place": "", "quality": 5})
+        writer.data(record_to_format(later), {"id": 9, "temp": 1.0, "place": "", "quality": 5})
     schema = columns(quality=IntegerType())
     assert [row["quality"] for row in load(tmp_path, schema=schema)] == [None, None, None, 5]
     assert refused(tmp_path, schema=columns(qualty=IntegerType())).hint
-    caplog.clear()
-    assert len(load(tmp_path, schema=columns(qualty=IntegerType()), scanLimit="1m")) == 4
-    assert any("no record can fill" in message for message in caplog.messages)
+    assert refused(tmp_path, "PBIO_SPLIT_COLUMN", schema=columns(qualty=IntegerType()), scanLimit="1m").hint
 
 
-def test_a_stream_warns_once_for_more_may_come(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_stream_stops_at_a_misspelt_column() -> None:
     form, schema = record_to_format(V1), pa.schema([("tmep", pa.float64())])
 
     def planner(**options: str) -> ReadPlanner:
         request = options_to_request(parse_options(options, Scope.STREAM), schema, is_projection=True)
         return ReadPlanner(replace(request, is_stream=True, is_open=True))
 
-    stream = planner()
-    stream.plan(InputSummary([form], [form]))
-    stream.plan(InputSummary([form], [form]))
-    (said,) = caplog.messages
-    assert "did you mean 'temp'" in said
+    with pytest.raises(PbioError, match=r"PBIO_SPLIT_COLUMN.*'tmep'.*'temp'"):
+        planner().plan(InputSummary([form], [form]))
     with pytest.raises(PbioError, match="PBIO_UNFILLED"):
         planner(onUnfilled="fail").plan(InputSummary([form], [form]))
 

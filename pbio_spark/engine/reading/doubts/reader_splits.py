@@ -129,9 +129,10 @@ def _list_gaps(query: ReadQuery) -> Iterator[tuple[Format, Record, list[Path], S
 
 
 def _list_empty(query: ReadQuery, wanted: Record, key: Key) -> list[Path]:
-    """The needed columns that neither a format nor the option `defaults` fills."""
+    """The needed columns that neither a format nor the option `defaults` fills. An array fills its own count."""
     filled = _find_effects(query, wanted, key)
-    empty = (column for column in record_to_leaves(wanted) if column not in filled)
+    counts = {name for struct in wanted.structs for name in struct.controls}
+    empty = (column for column in record_to_leaves(wanted) if column not in filled and column[-1] not in counts)
     return [column for column in empty if query.needs(column) and ".".join(column) not in query.plan.selection.defaults]
 
 

@@ -5,6 +5,7 @@
     channel    `Channel`: submit, subscribe
     reader_versions
                the version that a subscriber or its code gets
+    moves      refuses to move a named subscriber to a version that its program has not asked for
     version_hints
                how errors spell versions, and the handles that name them
     display    what a notebook shows of a channel and of a space

@@ -19,7 +19,7 @@ Say that `temp` is in degF in `oven@1` and in degC in `oven@2`, the current vers
     space.channel("c")                         subscribe()              oven@2    3
 
 New code at the sources sees its handle's version (`find_input`). That version governs only the code: the events that a
-filter passes on arrive in the version of their reader (`find_output`). `subscribe.moves` has the refusals.
+filter passes on arrive in the version of their reader (`find_output`). `moves` has the refusals.
 """
 
 from __future__ import annotations

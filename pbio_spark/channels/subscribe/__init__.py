@@ -9,7 +9,6 @@ coalesce      many small pieces -> batches, in one read
 plan          `SubscriberPlanner`: a subscriber's types and a format -> a compiled reader
 unfilled      fields of a wanted type that no event can fill
 options       the options of a subscriber
-moves         refuses to move a named subscriber to a version that its program has not asked for
 delivered     events as subscribers get them
 calls         refuses `async` handlers, and a second thread
 consumer      what every subscriber has: its channel, types, handlers and presence

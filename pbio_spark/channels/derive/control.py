@@ -295,7 +295,6 @@ class Control:
         modulator: Modulator,
         subscriber: str | None,
         expire_after: Duration,
-        is_moving: bool = False,
         start: Position | None = None,
         named: str | None = None,
     ) -> tuple[ChannelInfo, str, bool]:
@@ -304,7 +303,6 @@ class Control:
 
         Args:
             subscriber: its name; None for one that is forgotten when it leaves.
-            is_moving: whether it will leave its present code by itself.
             start: where in the parent it goes on if the code is new to it.
             named: the ID of the version of the parent that its program names. Without one, kept code goes on unasked.
         """
@@ -342,14 +340,6 @@ class Control:
                 watch_parent(self.history, parent)
                 if not is_new:
                     _warn_if_changed(presence, self._derivation(info), derivation)
-                if is_new and subscriber and not is_moving and self._has_other_code(folder, parent, info, subscriber):
-                    log.warning(
-                        "%r has other code at the sources of %r, which keeps its unread events until it expires; "
-                        "that channel's unsubscribe(%r) ends all of it",
-                        subscriber,
-                        parent.name,
-                        subscriber,
-                    )
                 return info.as_of(seen) if self._only_adds(info, seen) else info, presence, is_new
 
     def find_attached(
@@ -394,11 +384,18 @@ class Control:
         is_whole = start is None or (info.since == info.id and info.gone <= start)
         return is_whole and making(info.derivation) == making(wanted)
 
-    def _has_other_code(self, folder: Folder, parent: ChannelInfo, own: ChannelInfo, subscriber: str) -> bool:
-        """Whether a subscriber has already given code to a channel's sources under the same name."""
+    def warn_of_other_code(self, folder: Folder, parent: ChannelInfo, own: ChannelInfo, subscriber: str) -> None:
+        """Tell a subscriber with new code if it has already given other code to a channel's sources."""
         children = self.history.children(parent.id)
         others = {child.id for child in children if child.is_temporary} - {own.id}
-        return bool(subscribers.of_name(folder, subscriber, others))
+        if subscribers.of_name(folder, subscriber, others):
+            log.warning(
+                "%r has other code at the sources of %r, which keeps its unread events until it expires; "
+                "that channel's unsubscribe(%r) ends all of it",
+                subscriber,
+                parent.name,
+                subscriber,
+            )
 
     def _holder(self, name: AnyChannel, state: State) -> ChannelInfo | SharedBlock:
         """The channel or the block of a name. Raises PBIO_UNKNOWN_CHANNEL."""

@@ -235,7 +235,8 @@ class DoubtKind(Enum):
     PLAIN_CHAR = DoubtRow(
         DoubtSubject.C_LOGS,
         "PBIO_AMBIGUOUS_MACHINE",
-        "A struct has a number of type `char`, and is read without `machine`.",
+        "A read without `machine` meets a number of type `char` above 127, or one in an array, a bit field or an "
+        "expression.",
         "Give `machine`.",
     )
     UNNAMED_SYSTEM = DoubtRow(

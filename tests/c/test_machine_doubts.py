@@ -26,7 +26,8 @@ def count_doubts(caplog):
     [
         ("char c, d; short n;", {}),
         ("char c : 3; short n;", {}),
-        ("struct point a, b; short n;", {"columns": ["b"]}),
+        ("struct point a, b; short n;", {"columns": ["a"]}),
+        ("struct point a[2]; short n;", {}),
         ("char c; short n;", {"columns": ["n"], "cSync": "c != 0"}),
         ("char c; short n;", {"columns": ["n"], "filter": "{ return input.c != 0; }"}),
         ("char c; short n;", {"columns": ["n"], "predicate": "c <> 0"}),
@@ -49,10 +50,25 @@ def test_a_plain_char_needs_a_machine(log, caplog, members, options):
         ("short n; char text[2];", {}),
         ("char c; short n;", {"columns": ["n"]}),
         ("char c; short n;", {"cSkipFields": "c"}),
+        ("unsigned char c; char d; short n;", {}),
+        ("struct point { char x; } a, b; short n;", {"columns": ["b"]}),
     ],
 )
 def test_values_that_are_the_same_everywhere_need_none(log, members, options):
-    assert len(pbio.read_arrow(log, cHeader=f"struct sample {{ {members} }};", **options, strict=True)) == 1
+    assert len(pbio.read_arrow(log, cHeader=f"struct sample {{ {members} }};", **options)) == 1
+
+
+@pytest.mark.parametrize("place", range(4))
+def test_one_byte_above_127_among_letters_stops_a_read_of_many_files(tmp_path, caplog, place):
+    header = "struct pair { char x, y; }; struct sample { int n; struct pair a, b; };"
+    for number in range(20):
+        (tmp_path / f"{number:02}.bin").write_bytes(struct.pack("<i4s", number, b"ABC\x7f"))
+    options = {"cHeader": header, "cStruct": "sample"}
+    assert pbio.read_arrow(tmp_path, **options)["b"].to_pylist() == [{"x": 67, "y": 127}] * 20
+    assert not caplog.messages
+    (tmp_path / "11.bin").write_bytes(struct.pack("<i4B", 11, *(128 if at == place else 65 for at in range(4))))
+    with pytest.raises(pbio.PbioError, match=rf"(?s){CODE}. {['a.x', 'a.y', 'b.x', 'b.y'][place]} of .*11.bin"):
+        pbio.read_arrow(tmp_path, **options)
 
 
 @pytest.mark.parametrize(("machine", "value"), [("x86-64", -10), ("aarch64", 246)])

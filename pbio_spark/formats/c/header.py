@@ -7,7 +7,9 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Literal, TypedDict
 
+from ecode.support.remedies import Remedy
 from ecode.support.suggest import suggest_names
+from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.encodings import UTF_8
 from pbio_spark.base.errors import PathNotFoundError, PbioError
@@ -48,6 +50,27 @@ class CHeader:
 
 
 @dataclass(frozen=True, slots=True)
+class PlainChar:
+    """A number of type `char`, whose sign depends on the machine.
+
+    Attributes:
+        offset: of its byte in the struct. None if it is not one whole byte, as in a bit field or an array.
+    """
+
+    path: str
+    offset: int | None
+
+    def to_doubt(self, struct: str) -> Doubt:
+        """Return the doubt about its values in the struct of a name."""
+        what = "is a plain char" if self.offset is None else "is a plain char with a byte above 127"
+        reason = f"{self.path} of {struct} {what}, which is signed on x86 and unsigned on ARM Linux"
+        hint = Remedy(
+            "name the machine that wrote the records, as in {machine}=x86-64, {machine}=aarch64 or {machine}=native"
+        )
+        return Doubt(DoubtKind.PLAIN_CHAR, reason, hint, self.path, outcome="It is read as on this machine")
+
+
+@dataclass(frozen=True, slots=True)
 class CStruct:
     """A struct as a machine has it in memory.
 
@@ -59,7 +82,7 @@ class CStruct:
         name: in the header.
         short_records: how records are read that lack its last bytes; None if they are bad records.
         to_image: makes the record, in place of `unpacking`, of a message that no struct describes.
-        plain_chars: the paths of the numbers of type `char`, whose sign depends on the machine.
+        plain_chars: its numbers of type `char`, unless the reader has named the machine.
         doubts: about the text of its header.
         spelling: of its type in a program, with its namespaces.
         brackets: the paths of the members whose comments have brackets, with the texts in them.
@@ -74,7 +97,7 @@ class CStruct:
     flexible: FlexibleArray | None = None
     short_records: ShortRecords | None = None
     to_image: Callable[[bytes], bytes] | None = None
-    plain_chars: tuple[str, ...] = ()
+    plain_chars: tuple[PlainChar, ...] = ()
     doubts: tuple[Doubt, ...] = ()
     spelling: str = ""
     brackets: tuple[tuple[str, tuple[str, ...]], ...] = ()

@@ -10,27 +10,22 @@ from ecode.support.remedies import Remedy
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
-from pbio_spark.formats.c.header import CHeader, CStruct
+from pbio_spark.formats.c.header import CHeader, CStruct, PlainChar
 from pbio_spark.formats.c.structs import header_to_struct
 from pbio_spark.formats.c_parser.targets import linux_flags
 
 
 def find_char_doubts(struct: CStruct, expressions: str) -> Iterator[Doubt]:
-    """One doubt for each number of type `char`, in a struct that is read without `machine`.
+    """The doubts about numbers of type `char` whose bytes no read looks at (see `char_check`).
 
     Args:
         expressions: those that find the records. A member in them concerns all columns.
     """
-    for path in struct.plain_chars:
-        reason = (
-            f"{path} of {struct.name} is a plain char, which is signed on x86 and unsigned on ARM Linux, and it is "
-            "read as on this machine"
-        )
-        hint = Remedy(
-            "name the machine that wrote the records, as in {machine}=x86-64, {machine}=aarch64 or {machine}=native"
-        )
-        is_in_expression = re.search(rf"\b{re.escape(path)}\b", expressions)
-        yield Doubt(DoubtKind.PLAIN_CHAR, reason, hint, "" if is_in_expression else path)
+    for char in struct.plain_chars:
+        if re.search(rf"\b{re.escape(char.path)}\b", expressions):
+            yield replace(PlainChar(char.path, None).to_doubt(struct.name), column="")
+        elif char.offset is None:
+            yield char.to_doubt(struct.name)
 
 
 def find_system_doubts(struct: CStruct, header: CHeader) -> Iterator[Doubt]:

@@ -26,7 +26,7 @@ from pbio_spark.formats.body.struct_layout import FieldLayout, StructLayout
 from pbio_spark.formats.body.type_string import BASE_TYPES, type_to_type_string
 from pbio_spark.formats.c.bracket_units import list_brackets
 from pbio_spark.formats.c.front_end import find_struct, header_to_source
-from pbio_spark.formats.c.header import CHeader, CStruct
+from pbio_spark.formats.c.header import CHeader, CStruct, PlainChar
 from pbio_spark.formats.c.unpacking import (
     BitField,
     ByteCopy,
@@ -52,6 +52,8 @@ _KINDS = {
 _PLAIN_CHARS = ("CHAR_S", "CHAR_U")
 _WIDE_CHARS = frozenset(("wchar_t", "char16_t", "char32_t"))
 _DEEPEST = 30
+_MOST_REPEATED_CHARS = 64
+"""Structs that repeat each other can have millions of chars. Beyond this number, the first one stands for all."""
 
 
 def header_to_declared(header: CHeader) -> Declared:
@@ -98,7 +100,9 @@ def header_to_struct(header: CHeader, name: str | None = None, *, has_all_notes:
         if warning is None
         else (Doubt(DoubtKind.COMMENT_SWALLOWS_MEMBER, warning.reason, recall_hint(warning) or ""),)
     )
-    struct = replace(struct, plain_chars=tuple(walk.plain_chars), doubts=doubts, spelling=chosen.spelling)
+    members = ((path, None if is_irregular else find_member(declared, path)) for path, is_irregular in walk.plain_chars)
+    chars = tuple(PlainChar(path, None if member is None else member.bit // 8) for path, member in members)
+    struct = replace(struct, plain_chars=chars, doubts=doubts, spelling=chosen.spelling)
     return _with_count(replace(struct, brackets=list_brackets(declared)), declared, header)
 
 
@@ -202,25 +206,26 @@ class _Walk:
         """The inner structs, by their names in the format."""
         self.chosen: set[str] = set()
         self.paths: list[str] = []
-        self.plain_chars: list[str] = []
+        self.plain_chars: list[tuple[str, bool]] = []
+        """Their paths, each with whether it stands for more or less than one byte."""
         self._header = header
         self._name = name
         self._top = top
         self._has_all_notes = has_all_notes
         self._laid: dict[tuple[CRecord, str], _Laid | None] = {}
-        self._first_chars: dict[tuple[CRecord, str], str] = {}
+        self._chars: dict[tuple[CRecord, str], list[tuple[str, bool]]] = {}
 
     def struct(self, declared: CRecord, prefix: str) -> _Laid | None:
         """The layout, without a name, of a struct whose members' paths have a prefix; None if none of them is read."""
         is_special = any(path.startswith(prefix) for path in (*self._header.union_members, *self._header.skip_fields))
         key = declared, prefix if is_special else ""
-        if key in self._first_chars:  # its members are not walked again
-            self.plain_chars.append(prefix + self._first_chars[key])
-        if key not in self._laid:
+        if key in self._laid:  # its members are not walked again
+            self.plain_chars += [(prefix + path, is_irregular) for path, is_irregular in self._chars[key]]
+        else:
             known = len(self.plain_chars)
             members = list(self._members(declared, prefix, 0, is_named=bool(prefix)))
-            if len(self.plain_chars) > known:
-                self._first_chars[key] = self.plain_chars[known].removeprefix(prefix)
+            chars = [(path.removeprefix(prefix), is_irregular) for path, is_irregular in self.plain_chars[known:]]
+            self._chars[key] = chars if len(chars) <= _MOST_REPEATED_CHARS else [(chars[0][0], True)]
             if members and not members[-1].count:
                 self._laid[key] = _lay_out_flexible(members, self._header.machine.pointer_size)
             else:
@@ -300,7 +305,7 @@ class _Walk:
             if field.order not in (None, self._header.machine.byte_order) and not field.width:
                 unpacking = Unpacking(size, size, tuple(ByteCopy(at, size - 1 - at, 1) for at in range(size)))
         if element != CHAR and (declared.element or declared).kind in _PLAIN_CHARS:  # also an enum of C++ on char
-            self.plain_chars.append(path)
+            self.plain_chars.append((path, bool(dims or field.width)))
         if self._has_all_notes:
             notes = replace(notes, bits=field.width or None, constants=() if notes.symbols else declared.constants)
         extents = tuple(dim or f"{field.name}_count" for dim in dims)

@@ -44,6 +44,8 @@ def options_to_layout(header: CHeader, options: Mapping[str, Any], name: str | N
         structs = [header_to_struct(replace(records, struct=struct)) for struct in names]
     else:
         structs = [header_to_struct(records, name)]
+    if "machine" in options:
+        structs = [replace(struct, plain_chars=()) for struct in structs]
     as_numbers = replace(header, enums_as="number", encoding="binary")
     frame, top = (
         header_to_struct(replace(as_numbers, struct=options[option])) if option in options else None

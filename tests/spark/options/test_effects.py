@@ -428,11 +428,11 @@ def test_a_predicate_on_datasets(spark, dataset):
 @pytest.mark.more
 @sees("strict")
 def test_a_doubt_is_an_error_unless_strict_is_false(spark, tmp_path):
-    (tmp_path / "a.bin").write_bytes(b"\5")
+    (tmp_path / "a.bin").write_bytes(b"\xf6")
     plain_char = spark.read.format("pbio").option("cHeader", "struct sample { char c; };")
     with pytest.raises(Exception, match="PBIO_AMBIGUOUS_MACHINE"):
         plain_char.load(str(tmp_path)).collect()
-    assert plain_char.option("strict", False).load(str(tmp_path)).first().c == 5
+    assert plain_char.option("strict", False).load(str(tmp_path)).first().c in (-10, 246)
 
 
 @pytest.mark.more

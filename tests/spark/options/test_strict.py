@@ -14,7 +14,7 @@ from tests.c.test_stale_counts import COUNTED, pack_log
 from tests.spark.ingest.test_completeness import offsets, write, zero
 
 SETTING = "spark.pbio.strict"
-PLAIN_CHAR = "struct sample { char c; };"
+PLAIN_CHAR = "struct sample { char c : 7; };"
 DOUBT = "PBIO_AMBIGUOUS_MACHINE"
 
 replaces_sources = pytest.mark.skipif(

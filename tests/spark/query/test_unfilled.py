@@ -239,7 +239,8 @@ def test_planning_looks_further_before_it_refuses(tmp_path: Path) -> None:
     schema = columns(quality=IntegerType())
     assert [row["quality"] for row in load(tmp_path, schema=schema)] == [None, None, None, 5]
     assert refused(tmp_path, schema=columns(qualty=IntegerType())).hint
-    assert refused(tmp_path, "PBIO_SPLIT_COLUMN", schema=columns(qualty=IntegerType()), scanLimit="1m").hint
+    with pytest.raises(PbioError, match="PBIO_SPLIT_COLUMN"):
+        load(tmp_path, schema=columns(qualty=IntegerType()), scanLimit="1m")
 
 
 def test_a_stream_stops_at_a_misspelt_column() -> None:

@@ -14,6 +14,7 @@ from morph import MorphError, Rejection
 from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.refusal import refusal
+from pbio_spark.engine.reading.char_check import may_reach
 from pbio_spark.engine.reading.doubts.arrays import find_array_doubts
 from pbio_spark.engine.reading.doubts.expressions import find_expression_doubts
 from pbio_spark.engine.reading.doubts.gaps import find_gaps
@@ -98,11 +99,8 @@ def _skip_repeated(plan: ReadPlan, doubts: Iterable[Doubt]) -> Iterator[Doubt]:
 
 def _find_machine_doubts(plan: ReadPlan, needed: pa.Schema) -> Iterator[Doubt]:
     """The doubts about C structs, apart from those about a member that cannot reach a needed column."""
-    request, columns = plan.selection.request, {name.lower() for name in needed.names}
-    has_programs = request is not None and bool(request.filter or request.transform)
-    may_rename = has_programs or plan.wording.transforms or plan.wording.has_types or plan.selection.aliases
     for doubt in plan.wording.machine_doubts:
-        if may_rename or not doubt.column or doubt.column.partition(".")[0].lower() in columns:
+        if not doubt.column or may_reach(plan, doubt.column, needed):
             yield doubt
 
 

@@ -26,6 +26,7 @@ from pbio_spark.channels import (
 from pbio_spark.channels.table.kept_types import (
     KeptTypes,
     bound_to_json,
+    check_filtered,
     check_inferred,
     check_restart,
     find_input_types,
@@ -95,13 +96,16 @@ class ChannelFollower(Follower):
                     f"the checkpoint's offset names the reader {str(reader)[:80]!r}",
                     hint=OF_ANOTHER_QUERY,
                 )
-            log, name = ChannelLog(self._root, self._options, self._versions, reader), self._options.subscriber
+            code_type = KeptTypes.of(stored).find_code_type() if stored and self._options.modulator else None
+            log = ChannelLog(self._root, self._options, self._versions, reader, code_type)
+            name = self._options.subscriber
             try:
                 kept = read_types(log, stored or {}, self._request)
                 self._keep_types(log, kept)
                 if self._tracker is not None:
                     self._tracker.start(kept.to_meanings(log.space.formats))
                 elif not (self._request.is_projection or self._types.types):
+                    check_filtered(log, self._versions)
                     report_dropped(log, kept)
                 planner = self._start_planning(log, kept)
             except BaseException:
@@ -149,6 +153,7 @@ class ChannelFollower(Follower):
             units=paths_to_json(planner.units.items()),
             union_versions=bound_to_json(planner.bound),
             column_versions=None if self._tracker is None else paths_to_json(self._tracker.references),
+            code_type=None if log.eager is None else log.eager.code_type,
         )
         types: Offset = msgspec.to_builtins(kept)
         reader = {READER: log.eager.name} if log.eager is not None and log.eager.is_anonymous else {}

@@ -43,6 +43,7 @@ class KeptTypes(msgspec.Struct, rename="camel", omit_defaults=True):
         units: the path of each column that has a unit, and then that unit.
         union_versions: the columns of several channels, by the format that they are bound to.
         column_versions: the path of each column of a stored schema, and then a format of its version.
+        code_type: the version of its channel that the code of `modulator` sees. Release 1.8.0 did not store it.
     """
 
     channel_types: dict[str, str] | None = None
@@ -51,6 +52,7 @@ class KeptTypes(msgspec.Struct, rename="camel", omit_defaults=True):
     units: list[_PathAndValue] = msgspec.field(default_factory=list)
     union_versions: dict[str, list[str]] = msgspec.field(default_factory=dict)
     column_versions: list[_PathAndValue] | None = None
+    code_type: str | None = None
 
     @staticmethod
     def of(offset: object) -> KeptTypes:
@@ -61,6 +63,10 @@ class KeptTypes(msgspec.Struct, rename="camel", omit_defaults=True):
     def as_read(self, info: ChannelInfo) -> ChannelInfo:
         """A channel in the type in which the stream reads it."""
         return info.as_of((self.channel_types or {}).get(str(info.id)))
+
+    def find_code_type(self) -> str | None:
+        """The version that the code of `modulator` has seen. The channel of a filter has had that version too."""
+        return self.code_type or next(iter((self.channel_types or {}).values()), None)
 
     def to_meanings(self, store: FormatStore, known: Iterable[Format] = ()) -> StreamMeanings:
         """Raises PBIO_UNKNOWN_FORMAT."""
@@ -105,6 +111,20 @@ def keep_types(log: ChannelLog, types: KeptTypes, *, is_projection: bool) -> boo
             log.infos[info.id] = kept
             has_returned = True
     return has_returned
+
+
+def check_filtered(log: ChannelLog, inferred: Mapping[int, str]) -> None:
+    """Raise PBIO_CANNOT_MERGE if columns were inferred with another meaning than a filter at the sources delivers.
+
+    Args:
+        inferred: by the ID of a channel, the format from which the columns were inferred.
+    """
+    if log.eager is None or log.eager.info.format != log.eager.code_type:
+        return
+    kept_id, parent = log.eager.code_type, log.space.history.snapshot().channels[log.eager.parent_id]
+    if paths := find_redefined(parent.as_of(inferred.get(parent.id)), kept_id, log.space.formats):
+        reason = f"the code of this stream keeps a version of {parent.name!r} in which a column has another meaning"
+        raise _refuse_restart(reason, paths[0], kept_id)
 
 
 def bound_to_json(bound: Mapping[str, Format]) -> dict[str, list[str]]:

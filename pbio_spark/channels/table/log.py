@@ -22,6 +22,7 @@ from pbio_spark.channels import (
     Modulator,
     Position,
     channel_format,
+    find_redefined,
     reinstate,
 )
 from pbio_spark.channels.presence.missed import LossPolicy
@@ -50,11 +51,19 @@ class ChannelLog(LogFollower):
     Raises PBIO_UNKNOWN_CHANNEL for unknown names, and what `ChannelSpace.open` and `ChannelSpace.attach` raise.
     """
 
-    def __init__(self, root: str, options: Options, types: Mapping[int, str], reader: str | None = None) -> None:
+    def __init__(
+        self,
+        root: str,
+        options: Options,
+        types: Mapping[int, str],
+        reader: str | None = None,
+        code_type: str | None = None,
+    ) -> None:
         """
         Args:
             types: by the ID of a channel, the version of its type from which the query has its columns.
             reader: the name under which sources know this reader; None for a new one.
+            code_type: the ID of the version that the code of `modulator` has seen before a restart.
         """
         self.space = ChannelSpace.open(root, strict=resolve_strictness(options.strict) is True)
         self.eager: EagerStream | None = None
@@ -66,7 +75,10 @@ class ChannelLog(LogFollower):
             reinstate(self.space.folder, self.space.history, {info.id for info in infos}, options.subscriber, policy)
         if options.modulator is not None:
             (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
-            version = _find_reader_version(parent, options, self.space.formats)
+            formats = self.space.formats
+            version = _find_reader_version(parent, options, formats)
+            if version is None and code_type and find_redefined(parent, parent.as_of(code_type).format, formats):
+                version = code_type
             # Kept code may see a later version than its reader gets, but not an earlier one than it has moved on to.
             named = version if version == parent.lineage[-1] else None
             modulator = options_to_modulator(options)

@@ -10,6 +10,7 @@ import sys
 from typing import Any
 
 import pytest
+from pyspark.sql.types import StructType
 
 from ecode.types import FLOAT64, Field, record
 from pbio_spark.base.errors import PbioError
@@ -289,6 +290,41 @@ def test_code_keeps_the_version_of_its_reader_at_a_restart(space: ChannelSpace, 
     assert prices(restarted) == []
     stocks.submit([{"price": 1.0}, {"price": 3.0}])
     assert prices(restarted) == [3]
+
+
+@pytest.mark.parametrize("is_stopped", [False, True], ids=["killed", "stopped"])
+@pytest.mark.parametrize("code", ["filter", "filter of 1.8.0", "transform"])
+def test_code_keeps_its_meaning_at_a_restart_that_names_no_version(space: ChannelSpace, code, is_stopped) -> None:
+    dollars = {"stock": {"n": "int64", "price": "float64"}}
+    stocks = space.create_channel("stocks", dollars)
+    options: dict[str, Any] = {"schema": StructType().add("n", "long")}
+    if code == "transform":
+        transform = "{ output.n = input.n; return input.price > param.least; }"
+        options = {"modulator": json.dumps({"transform": transform, "type": {"high": {"n": "int64"}}})}
+    query = of(space, **options)
+    offset = {key: value for key, value in query.offset.items() if key != "codeType" or code != "filter of 1.8.0"}
+    if is_stopped:
+        query.planner.stop()
+    space.evolve_channel("stocks", evolve(dollars, dollars, changes={"price": "price / 100.0"}))
+    for _ in range(2):
+        restarted = of(space, offset, **options)
+        assert list(restarted.batches()) in ([], [[]])
+        stocks.submit([{"n": 1, "price": 1.0}, {"n": 3, "price": 3.0}])
+        assert [row for rows in restarted.batches() for row in rows] == [{"n": 3}]
+        offset = restarted.offset
+        restarted.planner.stop()
+
+
+@pytest.mark.parametrize("is_stopped", [False, True], ids=["killed", "stopped"])
+def test_inferred_columns_behind_a_filter_take_no_other_meaning_at_a_restart(space: ChannelSpace, is_stopped) -> None:
+    dollars = {"stock": {"price": "float64"}}
+    space.create_channel("stocks", dollars)
+    query = of(space)
+    if is_stopped:
+        query.planner.stop()
+    space.evolve_channel("stocks", evolve(dollars, dollars, changes={"price": "price / 100.0"}))
+    with pytest.raises(PbioError, match=r"(?s)'?price.*readerFormat="):
+        prices(of(space, query.offset))
 
 
 def test_a_reader_of_a_later_meaning_does_not_get_kept_code(space: ChannelSpace) -> None:

@@ -48,6 +48,7 @@ class EagerStream:
         info: the channel.
         name: the reader's own, or a generated name that marks it as present.
         is_new: whether this name is new to the code.
+        code_type: the ID of the version of the parent that the code sees.
         resumes: whether it has read the parent before, with this code or other.
     """
 
@@ -81,6 +82,7 @@ class EagerStream:
         if name is not None and not name.startswith(ANONYMOUS):
             last = find_last_position(space.folder, space.history, parent.id, name)
         self.info, self.name, self.is_new = space.attach(parent, modulator, name, self._expire_after, named=named)
+        self.code_type = self.info.input or parent.format
         self.resumes = not self.is_new or last is not None
         if self.is_new and last is not None:
             why = "Spark runs code only at the sources"
@@ -91,6 +93,10 @@ class EagerStream:
             except PbioError:
                 self._detach()  # Otherwise the next attempt would resume after these events.
                 raise
+
+    @property
+    def parent_id(self) -> int:
+        return self._parent.id
 
     @property
     def is_anonymous(self) -> bool:

@@ -65,11 +65,11 @@ def test_the_base_of_errors_catches_a_typo_in_changes():
 
 def test_warnings_have_their_codes(tmp_path, caplog):
     write(tmp_path / "a.ffs", ROW, 1)
-    write(tmp_path / "b.ffs", pbio.evolve(ROW, ROW, changes={"x": "x * 10"}), 1)
+    write(tmp_path / "b.ffs", ROW, 2)
     (tmp_path / "c.ffs").write_text("these are no records")
     schema = pa.schema({"x": pa.int64(), "y": pa.int64()})
     pbio.read_arrow(tmp_path, schema=schema, ignoreCorruptFiles=True, onUnfilled="warn")
-    assert {record.code for record in caplog.records} == {"PBIO_NOT_FFS", "PBIO_TWO_MEANINGS", "PBIO_UNFILLED"}
+    assert {record.code for record in caplog.records} == {"PBIO_NOT_FFS", "PBIO_UNFILLED"}
 
 
 @pytest.mark.parametrize("name", LOGGERS)

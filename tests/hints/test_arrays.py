@@ -26,7 +26,7 @@ def put_both(new=LONG):
 
 
 def reading(version, **options):
-    return lambda text: read(text, readerFormat=version, strict="all", **options)
+    return lambda text: read(text, readerFormat=version, **options)
 
 
 PADDED = {"humidity": [1, 2], "cells": [None, [3, 4, 5]]}
@@ -73,9 +73,9 @@ def test_the_entry_has_no_upgrade_that_does_not_compile(caplog):
     assert hint.follow(caplog) == {"rh": [1, 2], "cells": [[1, 2], [97, 98]]}
 
 
-def test_zeros_are_only_a_warning_unless_all_doubts_are_errors(caplog):
+def test_zeros_are_a_warning_with_strict_false(caplog):
     put_both(EVOLVED)
-    assert read(readerFormat=EVOLVED, strict=True)["cells"] == [[1, 2, 0], [3, 4, 5]]
+    assert read(readerFormat=EVOLVED, strict=False)["cells"] == [[1, 2, 0], [3, 4, 5]]
     assert ["PBIO_RESIZED_ARRAY" in text for text in caplog.messages] == [True]
 
 
@@ -83,7 +83,7 @@ def test_a_query_that_gets_no_zeros_has_no_doubt():
     put_both(EVOLVED)
     assert reading(EVOLVED, columns=["humidity"])("") == {"humidity": [1, 2]}
     assert reading(SHORT)("") == CUT
-    assert read(strict="all")["cells"] == [[1, 2], [3, 4, 5]]
+    assert read()["cells"] == [[1, 2], [3, 4, 5]]
 
 
 @pytest.mark.more
@@ -105,7 +105,7 @@ def test_an_array_that_can_show_its_end_is_no_doubt(is_stored, old, new, value, 
 
 def test_a_subscriber_is_told_the_upgrade_that_its_sender_needs(caplog, tmp_path_factory):
     def receive(text):
-        space = pbio.ChannelSpace.create(tmp_path_factory.mktemp("space"), strict="all")
+        space = pbio.ChannelSpace.create(tmp_path_factory.mktemp("space"))
         space.create_channel("c", SHORT).submit({"rh": 1, "cells": [1, 2]})
         version = pbio.evolve(SHORT, LONG, changes={"rh": "humidity"}, upgrade=eval(text))
         with space.evolve_channel("c", version).subscribe(start="earliest") as subscription:

@@ -33,7 +33,7 @@ PLAIN = {"r": {"x": "float64"}}
         ("in/1.ffs -o out.qqq", r"(--\w+) chooses", r"\1 parquet", "out.qqq", [1]),
         ("in/1.ffs other.ffs -o out.parquet", r"with (?:the option )?(--\w+)", r"\1 s", "out.parquet", [7]),
         ("torn.ffs -o out.parquet", r"--truncated-tail[ =]\w+", r"\g<0>", "out.parquet", [1]),
-        ("in other.ffs -o out --all", r"--\w+='\[.*?\]'", r"\g<0>", "out/r", [1, 5]),
+        ("in -o out.parquet", r"--\w+='\[.*?\]'", r"\g<0> --reader-format=oldest", "out.parquet", [1, 5]),
     ],
 )
 def test_the_hint_of_convert_gives_the_right_table(pbio, command, pattern, remedy, output, values):

@@ -141,7 +141,7 @@ def test_a_command_keeps_the_remedies_that_it_has(pbio, command, remedy):
 
 @pytest.mark.usefixtures("files")
 def test_the_entry_in_a_hint_can_be_pasted_into_a_shell(pbio):
-    command = "convert unlinked --reader-format=r@1 -o out.parquet"
+    command = f"convert unlinked --reader-format={Format.of(measured('km')).id.hex()} -o out.parquet"
     flag = re.search(r"--transforms=.*?\]'?", pbio(*command.split()).err)[0]
     pbio(*shlex.split(f"{command} {flag}"))
     assert pq.read_table("out.parquet")["x"].to_pylist() == pytest.approx([7, 0.007])
@@ -165,21 +165,21 @@ def test_the_warnings_of_other_threads_name_flags_too(pbio, caplog):
 
 
 @pytest.mark.usefixtures("files")
-def test_convert_all_says_how_to_get_the_other_meaning(pbio, caplog):
-    pbio("convert", "in", "--all", "-o", "out")
-    flag = re.search(r"in place of --all, .* later one, give (\S+)", caplog.text)[1]
+def test_convert_all_says_how_to_get_the_other_meaning(pbio):
+    error = pbio("convert", "in", "--all", "-o", "out").err
+    flag = re.search(r"in place of --all, .* for m, give (\S+)", error)[1]
     pbio("convert", "in", "-o", "later.parquet", flag)
     assert pq.read_table("later.parquet")["x"].to_pylist() == [7000, 5000]
 
 
 @pytest.mark.parametrize("name", ["readerFormat", "formatId"])
-def test_a_record_named_like_an_option_keeps_its_name(pbio, caplog, name):
+def test_a_record_named_like_an_option_keeps_its_name(pbio, name):
     old, new = ({name: measured(unit)["r"]} for unit in ("km", "m"))
     put(old, {"x": 7})
     put(evolve(old, new, changes={}), {"x": 5000}, path="in/2.ffs")
-    pbio("convert", "in", "-o", "out.csv")
-    assert f"km in {name}@1" in caplog.text
-    assert f"--reader-format={name}@2" in caplog.text
+    error = pbio("convert", "in", "-o", "out.csv").err
+    assert f"km in {name}@1" in error
+    assert f"--reader-format={name}@2" in error
 
 
 def test_a_path_named_like_options_keeps_its_name(pbio):

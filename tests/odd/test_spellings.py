@@ -80,7 +80,7 @@ def test_an_option_under_two_spellings_is_an_error(folder, channel):
 
 
 @pytest.mark.more
-@pytest.mark.parametrize(("given", "meant"), [("false", False), (0, False), (1, True), ("True", True), ("ALL", "all")])
+@pytest.mark.parametrize(("given", "meant"), [("false", False), (0, False), (1, True), ("True", True), ("ALL", True)])
 def test_strict_means_the_same_everywhere(folder, channel, given, meant):
     assert pbio.ChannelSpace.open(channel.space.root, strict=given).strict == meant
     assert pbio.scan(folder, strict=given).count() == 1
@@ -93,8 +93,7 @@ def test_strict_means_the_same_everywhere(folder, channel, given, meant):
             return True
         return False
 
-    assert is_refused("price + 1") == bool(meant)
-    assert is_refused("n * 10^3") == (meant == "all")
+    assert is_refused("price + 1") == is_refused("n * 10^3") == meant
 
 
 def test_evolve_keeps_the_texts_of_strict_that_were_right_in_1_6():

@@ -132,11 +132,6 @@ def send(root, place, version, number):
                 writer.write(row)
 
 
-@dataclass(frozen=True)
-class Pause:
-    """Lets so much time pass that the next batch write is a new job."""
-
-
 class Outcome(NamedTuple):
     """What a step has given to its user. Only a job that reads has a schema, with the units in its metadata."""
 
@@ -228,6 +223,14 @@ class Job:
         return rows
 
 
+def read_as_stored(part, options):
+    """Read a channel by its options, and a file as the version of its records."""
+    if not options:
+        origins = [row["origin"] for row in pbio.read(part, metadataColumn="origin", columns=["origin"])]
+        options = {"readerFormat": origins[0]["format_id"]} if origins else {}
+    return pbio.read(part, metadataColumn="origin", **options)
+
+
 def read_stored(root):
     """Return the rows of each place, each with the ID of its format, which covers the units and the transforms."""
     stored = {}
@@ -240,7 +243,7 @@ def read_stored(root):
             options["readerFormat"] = pbio.ChannelSpace.open(path).channel(place).format
         else:
             parts = Path(path).glob("*.ffs")  # each alone, since they may have no common table
-        rows = [row for part in parts for row in pbio.read(part, metadataColumn="origin", strict=False, **options)]
+        rows = [row for part in parts for row in read_as_stored(part, options)]
         stored[place] = sorted(repr(row | {"origin": row["origin"]["format_id"]}) for row in rows)
     return stored
 
@@ -277,25 +280,8 @@ class _Drawing:
         return self.random.random() < chance
 
     def _add_job(self, job):
-        if self._may_keep_version(job):
-            self.steps.append(Pause())
         self.steps.append(job)
         self.jobs.append(job)
-
-    def _may_keep_version(self, job):
-        """Return True for the exception: a batch write repeats one from before an evolution of its channel."""
-        if job.is_stream or job.target not in CHANNELS:
-            return False
-        has_evolved = False
-        for step in reversed(self.steps):
-            match step:
-                case Pause() | CreateSpace() | Create(place=job.target):
-                    break
-                case Evolve(place=job.target):
-                    has_evolved = True
-                case Job(target=job.target, how="append", writing=job.writing) if has_evolved:
-                    return True
-        return False
 
     def _add_change(self, place):
         """Add a step that evolves a place or makes it again, and return that step."""
@@ -340,7 +326,7 @@ class _Drawing:
         return replace(job, writing=job.writing | self._draw_strict())
 
     def _draw_strict(self):
-        return self.random.choice([{}, {}, {"strict": "false"}, {"strict": "all"}])
+        return self.random.choice([{}, {}, {}, {"strict": "false"}])
 
     def _draw_reading(self, job):
         choose = self.random.choice

@@ -1,13 +1,7 @@
-"""A sequence of jobs gives with kept workers what it gives with new workers for each step.
+"""A sequence of jobs gives with kept workers what it gives with new workers for each step."""
 
-The rule has one exception. No stream or handle here outlives its step, so only a batch write could keep a version: a
-sequence has a `Pause` before each write that could, and one fixed example shows what happens without it.
-"""
-
-import pickle
 import shutil
 from contextlib import suppress
-from dataclasses import replace
 from pathlib import Path
 
 import psutil
@@ -15,12 +9,10 @@ import pytest
 
 import pbio_spark as pbio
 from tests.adapter import adapter
-from tests.parity.sequences import CreateSpace, Evolve, Job, Outcome, Pause, Version, draw_sequence, read_stored
+from tests.parity.sequences import CreateSpace, Evolve, Job, Outcome, Version, draw_sequence, read_stored
 from tests.selection import LONG, sample
 
 pytestmark = pytest.mark.more
-
-PAUSE_SECONDS = 71
 
 
 def find_pooled(spark):
@@ -53,19 +45,12 @@ def forget(spark):
         shutil.rmtree(folder)
 
 
-def pause(spark):
-    """Make the notes of batch writes older, in place of waiting."""
-    for path in find_notes(spark, "pbio-batches-*/batch.note"):
-        note = pickle.loads(path.read_bytes())
-        path.write_bytes(pickle.dumps(replace(note, began=note.began - PAUSE_SECONDS)))
-
-
 def run_step(spark, root, number, step):
     """Return the outcome of a step. Its number gives the rows that it writes their values."""
     if isinstance(step, Job):
         return step.run(spark, root, number)
     try:
-        pause(spark) if isinstance(step, Pause) else step.run(root, number)
+        step.run(root, number)
     except pbio.PbioError as error:
         return Outcome(error.code)
     return Outcome()
@@ -120,13 +105,10 @@ def test_kept_workers_give_what_new_ones_give(spark, tmp_path, seed):
         compare(spark, tmp_path, draw_sequence(seed, jobs=10))
 
 
-def test_only_a_batch_write_without_a_pause_keeps_its_version(spark, tmp_path):
+def test_a_batch_write_keeps_no_version_from_the_one_before(spark, tmp_path):
     write = Job(Version().list_columns(), "sensors")
-    steps = [CreateSpace(Version()), write, Evolve("sensors", Version().evolve("unit")), write, Pause(), write]
+    steps = [CreateSpace(Version()), write, Evolve("sensors", Version().evolve("unit")), write]
     with adapter(spark, True):
         kept = list(run_sequence(spark, tmp_path / "kept", steps, keeps_workers=True))
-        new = list(run_sequence(spark, tmp_path / "new", steps[:4], keeps_workers=False))
-    assert [outcome.error for outcome, _ in kept] == [None] * 5 + ["PBIO_REJECTED"]
-    assert [outcome.error for outcome, _ in new] == [None] * 3 + ["PBIO_REJECTED"]
-    stored = pbio.read(tmp_path / "kept" / "space", channel="sensors", readerFormat="sensor@1", predicate="id >= 30")
-    assert [row["temp"] for row in stored] == [30.25, 31.25, 32.25]
+    assert [outcome.error for outcome, _ in kept] == [None] * 3 + ["PBIO_REJECTED"]
+    assert kept[3][1] == kept[2][1]

@@ -75,7 +75,7 @@ def test_versions_nulls_and_folders_meet_in_unsigned_columns(tmp_path):
     table = pb.read_arrow(tmp_path, schema=schema, readerFormat="oldest")
     assert table["time"].to_pylist() == [5, 2**32 - 1, 7]
     assert table["day"].to_pylist() == [200, 201, 201]
-    sizes = pb.scan(tmp_path, unsignedLongAs="unsigned").to_pandas()["size"]
+    sizes = pb.scan(tmp_path, unsignedLongAs="unsigned", columns=["size"]).to_pandas()["size"]
     assert (sizes.isna().tolist(), sizes[1]) == ([True, False, True], LAST)
 
 

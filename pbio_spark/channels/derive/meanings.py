@@ -48,9 +48,12 @@ def check_kept_code(name: str, seen: ChannelInfo, named: str, code: Derivation, 
         f"the code of {name!r} at the sources keeps {kept}, in which {', '.join(fields)} has another meaning than in "
         f"this program's {own}"
     )
-    hint = (
-        f"if the code is meant for {own}, give its channel or subscriber a new name; else use "
-        f"{spell_handle(seen, seen.format)}, in Spark readerFormat={seen.format}"
+    hint = Remedy(
+        "if the code is meant for {}, give its channel or subscriber a new name; else use {}, in Spark "
+        "{readerFormat}={}",
+        own,
+        spell_handle(seen, seen.format),
+        seen.format,
     )
     raise refusal("PBIO_TWO_MEANINGS", reason, hint, fields[0], versions)
 

@@ -256,8 +256,8 @@ def suggest_joining(request: WriteRequest, name: str) -> str:
     step = f'{{"to": "{known.name(stored)}", "changes": {{...}}}}'
     remedies = [Remedy("say how the stored fields follow from these columns, with {transforms}=[{}]", step)]
     if source is not None:
-        reading = "read the rows as the version that the stored ones have, such as with {readerFormat}={}"
-        remedies.insert(0, Remedy(reading, brought.name(source)))
+        name = brought.name(source)
+        remedies.insert(0, Remedy("read the rows as the version of the stored ones, with {readerFormat}={}", name))
     return Remedies(*remedies, "write to a new folder", by="; or ")
 
 

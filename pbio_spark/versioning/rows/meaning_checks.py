@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ecode.support.remedies import Remedies, Remedy
+from ecode.support.remedies import Remedies, Remedy, recall_hint
 from morph.effects import Copy
 from morph.planning.reader import ReaderSpec
 from morph.units import Path, record_to_fields, record_to_leaves
@@ -240,5 +240,6 @@ def check_stored_schema(columns: Candidates, target: WriteTarget) -> None:
         return
     if ambiguity := columns.find_ambiguity(columns.versions):
         error = two_meanings(ambiguity, columns, target)
-        hint = Remedies(error.hint, Remedy("give a stream with {pbio.schemaLocation} a folder of its own"), by="; or ")
+        separate = Remedy("give a stream with {pbio.schemaLocation} a folder of its own")
+        hint = Remedies(recall_hint(error), separate, by="; or ")
         raise PbioError("PBIO_CANNOT_MERGE", error.reason, file=target.path, hint=hint)

@@ -164,15 +164,19 @@ def test_spark_gives_the_same_values(doors, rng, spark):
     for read in (
         spark.read.format("pbio").load(str(path), **doors.reading),
         spark.read.format("pbio").schema(schema).load(str(path), formatStore=doors.space.root),
-        spark.read.format("pbio").load(doors.space.root, channel=doors.submit(given).name),
+        spark.read.format("pbio").load(doors.space.root, channel=doors.submit(given).name, readerFormat="r@1"),
         values.select(from_pbio("value", schema, [doors.sent, doors.wanted]).alias("r")).select("r.*"),
     ):
         assert plain(read.toArrow().to_pylist()) == plain(meant)
         assert {k: v for k, v in read.schema["p"].metadata.items() if not k.startswith("pbio.")} == {"units": "kPa"}
     older = doors.channel(doors.wanted)
-    frame.write.format("pbio").mode("append").save(doors.space.root, channel=older.name)
+    with pytest.raises(Exception, match="PBIO_TAG_CONFLICT"):
+        frame.write.format("pbio").mode("append").save(doors.space.root, channel=older.name)
+    frame.write.format("pbio").mode("append").save(
+        doors.space.root, channel=older.name, writeFormat=doors.sent.id.hex()
+    )
     assert plain(doors.read(older)) == plain(meant)
     untagged = frame.withMetadata("p", {"units": "Pa"})
-    with pytest.raises(Exception, match=r"PBIO_INCOMPATIBLE_TYPE.* Pa .* kPa"):
+    with pytest.raises(Exception, match=r"PBIO_TAG_CONFLICT"):
         untagged.write.format("pbio").mode("append").save(doors.space.root, channel=older.name)
     frame.unpersist()

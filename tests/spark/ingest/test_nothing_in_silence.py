@@ -1,6 +1,7 @@
 """What a stream passes over, it names."""
 
 import os
+import re
 
 import pytest
 from pyspark.sql.types import StructType
@@ -60,22 +61,21 @@ def test_the_other_half_of_a_split_record_stops_nothing(job):
     assert job.run(IDS, formatName="sensor", onNewFormat="fail") == []
 
 
-def test_a_restart_names_the_columns_that_it_drops_or_rescales(job, caplog):
+def test_a_restart_that_would_rescale_a_column_stops_and_goes_on_with_its_hint(job):
     job.run(readerFormat="sensor@1")
     second = pbio.evolve(BOTH, typed(key="int64", volts="int32"), changes={"id": "key", "volts": "volts / 1000.0"})
-    for key in (2, 3):
-        job.land(second, {"key": key, "volts": 1000})
-        job.run(readerFormat="sensor@2", onNewFormat="ignore", onUnfilled="ignore")
-    dropped, rescaled = caplog.messages
-    assert "'id'" in dropped
-    assert "'volts'" in rescaled
+    job.land(second, {"key": 2, "volts": 1000})
+    with pytest.raises(pbio.PbioError, match=r"PBIO_MEANING_CHANGED.*'volts'") as caught:
+        job.run(readerFormat="sensor@2")
+    assert job.run(readerFormat=re.search(r"readerFormat=(\w+)", caught.value.hint)[1]) == [{"id": 2, "volts": 1}]
 
 
-def test_a_restart_says_that_its_columns_name_a_later_version(job, caplog):
+def test_a_restart_stops_if_latest_has_come_to_mean_another_scale(job):
     job.run(readerFormat="latest")
     job.land(pbio.evolve(BOTH, BOTH, changes={"volts": "volts / 1000"}), {"id": 2, "volts": 2000})
-    assert job.run(readerFormat="latest", onNewFormat="ignore") == [{"id": 2, "volts": 2}]
-    assert ["'volts' keeps the meaning" in message for message in caplog.messages] == [True]
+    with pytest.raises(pbio.PbioError, match=r"PBIO_MEANING_CHANGED.*'volts' keeps the meaning") as caught:
+        job.run(readerFormat="latest")
+    assert job.run(readerFormat=re.search(r"readerFormat=(\w+)", caught.value.hint)[1]) == [{"id": 2, "volts": 2}]
 
 
 def test_a_restart_names_the_column_that_a_channel_has_lost(tmp_path, caplog):

@@ -59,8 +59,10 @@ def _find_circle(query: ReadQuery, form: Format) -> Iterator[PbioError]:
         return
     label = query.label(key)
     keys = dict.fromkeys(step.source for circle in history.find_circles(key) for step in circle) or [key]
-    template = "give {readerFormat}={}" if query.plan.wording.has_options else "give as the type {}"
-    remedies = (Remedy("for {}, {}", query.label(other), Remedy(template, other)) for other in keys)
+    if query.plan.wording.has_options:
+        remedies = [Remedy("for {}, give {readerFormat}={}", query.label(other), other) for other in keys]
+    else:
+        remedies = [Remedy("for {}, give as the type {}", query.label(other), other) for other in keys]
     reason = f"{label}: {CIRCLE} (MORPH_TRANSFORMS_DISAGREE)"
     advice = "a sender should evolve each format from the one before it, not from a bare type"
     yield refusal("PBIO_TWO_MEANINGS", reason, Remedies(Remedies(*remedies, by="; or "), advice), versions=(label,))

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from ecode.support.escaping import valid_text
 from ecode.support.remedies import Remedies, Remedy
 from morph import Rejection
+from morph.analysis.slots import list_prefixes
 from morph.units import record_to_fields
 from pbio_spark.base.refusal import refusal
 from pbio_spark.base.remedies import spell_hint
@@ -63,19 +64,23 @@ def _list_lost(query: ReadQuery, form: Format) -> Iterator[str]:
 
 
 def _list_given_up(query: ReadQuery, form: Format) -> set[str]:
-    """List the fields that an `upgrade` on the way of a format's records orders to be null.
+    """List the fields that an `upgrade`, or an entry of the reader, orders to be null on the way of a format's records.
 
-    A null in `changes` is stored with such an `upgrade` too, but says only what older readers get. So a field counts
-    only if its step reads it.
+    A null in `changes` is stored with an `upgrade` of null too, but says only what older readers get. So on the way to
+    a newer version, a field counts only if its step reads it.
     """
     key, history = form.id.hex(), query.planner.history
     routes = history.find_routes(key)
     versions = set(query.planner.plan(key).binding.references.values())
     given_up = set()
-    for step in (step for version in versions for step in routes.get(version, ()) if step.is_derived):
-        if nulls := {name for name, text in step.upgrade if text is None}:
+    for step in (step for version in versions for step in routes.get(version, ())):
+        if step.is_own and not step.is_derived:
+            entries = (entry.changes or {} for entry in query.plan.wording.transforms)
+            given_up |= {name for changes in entries for name, text in changes.items() if text is None}
+        elif step.is_derived and (nulls := {name for name, text in step.upgrade if text is None}):
             effects = history.graph.effects((step.invert(),)).values()
-            given_up |= nulls & {".".join(field) for effect in effects for field in effect.sources}
+            read = (field for effect in effects for field in effect.sources)
+            given_up |= nulls & {".".join(prefix) for field in read for prefix in list_prefixes(field)}
     return given_up
 
 
@@ -90,7 +95,7 @@ def _list_sources(query: ReadQuery, form: Format) -> set[str]:
     """List the fields of a format that fill some column, and the structures around them."""
     sources = query.planner.plan(form.id.hex()).plan.sources.values()
     fields = (field for source in sources for field in source.effect.sources)
-    return {".".join(field[: depth + 1]) for field in fields for depth in range(len(field))}
+    return {".".join(prefix) for field in fields for prefix in list_prefixes(field)}
 
 
 def _suggest(query: ReadQuery, key: str) -> str:

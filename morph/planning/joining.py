@@ -9,7 +9,7 @@ A field that states another unit than every version takes no part, so the others
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
@@ -58,7 +58,7 @@ class Joiner:
         self._history = history
         self._reader = reader
         self._entries: dict[Key, Route] = {}
-        self.conflicts: dict[Key, Conflict] = {}
+        self.conflicts: dict[Key, list[Conflict]] = {}
 
     def find_entry(self, key: Key) -> Route:
         """Return the entry step of a format as a route, which is empty if the format joins no version."""
@@ -85,8 +85,8 @@ class Joiner:
             nearest = self._list_nearest(record)
         if not nearest:
             return ()
-        if conflict := self._find_conflict(record, nearest):
-            self.conflicts[key] = conflict
+        if conflicts := list(self._find_conflicts(record, nearest)):
+            self.conflicts[key] = conflicts
         entry = copy_by_name(graph, key, nearest[0].key, record)
         graph.program(entry)  # raises if the step does not compile
         return (entry,)
@@ -124,7 +124,7 @@ class Joiner:
         parents = {parent for version in linked if version.base is None for parent in version.parents}
         return [version for version in linked if version.base is None or version in parents]
 
-    def _find_conflict(self, record: Record, versions: Sequence[Version]) -> Conflict | None:
+    def _find_conflicts(self, record: Record, versions: Sequence[Version]) -> Iterator[Conflict]:
         """How versions that fit a type equally well differ in the meaning of its fields, if they do."""
         history = self._history
         first, *others = versions
@@ -132,8 +132,7 @@ class Joiner:
         for other in others:
             changes = history.meanings.find_changes(routes.get(other, ()), record_to_leaves(record))
             if changes:
-                return Conflict(first, other, tuple(changes))
-        return None
+                yield Conflict(first, other, tuple(changes))
 
 
 def compare_versions(

@@ -19,16 +19,16 @@ from pbio_spark.formats import Format
 def find_gaps(query: ReadQuery) -> Iterator[PbioError]:
     """Yield PBIO_TWO_MEANINGS for a format that fits two versions, lies on a circle, or lacks an ancestor."""
     for form in query.formats:
-        yield from _find_conflict(query, form)
+        query.planner.plan(form.id.hex())  # It notes the conflicts.
+        for conflict in query.planner.binder.conflicts.get(form.id.hex(), ()):
+            yield from _refuse_conflict(query, form, conflict)
         yield from _find_circle(query, form)
         yield from _find_missing_ancestors(query, form)
 
 
-def _find_conflict(query: ReadQuery, form: Format) -> Iterator[PbioError]:
+def _refuse_conflict(query: ReadQuery, form: Format, conflict: Conflict) -> Iterator[PbioError]:
     key = form.id.hex()
-    query.planner.plan(key)  # It notes the conflict.
-    conflict = query.planner.binder.conflicts.get(key)
-    if conflict is None or (field := _find_needed_field(query, form, conflict)) is None:
+    if (field := _find_needed_field(query, form, conflict)) is None:
         return
     column = ".".join(field)
     labels = query.label(conflict.first.key), query.label(conflict.second.key)

@@ -41,6 +41,41 @@ def test_a_value_that_is_lost_on_the_way_stops_the_reads_that_select_it(tmp_path
     assert len(caplog.messages) == 1
 
 
+def test_a_value_is_lost_under_any_name(tmp_path):
+    first = pbio.Format.of(typed(t="int16", volts="int32"))
+    renamed = pbio.evolve(first, typed(temp="int16", volts="int32"), changes={"t": "temp"})
+    several = pbio.evolve(renamed, PROBES, changes={"temp": "temp[0]"})
+    last = pbio.evolve(several, typed(probes="int16[2]", volts="int32"), changes={"temp": "probes"})
+    fill(tmp_path, (first, {"t": 250, "volts": 1}), (last, {"probes": [251, 252], "volts": 2}))
+    assert refused("PBIO_UNFILLED", tmp_path, readerFormat=several).field == "$.temp"
+    assert refused("PBIO_UNFILLED", tmp_path, readerFormat=several, fieldAliases={"x": "temp"}).field == "$.x"
+    assert refused("PBIO_UNFILLED", tmp_path, readerFormat=last).field == "$.probes"
+    assert column(tmp_path, "probes", readerFormat=last, onUnfilled="ignore") == [None, [251, 252]]
+
+
+def test_a_schema_that_omits_only_the_new_name_is_a_doubt(tmp_path):
+    fill(tmp_path, (pbio.Format.of(typed(cost="float64", volts="int32")), {"cost": 0.5, "volts": 1}))
+    whole = pa.schema({"id": pa.int32(), "fee": pa.float64(), "volts": pa.int32()})
+    with pytest.raises(pbio.PbioError, match="PBIO_SPLIT_COLUMN"):
+        pbio.read_arrow(tmp_path, schema=whole)
+    assert column(tmp_path, "fee", schema=whole, transforms=[{"changes": {"fee": "cost"}}]) == [0.5]
+    assert column(tmp_path, "fee", schema=whole.remove(2)) == [None]
+
+
+def test_a_reader_of_a_channel_with_a_similar_name_is_a_doubt(tmp_path):
+    channel = pbio.ChannelSpace.create(tmp_path).create_channel("c", typed(rh="float64", volts="int32"))
+    channel.submit({"id": 1, "rh": 0.5, "volts": 1})
+    own = pbio.Format.of(typed(humidity="float64", volts="int32"))
+    with pytest.raises(pbio.PbioError, match="PBIO_SPLIT_COLUMN"):
+        pbio.read_arrow(tmp_path, channel="c", readerFormat=own)
+    link = [{"changes": {"humidity": "rh"}}]
+    assert column(tmp_path, "humidity", channel="c", readerFormat=own, transforms=link) == [0.5]
+    with pytest.raises(pbio.PbioError, match="PBIO_SPLIT_COLUMN"):
+        list(channel.subscribe({own: print}, start="earliest").events())
+    (event,) = channel.subscribe({own: print}, start="earliest", on_unfilled="ignore").events()
+    assert event.values == {"id": 1, "humidity": None, "volts": 1}
+
+
 def test_only_an_upgrade_of_none_orders_the_loss(tmp_path, caplog):
     fill(tmp_path, (SINGLE, OLD_ROW))
     refused("PBIO_UNFILLED", tmp_path, readerFormat=pbio.evolve(SINGLE, PROBES, changes={"temp": None}))

@@ -337,7 +337,9 @@ def tail(
     channel = open_space(root).channel(name)
     if channel.is_live:
         start, follow = "latest" if start == "earliest" else start, True
-    subscription = channel.subscribe(start=relay.start_of(start), filter=filter_, fail_on_loss=not channel.is_live)
+    subscription = channel.subscribe(
+        start=relay.start_of(start), filter=filter_, on_unfilled="warn", fail_on_loss=not channel.is_live
+    )
 
     def events(timeout: float | None) -> Iterator[Event]:
         return (event for some in subscription.deliveries(timeout) for event in some.events(time_to_text))

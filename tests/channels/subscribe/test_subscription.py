@@ -215,9 +215,8 @@ def test_a_field_that_no_event_can_fill_is_null_unless_it_is_refused(
     seen: list[Any] = []
     handlers: dict[Any, Any] = {place("abcdxz"): lambda event: seen.append(event.values["at"]["z"])}
     channel.subscribe(handlers, start="earliest", on_unfilled="ignore").run()
-    assert "lack" not in caplog.text
     channel.subscribe(handlers, start="earliest").run()
-    assert "lack at.z of the type place" in caplog.text
+    assert not caplog.text
     assert seen == [None, None]
     # An event may have more fields than its channel's type, and the space knows its format then.
     channel.submit({"id": 2, "at": dict.fromkeys("abcdexyz", 3.0)}, format=record_to_format(place("abcdexyz")))

@@ -5,13 +5,16 @@ get null for each old temperature. A field that a record lacks is another matter
 """
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
 
 from ecode.support.escaping import valid_text
 from ecode.support.remedies import Remedies, Remedy
 from morph import Rejection
 from morph.analysis.slots import list_prefixes
-from morph.units import record_to_fields
+from morph.effects import Unwritten, effect_at, effect_to_assignment
+from morph.transforms import Route, TransformGraph
+from morph.units import Path, record_to_fields
 from pbio_spark.base.refusal import refusal
 from pbio_spark.base.remedies import spell_hint
 from pbio_spark.engine.reading.doubts.query import ReadQuery
@@ -56,11 +59,54 @@ def _list_lost(query: ReadQuery, form: Format) -> Iterator[str]:
             continue
         parent = path.rpartition(".")[0]
         is_outermost = is_below(path, converter.unfilled) and not (parent and is_below(parent, converter.unfilled))
+        names = dict.fromkeys((path, _to_alias(path, query.plan.selection.aliases)))
         # With several wanted types, a record fills the columns of the one that it reaches.
-        is_wanted = wanted is None or has_field(wanted, path.partition(".")[0])
+        is_wanted = wanted is None or any(has_field(wanted, name.partition(".")[0]) for name in names)
         is_needed = query.needs_part(tuple(path.split(".")))
-        if is_outermost and is_wanted and is_needed and _has_values(form, path) and path not in kept_elsewhere:
+        if not (is_outermost and is_wanted and is_needed) or path in kept_elsewhere:
+            continue
+        if any(_has_values(form, name) or _is_lost_on_way(query, form, name, given_up) for name in names):
             yield path
+
+
+def _is_lost_on_way(query: ReadQuery, form: Format, column: str, given_up: Collection[str]) -> bool:
+    """Return True if a step drops a field that has a value, and that the other steps only rename or convert."""
+    graph = query.planner.history.graph
+    for route in _list_routes(query, form):
+        for before, field in _trace_back(graph, route, tuple(column.split("."))):
+            name = ".".join(field)
+            has_value = effect_at(graph.effects(before), field).sources if before else _has_values(form, name)
+            if has_value and not is_below(name, given_up):
+                return True
+    return False
+
+
+def _trace_back(graph: TransformGraph, route: Route, field: Path) -> Iterator[tuple[Route, Path]]:
+    """Follow a field back through the steps that copy or scale it.
+
+    If it comes to a step that has it on both sides, and does not fill it, yield the steps before that and its path.
+    """
+    for place, step in reversed(list(enumerate(route))):
+        if field not in record_to_fields(graph.known(step.target)):
+            return
+        effect = effect_at(graph.effects((replace(step, lacking=()),)), field)
+        if isinstance(effect, Unwritten) and field in record_to_fields(graph.known(step.source)):
+            yield route[:place], field
+        if (assignment := effect_to_assignment(effect)) is None or len(assignment.sources) != 1:
+            return
+        (field,) = assignment.sources
+
+
+def _list_routes(query: ReadQuery, form: Format) -> list[Route]:
+    """List the routes from a format to the versions that its columns are read as."""
+    key = form.id.hex()
+    routes = query.planner.history.find_routes(key)
+    return [routes.get(version, ()) for version in set(query.planner.plan(key).binding.references.values())]
+
+
+def _to_alias(path: str, aliases: Mapping[str, str]) -> str:
+    """Return the path that `fieldAliases` gives a column in the records."""
+    return ".".join(aliases.get(".".join(prefix), prefix[-1]) for prefix in list_prefixes(tuple(path.split("."))))
 
 
 def _list_given_up(query: ReadQuery, form: Format) -> set[str]:
@@ -69,11 +115,9 @@ def _list_given_up(query: ReadQuery, form: Format) -> set[str]:
     A null in `changes` is stored with an `upgrade` of null too, but says only what older readers get. So on the way to
     a newer version, a field counts only if its step reads it.
     """
-    key, history = form.id.hex(), query.planner.history
-    routes = history.find_routes(key)
-    versions = set(query.planner.plan(key).binding.references.values())
+    history = query.planner.history
     given_up = set()
-    for step in (step for version in versions for step in routes.get(version, ())):
+    for step in (step for route in _list_routes(query, form) for step in route):
         if step.is_own and not step.is_derived:
             entries = (entry.changes or {} for entry in query.plan.wording.transforms)
             given_up |= {name for changes in entries for name, text in changes.items() if text is None}

@@ -6,7 +6,7 @@ gone, only the reader's own type has that name, and stands in for the old versio
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import cache, partial
 from itertools import product
@@ -48,12 +48,14 @@ _COLUMNS = "columns"
 def to_split_query(plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema) -> ReadQuery | None:
     """Return the query in which splits are sought, or None if the read can have none.
 
-    A stored schema finds its own splits, and a channel with a type admits only events that fill it.
+    A stored schema finds its own splits.
     """
     request, wording = plan.selection.request or BoundRequest(), plan.wording
     converters = (plan.converters[form.id] for form in formats)
     has_nulls = any(not isinstance(converter, Rejection) and converter.unfilled for converter in converters)
-    if not wording.has_options or wording.on_unfilled == "ignore" or request.reader.channel or request.reader.pins:
+    if not (wording.has_options or request.reader.channel) or wording.on_unfilled == "ignore" or request.reader.pins:
+        return None
+    if request.reader.channel and not (wording.has_types and has_nulls):
         return None
     planner = None if plan.router is None else plan.router.planner_for(formats)
     if wording.has_types:
@@ -72,6 +74,8 @@ def to_split_query(plan: ReadPlan, formats: Sequence[Format], needed: pa.Schema)
 
 def find_reader_splits(query: ReadQuery) -> Iterator[Doubt]:
     """One doubt for each missing step that costs the query a needed column."""
+    if query.request.reader.channel:  # It admits only events that fill its type.
+        return
     reported: set[MissingStep] = set()
     for form, _, empty, finder in _list_gaps(query):
         for split in finder.find(form.id.hex(), empty):
@@ -88,31 +92,49 @@ def find_reader_splits(query: ReadQuery) -> Iterator[Doubt]:
 def find_replaced_columns(query: ReadQuery) -> Iterator[Doubt]:
     """One doubt for each format that may have replaced a column which no known version fills.
 
-    A schema leaves many fields out on purpose, so there only a similar name counts.
+    A reader of a channel leaves fields out on purpose, and so does a schema that omits more of them than it has null
+    columns. There only a similar name counts.
     """
     for form, wanted, empty, finder in _list_gaps(query):
         effects = finder.effects(form.id.hex())
         seen = list_sources(effects, effects)
         unseen = {path: field for path, field in record_to_leaves(form.record).items() if path not in seen}
-        columns = {path: record_to_leaves(wanted)[path] for path in empty if path not in finder.owners}
+        owned = _list_owned(query, form, finder)
+        columns = {path: record_to_leaves(wanted)[path] for path in empty if path not in owned}
         pairs = [
             (compare_names(column.name, field.name), ".".join(path), ".".join(other))
             for (path, column), (other, field) in product(columns.items(), unseen.items())
             if not (column.notes.hidden or field.notes.hidden or are_unrelated(column, field))
         ]
         likeness, name, other_name = max(pairs, key=itemgetter(0), default=(0, "", ""))
-        if name and (likeness or query.plan.wording.has_types):
+        omitted = [field for field in unseen.values() if not field.notes.hidden]
+        is_whole = not query.request.reader.channel and (query.plan.wording.has_types or len(omitted) <= len(columns))
+        if name and (likeness or is_whole):
             reason = (
                 f"records of the format {form.name} ({form.id.hex()}) leave the column {name!r} null and bring the "
                 f"field {other_name!r}, and no step explains that"
             )
-            entries = f"[{changes_to_json({'changes': {name: other_name}})}]"
-            hint = Remedies(
-                Remedy("if that is its new name, give {transforms}={}", entries),
-                Remedy("if they are unrelated, give {onUnfilled}=ignore"),
-                by="; or, ",
-            )
-            yield Doubt(DoubtKind.SPLIT_COLUMN, reason, hint, name)
+            yield Doubt(DoubtKind.SPLIT_COLUMN, reason, _suggest_rename(query, name, other_name), name)
+
+
+def _list_owned(query: ReadQuery, form: Format, finder: SplitFinder) -> Collection[Path]:
+    """The columns that `find_reader_splits` judges. On a channel, those that a relative of a format fills."""
+    if not query.request.reader.channel:
+        return finder.owners.keys()
+    history = finder.history
+    relatives = history.find_family([history.version_of(form.id.hex())])
+    return {column for version in relatives for column in finder.effects(version.key)}
+
+
+def _suggest_rename(query: ReadQuery, column: str, field: str) -> str:
+    if not query.plan.wording.has_options:
+        return f"if they are the same, call the type's field {field!r}; or, if not, give on_unfilled='ignore'"
+    entries = f"[{changes_to_json({'changes': {column: field}})}]"
+    return Remedies(
+        Remedy("if that is its new name, give {transforms}={}", entries),
+        Remedy("if they are unrelated, give {onUnfilled}=ignore"),
+        by="; or, ",
+    )
 
 
 def _list_gaps(query: ReadQuery) -> Iterator[tuple[Format, Record, list[Path], SplitFinder]]:

@@ -4,8 +4,7 @@ Say that `load` was read as `node@2`, a percentage, and the writer's handle coun
 
 * The events of an unchanged `scan` are published as `node@2`, and each reader converts them.
 * Any other columns are refused. A schema can outlive its values, so the job may have divided them by 100 already.
-* A version that the writer names counts. Only an Arrow table may contradict it, since its job cannot drop a tag by
-  computing a column anew, as one in Spark does.
+* A version that the writer names counts, and the tags must not contradict it.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.base.refusal import refusal
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.arrow.tags import were_corrected
+from pbio_spark.formats.arrow.tags import has_moving_tag, were_corrected
 from pbio_spark.versioning.lineage import ChannelVersions
 from pbio_spark.versioning.rows.tags import ColumnTags, TagConflict
 
@@ -59,9 +58,9 @@ def find_tagged_version(
 
 
 def check_named(columns: pa.Schema, named: Format, versions: ChannelVersions, *, is_from_spark: bool) -> None:
-    """Raise PBIO_TAG_CONFLICT if the tags of a scan or of Spark's columns contradict the writer's version."""
+    """Raise PBIO_TAG_CONFLICT if the tags contradict the writer's version. A moving tag may be wrong."""
     tags = ColumnTags(columns)
-    if tags.formats and (is_from_spark or tags.are_untouched):
+    if tags.formats and (is_from_spark or not any(map(has_moving_tag, columns))):
         _check_tagged_columns(tags, [named], versions)
 
 
@@ -105,7 +104,8 @@ def _refuse_conflict(conflict: TagConflict, target: Format) -> PbioError:
     hint = Remedies(
         Remedy("if the values are as they were read, give format='{}', in Spark {writeFormat}={}", read_id, read_id),
         Remedy(
-            "if the job has converted them, give format='{}', in Spark {} and {writeFormat}={}",
+            "if the job has converted them, drop the metadata of such columns and give format='{}', in Spark {} and "
+            "{writeFormat}={}",
             target_id,
             dropping,
             target_id,

@@ -43,6 +43,7 @@ from pbio_spark.tables.write.request import resolve_write
 from pbio_spark.tables.write.target import files_there, read_target
 from pbio_spark.versioning.names.forks import check_new_format
 from pbio_spark.versioning.rows.decision import place_rows
+from pbio_spark.versioning.rows.tags import NAME_ONE_VERSION, ColumnTags
 from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 from pbio_spark.wire import FileWriter
 from pbio_spark.wire.indexes.sidecar import drop_sidecar
@@ -199,6 +200,7 @@ class RecordWriter:
         self._items: list[bytearray] = []
         """Rows that were encoded one by one; the pending ones, which wait for the kernel, come after them."""
         self._before = 0
+        self._checked: pa.Schema | None = None
         self._fields = frozenset(field.name for field in format.record.fields)
 
     def write(self, rows: Any) -> None:
@@ -227,6 +229,7 @@ class RecordWriter:
             return
         if isinstance(rows, pa.Table | pa.RecordBatch):
             warn_of_zones(rows.schema, self._path)
+            self._check_tags(rows.schema)
             self._encode_pending()
             try:
                 with hints_for(PYTHON):
@@ -248,6 +251,15 @@ class RecordWriter:
             if may_not_end:
                 self._file.check_room()
             self._take(row)
+
+    def _check_tags(self, schema: pa.Schema) -> None:
+        """Raise PBIO_TAG_CONFLICT if columns were read in another meaning than the writer's version has."""
+        if self._checked is not None and schema.equals(self._checked, check_metadata=True):
+            return
+        conflict = ColumnTags(schema, self.format.history).find_conflict(self.format, self.format.history)
+        if conflict is not None and conflict.is_certain:
+            raise conflict.to_error(NAME_ONE_VERSION, self._path)
+        self._checked = schema
 
     def _take(self, row: Any) -> None:
         if not self._pending and (item := self._writer.quick_item(row)) is not None:

@@ -48,7 +48,7 @@ from pbio_spark.wire.indexes.sidecar import FileIndex
 
 @dataclass(frozen=True)
 class FileHistories:
-    """The formats that each file of a read describes, and which of them have records."""
+    """The formats that each file of a read describes."""
 
     indexes: Sequence[FileIndex] = ()
 
@@ -56,12 +56,6 @@ class FileHistories:
     def described(self) -> list[tuple[Format, ...]]:
         """The formats of each file. Files with the same formats count once."""
         return list(dict.fromkeys(tuple(index.formats) for index in self.indexes))
-
-    @cached_property
-    def with_records(self) -> set[Format]:
-        """The formats of which any file has records."""
-        pairs = (zip(index.formats, index.counts, strict=True) for index in self.indexes)
-        return {form for of_file in pairs for form, count in of_file if count}
 
 
 NO_FILES = FileHistories()

@@ -2,7 +2,8 @@
 
 For example, a daily job exports `node@1`, in which `load` is a fraction. The folder stores it as the plain type
 `record`, and `find_origin` notes `node@1`. Then the source evolves, and the job brings percentages, tagged `node@2`.
-`check_origin` refuses them. If the stored rows have neither an origin nor a unit, `check_unknown_origin` does.
+`check_origin` refuses them, or `check_computed` if the job has computed `load`, which then has no tag. If the stored
+rows have neither an origin nor a unit, `check_unknown_origin` does.
 
 `find_origin` notes each tagged column, and keeps what the folder has noted already. It notes nothing new if the rows
 are stored with steps, or in a format that the writer has given. A number such as `writeFormat=node@2` is noted instead
@@ -119,21 +120,53 @@ def _other_numbers(request: WriteRequest, form: Format, path: Path) -> PbioError
     return refusal("PBIO_TAG_CONFLICT", reason, hint, column, labels, place=request.target.path)
 
 
-def check_unknown_origin(request: WriteRequest, form: Format) -> None:
-    """Raise PBIO_AMBIGUOUS_VERSION if a column has had two meanings, and nothing says which the stored rows have."""
+def check_computed(request: WriteRequest, form: Format) -> None:
+    """Raise PBIO_TAG_CONFLICT if a stored column was computed from a version that gives it another meaning."""
     target = request.target
-    tags = request.tags
-    if not (tags.formats and target.remaining) or target.remaining_versions.has_steps:
+    if target.origin is None or (source := _find_sole_source(target, form)) is None:
         return
+    columns = [path[0] for path in _list_unstated(target, form)]
+    if conflict := request.tags.find_conflict(source, target.origin.history, columns):
+        name = KnownVersions((*target.origin.history, source)).name(source)
+        hint = Remedies(
+            Remedy("read the rows with {readerFormat}={}, as the stored ones were", name),
+            Remedy("if the values have the meaning of the stored ones, give {}", _suggest_format(form, target)),
+            by="; or, ",
+        )
+        raise conflict.to_error(hint, target.path)
+
+
+def _find_sole_source(target: WriteTarget, form: Format) -> Format | None:
+    """Return the format that all tagged columns of a copy were read as, if there is one."""
+    origin = target.origin
+    sources = set(origin.columns.values()) if origin and origin.name == form.name else set()
+    return sources.pop() if len(sources) == 1 else None
+
+
+def _list_unstated(target: WriteTarget, form: Format) -> list[Path]:
+    """List the stored fields whose meaning no step, origin or unit states."""
+    if not target.remaining or target.remaining_versions.has_steps:
+        return []
     with_origin = target.origin.columns.keys() if target.origin else ()
-    unstated = [
+    return sorted(
         path
         for stored in target.stored
         if stored.name == form.name
         for path, field in record_to_leaves(stored.record).items()
         if path[0] not in with_origin and not field.notes.units
-    ]
-    if (ambiguity := tags.find_earlier_meaning(sorted(unstated))) is None:
+    )
+
+
+def check_unknown_origin(request: WriteRequest, form: Format) -> None:
+    """Raise PBIO_AMBIGUOUS_VERSION if a column has had two meanings, and nothing says which the stored rows have."""
+    target = request.target
+    tags = request.tags
+    if not tags.formats:
+        return
+    unstated = _list_unstated(target, form)
+    if _find_sole_source(target, form):  # A job that computes a column again goes on; `check_computed` has compared it.
+        unstated = [path for path in unstated if path[:1] in tags.formats]
+    if (ambiguity := tags.find_earlier_meaning(unstated)) is None:
         return
     column = ".".join(ambiguity.paths[0])
     labels = tags.known.label(ambiguity.first), tags.known.label(ambiguity.second)
@@ -141,10 +174,17 @@ def check_unknown_origin(request: WriteRequest, form: Format) -> None:
         f"the column {column!r} has one meaning in {labels[0]} and another in {labels[1]}, and the stored rows do not "
         "say which they have"
     )
-    confirmed = target.described_versions.adding(form).name(form)
-    confirming = Remedy("{writeFormat}={}", confirmed) if form in target.described else suggest_type(form.record)
-    hint = Remedies(
-        Remedy("read as the version that they have, such as {readerFormat}={}", tags.known.name(ambiguity.first)),
-        Remedy("if that is {}, confirm it once with {}", labels[1], confirming),
-    )
-    raise refusal("PBIO_AMBIGUOUS_VERSION", reason, hint, column, labels, place=target.path)
+    confirming: str = Remedy("if that is {}, confirm it with {}", labels[1], _suggest_format(form, target))
+    if target.origin is None:
+        reading = Remedy(
+            "read as the version that they have, such as {readerFormat}={}", tags.known.name(ambiguity.first)
+        )
+        confirming = Remedies(reading, confirming)
+    raise refusal("PBIO_AMBIGUOUS_VERSION", reason, confirming, column, labels, place=target.path)
+
+
+def _suggest_format(form: Format, target: WriteTarget) -> str:
+    """Return the option that names the format in which the rows would be stored."""
+    if form not in target.described:
+        return suggest_type(form.record)
+    return Remedy("{writeFormat}={}", target.described_versions.name(form))

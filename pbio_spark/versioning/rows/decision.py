@@ -67,6 +67,7 @@ def _check_unnamed(request: WriteRequest, fitting: FittingVersions, placement: P
     meaning_checks.check_stored_schema(columns, target)
     meaning_checks.check_moving_tags(request)
     copies.check_origin(request, form)
+    copies.check_computed(request, form)
     meaning_checks.check_one_meaning(fitting.ambiguity, columns, target)
     if is_plain or not fitting.was_read_as(placement):
         meaning_checks.check_read_back(columns, form, target)

@@ -84,18 +84,17 @@ def check_moving_tags(request: WriteRequest) -> None:
 
 
 def check_named_tags(request: WriteRequest, form: Format) -> None:
-    """Raise PBIO_TAG_CONFLICT if the writer names a version that contradicts the tags of a scan or of Spark.
+    """Raise PBIO_TAG_CONFLICT if the writer names a version that contradicts the tags.
 
-    An Arrow schema can outlive its values, and naming the version is how a job says that it has converted them. A step
-    says that of any columns.
+    A step says that the job has converted its columns. A moving tag may be wrong, so a name settles it.
     """
     tags = request.tags
-    if request.steps or not (request.is_from_spark or tags.are_untouched):
-        return
-    conflict = tags.find_conflict(*request.target.find_joined(form))
-    if conflict is not None and conflict.is_certain:
-        as_read = Remedy("for {}, give {writeFormat}={}", conflict.read_as, conflict.tag.id.hex())
-        raise conflict.to_error(Remedies(NAME_ONE_VERSION, as_read), request.target.path)
+    is_moving = not request.is_from_spark and any(map(has_moving_tag, request.schema))
+    if not (request.steps or is_moving):
+        conflict = tags.find_conflict(*request.target.find_joined(form))
+        if conflict is not None and conflict.is_certain:
+            as_read = Remedy("for {}, give {writeFormat}={}", conflict.read_as, conflict.tag.id.hex())
+            raise conflict.to_error(Remedies(NAME_ONE_VERSION, as_read), request.target.path)
 
 
 def check_tags(request: WriteRequest, form: Format) -> None:

@@ -29,6 +29,7 @@ from pbio_spark.base.errors import PbioError
 from pbio_spark.base.refusal import refusal
 from pbio_spark.engine.reading.doubts.query import ReadQuery
 from pbio_spark.formats.arrow.metadata import schema_to_units
+from pbio_spark.formats.arrow.tags import list_tags
 from pbio_spark.formats.arrow.written import columns_to_record
 from pbio_spark.formats.record_json import record_to_json
 from pbio_spark.formats.spellings import is_label
@@ -71,6 +72,30 @@ def find_two_meanings(query: ReadQuery) -> Iterator[PbioError]:
         # `latest` has moved with the last change. Other reads still have the meanings from before the first one.
         changes.sort(key=lambda change: history.age_of(change.before), reverse=bool(reader.named))
         yield _to_error(query, changes)
+
+
+def find_other_tags(query: ReadQuery) -> Iterator[PbioError]:
+    """The columns of a schema whose tags name another meaning than `readerFormat`. A later write would believe them."""
+    reader, history = query.request.reader, query.planner.history
+    if not (query.plan.wording.is_projection and len(reader.named) == 1):
+        return
+    ((_, named),) = reader.named
+    routes = history.find_routes(named)
+    for path, tag in list_tags(query.needed):
+        route = routes.get(history.version_of(tag), ()) if tag in history.labels else ()
+        fields = [field for field in record_to_leaves(history.graph.known(named)) if field[:1] == path]
+        if route and history.meanings.find_changes(route, fields, (Equivalence.SAME, Equivalence.INTERRUPTED)):
+            labels = query.label(tag), query.label(named)
+            reason = (
+                f"the table or schema has the column {path[0]!r} as {labels[0]}, and it has another meaning in "
+                f"{labels[1]}, which the read names"
+            )
+            hint = Remedies(
+                Remedy("give {readerFormat}={}", query.spell(tag)),
+                f"for {labels[1]}, load the path without a schema, or create a table with that option",
+                by="; or, ",
+            )
+            yield refusal("PBIO_TAG_CONFLICT", reason, hint, path[0], labels)
 
 
 def _list_candidates(query: ReadQuery, version: Version) -> list[Version]:

@@ -20,7 +20,7 @@ from pbio_spark.engine.reading.doubts.expressions import find_expression_doubts
 from pbio_spark.engine.reading.doubts.gaps import find_gaps
 from pbio_spark.engine.reading.doubts.links import find_skipped_steps
 from pbio_spark.engine.reading.doubts.lost_values import check_lost_values
-from pbio_spark.engine.reading.doubts.meanings import find_two_meanings
+from pbio_spark.engine.reading.doubts.meanings import find_other_tags, find_two_meanings
 from pbio_spark.engine.reading.doubts.query import ReadQuery, is_among, list_columns
 from pbio_spark.engine.reading.doubts.reader_splits import find_reader_splits, find_replaced_columns, to_split_query
 from pbio_spark.engine.reading.doubts.steps import find_rival_programs
@@ -30,7 +30,7 @@ from pbio_spark.engine.reading.planning.implied_units import find_implied_conver
 from pbio_spark.formats import Format
 from pbio_spark.versioning.names.stability import NO_FILES, FileHistories
 
-_FINDERS = find_rival_programs, find_gaps, find_unlinked_columns, find_two_meanings, find_skipped_steps
+_FINDERS = find_rival_programs, find_gaps, find_unlinked_columns, find_two_meanings, find_other_tags, find_skipped_steps
 """Each yields the errors of a query. The earlier ones explain those of the later ones."""
 
 _of_source, _of_columns = logging.getLogger("pbio_spark.source"), logging.getLogger("pbio_spark.columns")

@@ -66,6 +66,27 @@ def as_seen(channel: Channel, subscriber: str | None = None) -> ChannelInfo:
     return current.as_of(version)
 
 
+def check_reopened(channel: Channel, handlers: Handlers | None, subscriber: str | None) -> None:
+    """Raise PBIO_TWO_MEANINGS if a subscription names no version, and would get another than its handle's rows mean.
+
+    That happens if a program opens a channel again after another program has changed a meaning.
+    """
+    binding, store = channel.binding, channel.space.formats
+    if binding.is_named or binding.meant in (None, binding.version) or isinstance(handlers, Mapping):
+        return
+    seen = channel.info.as_of(binding.version)
+    if binding.meant not in seen.types or _find_stored(channel, subscriber):
+        return
+    if fields := find_redefined(seen, binding.meant, store):
+        before, now = versions = name_versions(seen, store, binding.meant, seen.format)
+        reason = (
+            f"this program has used {before} of {seen.name!r}, and {', '.join(fields)} has another meaning in {now}"
+        )
+        handles = spell_handle(seen, binding.meant), spell_handle(seen, seen.format)
+        hint = f"subscribe on {handles[0]} for {before}, or on {handles[1]} for {now}"
+        raise refusal("PBIO_TWO_MEANINGS", reason, hint, fields[0], versions)
+
+
 def _find_stored(channel: Channel, subscriber: str | None) -> str | None:
     """The ID of the version that a named subscriber has stored; None for a new one."""
     stored = None if subscriber is None else subscribers.read(channel.space.folder, channel.id, subscriber)

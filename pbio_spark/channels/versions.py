@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 
+from morph.planning.conflicts import find_differences
 from morph.units import record_to_leaves
+from pbio_spark.base.refusal import refusal
 from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.types import AnyType, event_format, is_format_of, successor_format
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.store import FormatStore, stored_format
+from pbio_spark.versioning.known import KnownVersions
 from pbio_spark.versioning.lineage import load_versions
 from pbio_spark.versioning.names.write_labels import find_in_space
 from pbio_spark.versioning.schema_names import has_type
@@ -42,6 +45,23 @@ def find_labelled(label: str, infos: Iterable[ChannelInfo], store: FormatStore, 
 def as_read(info: ChannelInfo, version: str | None) -> ChannelInfo:
     """A derived channel in a version of its parent, if it passes the parent's events on."""
     return info.as_of(version) if info.derivation and info.derivation.transform is None else info
+
+
+def check_same_program(form: Format, version: Format, info: ChannelInfo, store: FormatStore) -> None:
+    """Raise PBIO_TWO_PROGRAMS if a format would be stored as a version whose step gives other values than its own."""
+    if form == version or not carries_transforms(form):
+        return
+    history = KnownVersions((with_history(version, store.get), form)).history
+    for step in (step for step in history.graph.transforms if step.source == form.id.hex()):
+        for rival in history.find_rivals(step):
+            if fields := find_differences(history.graph, (step,), (rival,)):
+                column, label = ".".join(next(iter(fields))), history.labels[step.source]
+                reason = f"{info.name!r} has {label} with another program, which gives {column!r} other values"
+                hint = (
+                    f"for a new meaning, evolve from the channel's version {info.format}; to correct the step of all "
+                    f"events of {label}, give the format to evolve_channel"
+                )
+                raise refusal("PBIO_TWO_PROGRAMS", reason, hint, column, (label,))
 
 
 def is_successor(form: Format, info: ChannelInfo, store: FormatStore) -> bool:

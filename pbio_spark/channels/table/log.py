@@ -77,10 +77,10 @@ class ChannelLog(LogFollower):
             (parent,), name, fail = infos, options.subscriber or reader, options.fail_on_data_loss
             formats = self.space.formats
             version = _find_reader_version(parent, options, formats)
-            if version is None and code_type and find_redefined(parent, parent.as_of(code_type).format, formats):
-                version = code_type
             # Kept code may see a later version than its reader gets, but not an earlier one than it has moved on to.
             named = version if version == parent.lineage[-1] else None
+            if code_type in parent.lineage and find_redefined(parent.as_of(version), code_type, formats):
+                version = code_type
             modulator = options_to_modulator(options)
             self.eager = EagerStream(self.space, parent.as_of(version), modulator, name, fail_on_loss=fail, named=named)
             infos = [self.eager.info]

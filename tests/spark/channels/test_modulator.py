@@ -327,6 +327,21 @@ def test_inferred_columns_behind_a_filter_take_no_other_meaning_at_a_restart(spa
         prices(of(space, query.offset))
 
 
+def test_code_that_saw_a_later_version_than_its_reader_keeps_that(space: ChannelSpace) -> None:
+    """Release 1.8.0 gave new code the current version, whatever `readerFormat` was."""
+    dollars = {"stock": {"price": "float64"}}
+    space.create_channel("stocks", dollars)
+    cents = space.evolve_channel("stocks", evolve(dollars, dollars, changes={"price": "price / 100.0"}))
+    query = of(space, readerFormat="stock@1")
+    query.planner.stop()
+    offset = {key: value for key, value in query.offset.items() if key != "codeType"}
+    offset["channelTypes"] = dict.fromkeys(offset["channelTypes"], cents.format.id.hex())
+    restarted = of(space, offset, readerFormat="stock@1")
+    assert prices(restarted) == []
+    cents.submit([{"price": 1.0}, {"price": 50.0}], format="stock@2")
+    assert prices(restarted) == [0.5]
+
+
 def test_a_reader_of_a_later_meaning_does_not_get_kept_code(space: ChannelSpace) -> None:
     dollars = {"stock": {"price": "float64"}}
     space.create_channel("stocks", dollars)

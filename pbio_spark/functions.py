@@ -99,10 +99,10 @@ def from_pbio(
             hint="use PERMISSIVE and filter out the nulls",
         )
     struct = _struct(schema)
-    known = _known(formats, parsed)
+    known, raw = _known(formats, parsed), _raw_layout(parsed)
     request = options_to_request(parsed, spark_to_arrow(struct), is_projection=True)
     planner = ReadPlanner(replace(request, is_open=parsed.format_store is not None), options_to_catalogue(parsed))
-    reader = ValueReader(planner.plan(InputSummary(_selected(known, parsed), known)), _raw_layout(parsed))
+    reader = ValueReader(planner.plan(InputSummary(_selected(known, parsed), known)), raw)
 
     # The adapter's check of units knows these two functions by their names.
     def decode(values: pa.Array) -> pa.Array:

@@ -18,7 +18,7 @@ from benchmarks.records.first_answer import run
 
 VERSIONS = 100
 FEW, MANY = 50, 500
-READERS = {"oldest": {"readerFormat": "oldest"}, "latest": {"readerFormat": "latest"}, "a plain read": {}}
+READERS = {"oldest": {"readerFormat": "oldest"}, "newest": {"readerFormat": f"reading@{VERSIONS}"}, "a plain read": {}}
 
 READ = """
 import logging, pbio_spark as pbio
@@ -44,6 +44,8 @@ def rows() -> Iterator[Row]:
         for kind in ("renames", "mixed"):
             write_history(root / kind, VERSIONS, kind)
             for reader, options in READERS.items():
+                if kind == "mixed" and not options:  # It is refused, since `length` has had several units.
+                    continue
                 seconds = measure(READ.format(folder=kind, options=options), root)
                 yield Row(f"{VERSIONS} versions, {kind}, {reader}", "one version", seconds, single, goal=1 / 1.5)
             for steps, is_inverted in (("steps", False), ("steps and inverses", True)):

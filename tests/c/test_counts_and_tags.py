@@ -224,4 +224,7 @@ def test_a_transform_tells_equal_structs_of_two_namespaces_apart(tmp_path):
     options = {"cHeader": header, "cFrame": "H", "cTag": "v", "cStruct": {1: "v1::S", 2: "v2::S"}}
     options["transforms"] = [{"from": "v2::S", "to": "v1::S", "changes": {"q": "q / 1000"}}]
     assert pb.read_arrow(tmp_path / "log", **options, readerFormat="v1::S")["q"].to_pylist() == [5, 7]
-    assert pb.read_arrow(tmp_path / "log", **options, readerFormat="v2::S")["q"].to_pylist()[1] == 7000
+    assert pb.read_arrow(tmp_path / "log", **options, readerFormat="v2::S", onUnfilled="ignore")["q"].to_pylist() == [
+        None,
+        7000,
+    ]

@@ -62,7 +62,7 @@ def test_text_that_is_no_json_is_a_header_or_its_path(logs):
 
 
 def test_paths_name_the_versions_in_reader_format_and_transforms(logs):
-    steps = [{"from": "v2.h", "to": "v1.h", "changes": {"mv": "mv * 2"}}]
+    steps = [{"from": "v2.h", "to": "v1.h", "changes": {"mv": "mv * 2"}}, {"from": "v3.h", "to": "v2.h", "changes": {}}]
     table = read(logs, pathGlobFilter="[bc].bin", readerFormat="v1.h", transforms=steps, strict=False)
     assert table.column_names == ["seq", "mv", "temp"]
     assert [table["mv"][row].as_py() // 1000 for row in (0, 240)] == [12, 24]
@@ -144,7 +144,9 @@ def test_equal_structs_whose_comments_give_other_units_are_not_told_apart(logs):
 def test_a_pattern_before_the_list_shares_the_version_of_its_header(logs):
     (logs / "tiny.bin").write_bytes(pack_log(2, 2240, 2242))
     options = {"transforms": [{"from": "v2.h", "to": "v1.h", "changes": {"mv": "mv / 10"}}], "strict": False}
-    table = read(logs, cHeader={"tiny.bin": "v2.h", "**": PATHS[:2]}, pathGlobFilter="[bct]*", **options)
+    table = read(
+        logs, cHeader={"tiny.bin": "v2.h", "**": PATHS[:2]}, pathGlobFilter="[bct]*", readerFormat="v1.h", **options
+    )
     assert {mv // 1000 for mv in table["mv"].to_pylist()[240:]} == {1}
     assert (table.num_rows, table.column_names[:3]) == (482, ["seq", "mv", "temp"])
 

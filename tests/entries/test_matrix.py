@@ -32,6 +32,7 @@ DIFFERENCES = [
     ([entries.pbio_count, entries.pbio_schema], ["chosen columns"], "they have no flag --columns"),
     ([entries.pbio_schema], with_option("predicate"), "it has no flag --predicate"),
     ([entries.pbio_count, entries.pbio_schema], ["bad record"], "they decode no record"),
+    ([entries.from_pbio], ["two meanings"], "the schema of schema_of_pbio states the unit"),
     ([entries.pbio_count], ["two meanings"], "it selects no column"),
     ([entries.spark_stream], ["two meanings", "two meanings with a schema"], "its first batch pins each column"),
     ([entries.pbio_count, entries.pbio_schema], ["two names"], "they report on all names"),

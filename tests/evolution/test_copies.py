@@ -201,8 +201,9 @@ def test_a_table_with_a_conflicting_tag_is_refused_until_it_names_a_version_of_t
     target = space.create_channel("out", FRACTION)
     error = refusal(target.submit, table)
     assert (error.code, error.field, loads(space.root, channel="out")) == ("PBIO_TAG_CONFLICT", "$.load", [])
-    for version in re.findall(r"format=.(\w+).", error.hint):
-        target.submit(table, format=version)
+    as_read, converted = re.findall(r"format=.(\w+).", error.hint)
+    target.submit(table, format=as_read)
+    target.submit(pa.table(table.to_pydict()), format=converted)
     assert loads(space.root, channel="out", readerFormat=FRACTION) == [0.5, 50.0]
 
 

@@ -395,7 +395,7 @@ def test_a_table_of_another_meaning_than_the_stored_rows_names_its_version(order
     rows = pa.Table.from_pylist([{"id": 1, "price": 1.5}], read(orders, "order@1").schema)
     error = refusal(append, orders, rows)
     assert (error.code, error.field) == ("PBIO_TAG_CONFLICT", "$.price")
-    append(orders, rows, **list_remedies(error)[remedy])
+    append(orders, pa.table(rows.to_pydict()) if remedy else rows, **list_remedies(error)[remedy])
     assert column(orders, "price", "order@2") == [price, 250]
 
 

@@ -204,10 +204,8 @@ class Candidates:
             return Remedy("{writeFormat}={}", name)
         missing = [path for path in self.list_paths(stem) if path not in self.paths]
         outermost = [".".join(path) for path in missing if path[:-1] not in missing]
-        if any(
-            stem in (parent.stem for parent in other.parents) for other in self._history.versions if other.base is None
-        ):
-            # A further step to that version would fork the history.
+        parents = (parent.stem for other in self._history.versions if other.base is None for parent in other.parents)
+        if outermost and stem in parents:  # A further step to that version would fork the history.
             return Remedy("{writeFormat}={} and null columns for {}", name, ", ".join(map(repr, outermost)))
         return Remedy("{transforms}={}", json.dumps([{"to": name, "changes": dict.fromkeys(outermost)}]))
 

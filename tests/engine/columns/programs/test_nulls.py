@@ -53,7 +53,9 @@ def transformed(folder: Path, program: str, rows: list[dict[str, Any]] = ROWS) -
         writer.write(pa.Table.from_pylist(rows, NEW))
     with pbio.open_writer(str(folder / "old.ffs"), old) as writer:
         writer.write(pa.Table.from_pylist(EXPECTED[:1], OLD))
-    found = pbio.read_arrow([str(folder / "new.ffs"), str(folder / "old.ffs")], readerFormat=old.record)
+    found = pbio.read_arrow(
+        [str(folder / "new.ffs"), str(folder / "old.ffs")], readerFormat=old.record, onUnfilled="ignore"
+    )
     return found.to_pylist()[: len(rows)]
 
 

@@ -1,4 +1,4 @@
-"""No declared step is skipped on a guess, and a doubt that only the table of meanings finds stops only `strict=all`."""
+"""No declared step is skipped on a guess, and a change of meaning that only the table of meanings finds counts too."""
 
 from decimal import Decimal
 
@@ -8,9 +8,11 @@ import pytest
 import pbio_spark as pbio
 from pbio_spark.formats.body.opt_info import FormatTransform
 from pbio_spark.formats.evolve import with_transforms
+from tests.evolution.refusals import refused
 from tests.evolution.test_right_guesses import in_unit, make_history, make_prices, probe, read, write
 from tests.spark.channels.query import Query
 
+NULLS = {"onUnfilled": "ignore"}
 NET = "round((long) x * 1.19 / 100)"
 
 
@@ -19,14 +21,8 @@ def make_probes():
     return make_history(probe(), (probe(), {"x": "x - 2e-12"}))
 
 
-def assert_new_doubt(job, code, caplog):
-    """A job gives its result with a warning under `strict=true`, and fails under `strict=all`."""
-    with pytest.raises(pbio.PbioError, match=code):
-        job("all")
-    caplog.clear()
-    result = job(True)
-    assert f"[{code}]" in caplog.text
-    return result
+def fails(code):
+    return pytest.raises(pbio.PbioError, match=code)
 
 
 @pytest.mark.more
@@ -46,7 +42,8 @@ def test_a_step_that_resembles_a_copy_runs(tmp_path, type_, step, stored, expect
     write(tmp_path, (v2, {"x": stored}))
     assert read(tmp_path, "probe@1") == [expected]
     write(tmp_path, (v1, {"x": stored}))
-    assert read(tmp_path, strict=True) == [expected, stored]
+    assert read(tmp_path, "probe@1") == [expected, stored]
+    refused("PBIO_TWO_MEANINGS", tmp_path)
 
 
 def test_an_older_reader_gets_only_what_a_condition_lets_through(tmp_path):
@@ -56,12 +53,12 @@ def test_an_older_reader_gets_only_what_a_condition_lets_through(tmp_path):
     assert read(tmp_path) == [1.0, 5.0, -5.0]
 
 
-def test_net_prices_do_not_pass_as_gross_ones(tmp_path, caplog):
+def test_net_prices_do_not_pass_as_gross_ones(tmp_path):
     gross, net = make_prices(NET)
     write(tmp_path, (gross, {"x": Decimal(119)}), (net, {"x": Decimal(100)}))
     assert read(tmp_path, "probe@1") == [119, 119]
-    assert read(tmp_path, "probe@2") == [None, 100]
-    assert assert_new_doubt(lambda strict: read(tmp_path, strict=strict), "PBIO_TWO_MEANINGS", caplog) == [119, 119]
+    refused("PBIO_UNFILLED", tmp_path, readerFormat="probe@2")
+    refused("PBIO_TWO_MEANINGS", tmp_path)
 
 
 @pytest.mark.more
@@ -76,7 +73,7 @@ def test_a_step_for_nullable_elements_is_tried_too(tmp_path):
             (v2.history[0], {"items": []}),
             (v2, {"items": [{"x": Decimal("100.0049" if gross != "119.00" else 100)}, {"x": None}]}),
         )
-        assert read(write(tmp_path / name, *rows), column="items", strict=True)[1] == [
+        assert read(write(tmp_path / name, *rows), "record@1" if name == "net" else None, column="items")[1] == [
             {"x": Decimal(gross)},
             {"x": None},
         ]
@@ -95,13 +92,13 @@ def test_two_changes_are_no_rollback(tmp_path):
         first, (probe("int64", note="string"), {"x": "x * 10"}), (first, {"x": "x << 2", "note": None})
     )
     write(tmp_path, (v1, {"x": 400}), (v3, {"x": 400}))
-    assert [read(tmp_path, version) for version in (v1, v2, v3)] == [[400, 16_000], [None, 1600], [None, 400]]
+    assert [read(tmp_path, version, **NULLS) for version in (v1, v2, v3)] == [[400, 16_000], [None, 1600], [None, 400]]
 
 
 def test_two_conditions_on_another_field_are_no_rollback(tmp_path):
     steps = (probe(), {"x": "id % 2 ? x : 0.0"}), (probe(), {"x": "id > 8 ? x : x * 2"})
     v1, _, v3 = make_history(probe(), *steps)
-    assert read(write(tmp_path, (v1, {"x": 1.5})), v3) == [None]
+    assert read(write(tmp_path, (v1, {"x": 1.5})), v3, **NULLS) == [None]
 
 
 def test_two_changes_of_one_element_are_no_rollback(tmp_path):
@@ -111,7 +108,7 @@ def test_two_changes_of_one_element_are_no_rollback(tmp_path):
     )
     v1, v2, v3 = make_history(probe("float64[3]"), *steps)
     write(tmp_path, (v1, {"x": [1.0, 2.0, 3.0]}))
-    assert read(tmp_path, v2) == read(tmp_path, v3) == [None]
+    assert read(tmp_path, v2, **NULLS) == read(tmp_path, v3, **NULLS) == [None]
 
 
 @pytest.mark.more
@@ -122,7 +119,7 @@ def test_a_program_that_moves_elements_has_no_inverse(tmp_path, index, expected)
     type_ = probe("float64[n]", n="int32")
     loop = f"{{ int i, j = 0; old.n = new.n; for (i = 0; i < new.n; i++) old.x[i] = new.x[{index}]; }}"
     v2 = pbio.evolve(type_, type_, loop, changes={})
-    assert read(write(tmp_path, (type_, {"x": [1.0, 2.0, 3.0]})), v2) == [expected]
+    assert read(write(tmp_path, (type_, {"x": [1.0, 2.0, 3.0]})), v2, **NULLS) == [expected]
 
 
 def test_a_loop_is_skipped_for_the_fields_that_it_leaves_alone(tmp_path):
@@ -150,75 +147,64 @@ def test_a_declared_saturation_is_no_doubt_beside_a_rounded_conversion(tmp_path)
     assert read(tmp_path, v1) == [3499, 9000]
 
 
-def test_a_step_that_keeps_a_range_runs_for_older_readers_and_is_a_doubt_for_newer_ones(tmp_path, caplog):
+def test_a_step_that_keeps_a_range_runs_for_older_readers_and_is_a_copy_for_newer_ones(tmp_path):
     step = "round(fabs((long) x) / 100.0)"
     v1, v2 = make_prices(step)
     write(tmp_path, (v1, {"x": Decimal(3)}), (v2, {"x": Decimal(-5)}))
     assert read(tmp_path, "probe@1") == [3, 5]
-    assert assert_new_doubt(lambda strict: read(tmp_path, "probe@2", strict=strict), "PBIO_TWO_MEANINGS", caplog) == [
-        3,
-        -5,
-    ]
-    assert pbio.read_arrow(tmp_path, readerFormat="probe@2", columns=["id"], strict="all").num_rows == 2
+    assert read(tmp_path, "probe@2") == [3, -5]
 
     entry = {"from": "probe@2", "to": "probe@1", "changes": {"x": step}, "upgrade": {"x": "x"}}
     assert read(tmp_path, "probe@2", transforms=[entry]) == [3, -5]
 
 
 @pytest.mark.more
-def test_an_upgrade_settles_the_doubt_about_a_square_and_its_root(tmp_path, caplog):
+def test_a_square_and_its_root_undo_each_other(tmp_path):
     def write_history(folder, *upgrades):
         steps = (probe(note="string"), {"x": "x * x"}), (probe(), {"x": "sqrt(x)", "note": None})
         v1, _, v3 = make_history(probe(), *((*step, upgrade) for step, upgrade in zip(steps, upgrades, strict=True)))
         return write(folder, (v1, {"x": 9.0}), (v3, {"x": 16.0}))
 
     plain = write_history(tmp_path / "plain", None, None)
-    assert assert_new_doubt(lambda strict: read(plain, "probe@3", strict=strict), "PBIO_TWO_MEANINGS", caplog) == [
-        9,
-        16,
-    ]
+    assert read(plain, "probe@3") == [9, 16]
     assert read(write_history(tmp_path / "settled", {"x": "sqrt(x)"}, {"x": "x * x"}), "probe@3") == [9, 16]
 
 
-def test_a_step_that_cannot_be_analysed_is_a_doubt(tmp_path, caplog):
+def test_a_step_that_cannot_be_analysed_may_change_any_meaning(tmp_path):
     v1 = pbio.Format.of(probe())
     broken = with_transforms(
         pbio.Format.of(probe(note="string")), [FormatTransform(v1.id, "{ old.x = new.y; }")], (v1,)
     )
     write(tmp_path, (broken, {"x": 1.5}))
-    assert assert_new_doubt(lambda strict: read(tmp_path, strict=strict), "PBIO_TWO_MEANINGS", caplog) == [1.5]
+    refused("PBIO_TWO_MEANINGS", tmp_path)
     assert read(tmp_path, broken) == [1.5]
 
 
-def test_an_unlinked_type_that_fits_both_meanings_is_a_doubt(tmp_path, caplog):
+def test_an_unlinked_type_that_fits_both_meanings_is_refused(tmp_path):
     v1, v2 = make_probes()
     write(tmp_path, (v1, {"x": 1.0}), (v2, {"x": 2e-12}), (probe(extra="int32"), {"x": 3.0, "extra": 1}))
-    values = assert_new_doubt(lambda strict: read(tmp_path, "probe@1", strict=strict), "PBIO_TWO_MEANINGS", caplog)
-    assert values == [1.0, 0.0, 3.0]
+    refused("PBIO_TWO_MEANINGS", tmp_path, readerFormat="probe@1")
 
 
 def test_a_stored_schema_keeps_gross_and_net_prices_apart(tmp_path):
     gross, net = make_prices(NET)
-    options = {"schemaLocation": str(tmp_path / "schema"), "strict": "all"}
+    options = {"schemaLocation": str(tmp_path / "schema")}
     first = Query(write(tmp_path / "in", (gross, {"x": Decimal(119)})), **options)
     first.batch()
     second = Query(write(tmp_path / "in", (net, {"x": Decimal(100)})), first.offset, **options)
     assert second.batch() == [{"id": 1, "x": 119, "x_2": 100}]
 
 
-def test_a_restart_with_the_other_meaning_goes_on_with_a_doubt(tmp_path, caplog):
+def test_a_restart_with_the_other_meaning_is_refused(tmp_path):
     v1, v2 = make_probes()
     first = Query(write(tmp_path, (v2, {"x": 2e-12})), readerFormat=v1.id.hex())
     assert first.batch() == [{"id": 0, "x": 0.0}]
     write(tmp_path, (v2, {"x": 2e-12}))
-
-    def restart(strict):
-        return Query(tmp_path, first.offset, readerFormat=v2.id.hex(), strict=str(strict)).batch()
-
-    assert assert_new_doubt(restart, "PBIO_MEANING_CHANGED", caplog) == [{"id": 1, "x": 2e-12}]
+    with fails("PBIO_MEANING_CHANGED"):
+        Query(tmp_path, first.offset, readerFormat=v2.id.hex()).batch()
 
 
-def test_a_stream_of_a_channel_goes_on_after_its_evolution(tmp_path, caplog):
+def test_a_stream_of_a_channel_goes_on_after_its_evolution(tmp_path):
     v1, v2 = make_probes()
     space = pbio.ChannelSpace.create(tmp_path)
     space.create_channel("probes", v1).submit({"id": 0, "x": 1.0})
@@ -227,24 +213,19 @@ def test_a_stream_of_a_channel_goes_on_after_its_evolution(tmp_path, caplog):
     space.evolve_channel("probes", v2).submit({"id": 1, "x": 2e-12}, format=v2)
     assert first.batch() == [{"id": 1, "x": 0.0}]
     space.channel("probes").submit({"id": 2, "x": 2e-12}, format=v2)
-
-    def restart(strict):
-        return Query(space, first.offset, channel="probes", strict=str(strict)).batch()
-
-    assert assert_new_doubt(restart, "PBIO_MEANING_CHANGED", caplog) == [{"id": 2, "x": 2e-12}]
+    with fails("PBIO_CANNOT_MERGE"):
+        Query(space, first.offset, channel="probes").batch()
+    assert Query(space, first.offset, channel="probes", readerFormat=v1.id.hex()).batch() == [{"id": 2, "x": 0.0}]
 
 
 @pytest.mark.parametrize("is_rollback", [False, True])
-def test_a_channel_with_events_evolves_by_a_step_without_an_inverse_with_a_doubt(tmp_path, caplog, is_rollback):
+def test_a_channel_with_events_does_not_evolve_by_a_step_without_an_inverse(tmp_path, is_rollback):
     two_changes = (probe("int32"), {"x": "x * 10"}), (probe("int64"), {"x": "x << 2"})
     *_, old, new = make_history(probe("int64"), *two_changes) if is_rollback else make_prices(NET)
     pbio.ChannelSpace.create(tmp_path).create_channel("c", old).submit({"id": 0, "x": 119})
-
-    def evolve(strict):
-        pbio.ChannelSpace.open(tmp_path, strict=strict).evolve_channel("c", new)
-        return read(tmp_path, new, channel="c")
-
-    assert assert_new_doubt(evolve, "PBIO_CANNOT_EVOLVE", caplog) == [None]
+    with fails("PBIO_CANNOT_EVOLVE"):
+        pbio.ChannelSpace.open(tmp_path, strict=False).evolve_channel("c", new)
+    assert read(tmp_path, old, channel="c") == [119]
 
 
 def test_a_named_subscriber_keeps_its_version_and_gets_corrected_values(tmp_path):
@@ -252,26 +233,23 @@ def test_a_named_subscriber_keeps_its_version_and_gets_corrected_values(tmp_path
     space = pbio.ChannelSpace.create(tmp_path)
     space.create_channel("sales", gross).subscribe(name="books", start="earliest").close()
     space.evolve_channel("sales", net).submit({"id": 1, "x": Decimal(100)}, format=net)
-    with pbio.ChannelSpace.open(tmp_path, strict=True).channel("sales").subscribe(name="books") as subscription:
+    with pbio.ChannelSpace.open(tmp_path).channel("sales").subscribe(name="books") as subscription:
         assert [event.values["x"] for event in subscription.events()] == [119]
 
 
 @pytest.mark.parametrize(
     "rows", [{"id": 1, "x": 1.0}, pa.table({"id": pa.array([1], "int32"), "x": [1.0]})], ids=["dict", "table"]
 )
-def test_events_that_fit_both_meanings_are_a_doubt(tmp_path, caplog, rows):
+def test_events_that_fit_both_meanings_are_refused(tmp_path, rows):
     v1, v2 = make_probes()
     space = pbio.ChannelSpace.create(tmp_path)
     space.create_channel("probes", v1)
     space.evolve_channel("probes", v2)
-
-    def publish(strict):
-        pbio.ChannelSpace.open(tmp_path, strict=strict).channel("probes").submit(rows)
-        return read(tmp_path, v2, channel="probes")
-
-    assert assert_new_doubt(publish, "PBIO_AMBIGUOUS_VERSION", caplog) == [1.0]
-    pbio.ChannelSpace.open(tmp_path, strict="all").channel("probes").submit(rows, format=v1)
-    assert read(tmp_path, v2, channel="probes") == [1.0, 1.0 + 2e-12]
+    channel = pbio.ChannelSpace.open(tmp_path, strict=False).channel("probes")
+    with fails("PBIO_REJECTED"):
+        channel.submit(rows)
+    channel.submit(rows, format=v1)
+    assert read(tmp_path, v2, channel="probes") == [1.0 + 2e-12]
 
 
 def test_rows_that_fit_both_meanings_of_a_folder_are_refused(tmp_path):

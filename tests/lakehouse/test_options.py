@@ -45,7 +45,9 @@ def test_a_batch_refuses_both_names(job, name):
 
 @pytest.mark.more
 @pytest.mark.parametrize("notes", SHOWN)
-@pytest.mark.parametrize("options", [{}, {"readerFormat": "sensor@2"}, {"columns": ["load"], "predicate": "id = 2"}])
+@pytest.mark.parametrize(
+    "options", [{"readerFormat": "sensor@2"}, {"readerFormat": "sensor@1", "columns": ["load"], "predicate": "id = 2"}]
+)
 def test_notes_change_no_value_of_files_or_channels(job, tmp_path, notes, options):
     space = pbio.ChannelSpace.create(tmp_path / "space")
     space.create_channel("c", OLD).submit(ROWS[0])

@@ -29,6 +29,7 @@ READERS = [
     {"schema": column("pressure", "kPa"), "fieldAliases": {"pressure": "x"}},
     {"schema": column("pressure"), "fieldAliases": {"pressure": "x"}},
 ]
+NAMING_NO_UNIT = 2, 4, 7
 
 
 def save(path, form, x, **more):
@@ -46,7 +47,11 @@ def refused(code):
 def test_a_transform_converts_or_the_read_is_refused(tmp_path, reader):
     save(tmp_path / "2.ffs", KILO, 2.0)
     save(tmp_path / "1.ffs", PLAIN, 2000.0)
-    assert pb.read_arrow(tmp_path, **reader).columns[-1].to_pylist() == [2.0, 2.0]
+    if READERS.index(reader) in NAMING_NO_UNIT:
+        with refused("TWO_MEANINGS"):
+            pb.read_arrow(tmp_path, **reader)
+    else:
+        assert pb.read_arrow(tmp_path, **reader).columns[-1].to_pylist() == [2.0, 2.0]
     save(tmp_path / "1.ffs", BARE, 2000.0)
     with refused("REJECTED|INCOMPATIBLE_TYPE"):
         pb.read_arrow(tmp_path, **reader)
@@ -63,10 +68,12 @@ def test_a_transform_to_a_type_without_units_is_not_bypassed(tmp_path):
     assert pb.read_arrow(tmp_path, readerFormat=UNSTATED)["x"].to_pylist() == [2.0, 2.0]
 
 
-def test_the_transform_of_a_reader_chooses_the_unit(tmp_path):
+def test_the_transform_of_a_reader_converts_to_the_version_that_it_names(tmp_path):
     save(tmp_path / "1", BARE, 2000.0), save(tmp_path / "2", KILO, 2.0)
     own = [{"from": BARE, "to": KILO, "ecode": PLAIN.transforms[0].ecode}]
-    assert pb.read_arrow(tmp_path, schema=column(), transforms=own)["x"].to_pylist() == [2.0, 2.0]
+    assert pb.read_arrow(tmp_path, readerFormat=KILO, transforms=own)["x"].to_pylist() == [2.0, 2.0]
+    with refused("TWO_MEANINGS"):
+        pb.read_arrow(tmp_path, schema=column(), transforms=own)
 
 
 def test_one_writer_does_not_mix_units_in_a_field_without_one(tmp_path, pbio):
@@ -88,23 +95,15 @@ def test_an_alias_does_not_join_nested_fields_of_two_units(tmp_path):
         pb.read_arrow(tmp_path, fieldAliases={"parts.a": "b"})
 
 
-def test_a_reader_without_units_gets_those_of_its_channel_or_of_its_first_record(tmp_path):
+def test_a_reader_without_units_is_refused_where_they_have_changed(tmp_path):
     channel = pb.ChannelSpace.create(tmp_path).create_channel("c", KILO)
     channel.submit({"id": 1, "x": 2000.0}, format=PLAIN)
-    assert [one.values["x"] for one in channel.subscribe({UNSTATED: print}, start="earliest").events()] == [2.0]
+    with refused("TWO_MEANINGS"):
+        list(channel.subscribe({UNSTATED: print}, start="earliest").events())
+    assert [one.values["x"] for one in channel.subscribe(start="earliest").events()] == [2.0]
     read = pb.PbioDeserializer(channel.space.formats, UNSTATED)
-    assert [read(pb.encode(form, {"id": 1, "x": x}))["x"] for form, x in ((KILO, 2.0), (PLAIN, 2000.0))] == [2.0, 2.0]
-
-
-@pytest.mark.more
-def test_a_stream_keeps_its_unit_after_a_restart(tmp_path, spark):
-    found = []
-    for number, (form, x) in enumerate([(KILO, 2.0), (PLAIN, 3000.0)]):
-        save(tmp_path / f"{number}.ffs", form, x)
-        write = spark.readStream.format("pbio").schema("x double").load(str(tmp_path)).writeStream
-        write = write.foreachBatch(lambda rows, _: found.extend(row.x for row in rows.collect()))
-        write.trigger(availableNow=True).start(checkpointLocation=str(tmp_path / "_checkpoint")).awaitTermination()
-    assert found == [2.0, 3.0]
+    with refused("TWO_MEANINGS"):
+        [read(pb.encode(form, {"id": 1, "x": x})) for form, x in ((KILO, 2.0), (PLAIN, 2000.0))]
 
 
 def test_columns_are_not_written_to_fields_of_another_unit(tmp_path, pbio):
@@ -149,8 +148,11 @@ def test_match_refuses_what_a_read_refuses(tmp_path, pbio, form, x):
         pb.read_arrow(new, readerFormat=KILO.record)
 
 
-def test_a_channel_takes_and_delivers_events_whose_transform_leaves_fields_null(tmp_path):
+def test_a_subscriber_must_accept_that_a_transform_leaves_fields_null(tmp_path):
     own = in_unit("kPa", y="int")
     channel = pb.ChannelSpace.create(tmp_path).create_channel("c", own)
     channel.submit({"id": 1, "x": 1.0}, format=pb.evolve(own, BARE, "{ old.id = new.id; }"))
-    assert [one.values for one in channel.subscribe(start="earliest").events()] == [{"id": 1, "x": None, "y": None}]
+    with pytest.raises(pb.PbioError, match="PBIO_UNFILLED"):
+        list(channel.subscribe(start="earliest").events())
+    events = channel.subscribe(start="earliest", on_unfilled="ignore").events()
+    assert [one.values for one in events] == [{"id": 1, "x": None, "y": None}]

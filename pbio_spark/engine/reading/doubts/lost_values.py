@@ -5,7 +5,7 @@ get null for each old temperature. A field that a record lacks is another matter
 """
 
 import logging
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from ecode.support.escaping import valid_text
@@ -59,7 +59,7 @@ def _list_lost(query: ReadQuery, form: Format) -> Iterator[str]:
             continue
         parent = path.rpartition(".")[0]
         is_outermost = is_below(path, converter.unfilled) and not (parent and is_below(parent, converter.unfilled))
-        names = dict.fromkeys((path, _to_alias(path, query.plan.selection.aliases)))
+        names = dict.fromkeys((path, ".".join(query.to_alias(tuple(path.split("."))))))
         # With several wanted types, a record fills the columns of the one that it reaches.
         is_wanted = wanted is None or any(has_field(wanted, name.partition(".")[0]) for name in names)
         is_needed = query.needs_part(tuple(path.split(".")))
@@ -102,11 +102,6 @@ def _list_routes(query: ReadQuery, form: Format) -> list[Route]:
     key = form.id.hex()
     routes = query.planner.history.find_routes(key)
     return [routes.get(version, ()) for version in set(query.planner.plan(key).binding.references.values())]
-
-
-def _to_alias(path: str, aliases: Mapping[str, str]) -> str:
-    """Return the path that `fieldAliases` gives a column in the records."""
-    return ".".join(aliases.get(".".join(prefix), prefix[-1]) for prefix in list_prefixes(tuple(path.split("."))))
 
 
 def _list_given_up(query: ReadQuery, form: Format) -> set[str]:

@@ -152,7 +152,8 @@ def _find_stated(query: ReadQuery) -> set[Path]:
     units = [NO_UNITS.stated_by(record) for name, record in reader.types if name not in dict(reader.named)]
     if query.plan.wording.is_projection:
         units.append(schema_to_units(query.plan.selection.reader_schema))
-    return {fold(path) for each in units for path, _ in each.wanted}
+    paths = [path for each in units for path, _ in each.wanted]
+    return {fold(name) for path in paths for name in (path, query.to_alias(path))}
 
 
 def _is_kept(query: ReadQuery, path: Path) -> bool:

@@ -9,6 +9,7 @@ from functools import cached_property
 
 import pyarrow as pa
 
+from morph.analysis.slots import list_prefixes
 from morph.evolution.missing_steps import MissingSteps
 from morph.history import History
 from morph.planning.columns import fold
@@ -52,6 +53,11 @@ class ReadQuery:
     def needs_part(self, field: Path) -> bool:
         """Whether the query may see a field or, of a structure, any part."""
         return self.needs(field) or any(column[: len(field)] == fold(field) for column in self._columns)
+
+    def to_alias(self, column: Path) -> Path:
+        """The path that `fieldAliases` gives a column in the records."""
+        aliases = self.plan.selection.aliases
+        return tuple(aliases.get(".".join(prefix), prefix[-1]) for prefix in list_prefixes(column))
 
     @cached_property
     def _columns(self) -> set[Path]:

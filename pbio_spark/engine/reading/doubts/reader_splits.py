@@ -17,7 +17,6 @@ import pyarrow as pa
 from ecode.support.remedies import Remedies, Remedy
 from ecode.types import Record
 from morph import Rejection
-from morph.analysis.slots import list_prefixes
 from morph.effects import Effects, Unwritten
 from morph.evolution.missing_steps import MissingStep
 from morph.evolution.names import compare_names
@@ -177,11 +176,10 @@ def _make_finder(query: ReadQuery, wanted: Key, name: str) -> SplitFinder:
 def _find_effects(query: ReadQuery, wanted: Record, key: Key) -> Effects:
     """How a format fills the fields of a wanted type: by their names in any letter case, or by their aliases."""
     plan = query.planner.plan(key).plan
-    aliases = query.plan.selection.aliases
     reached = {fold(path): path for path in record_to_fields(plan.reached)}
     effects = {}
     for column in record_to_leaves(wanted):
-        alias = tuple(aliases.get(".".join(prefix), prefix[-1]) for prefix in list_prefixes(column))
+        alias = query.to_alias(column)
         found = (plan.effect_at(reached[name]) for name in map(fold, (column, alias)) if name in reached)
         if effect := next((effect for effect in found if not isinstance(effect, Unwritten)), None):
             effects[column] = effect

@@ -72,8 +72,9 @@ def test_a_version_in_a_skipped_folder_still_gives_a_column_its_meaning(s3):
     for day, (form, row) in enumerate([(old, {"n": 1}), (new, {"n": 2, "more": 0})]):
         with pbio.open_writer(f"{s3.root}/data/day={day}/a.ffs", form, **s3.options) as writer:
             writer.write(row)
-    assert s3.read("data", schema=N) == [1, 20]
-    assert s3.read("data", schema=N, predicate="day = 1") == [20]
+    assert s3.read("data", schema=N, readerFormat="Row@1", predicate="day = 1") == [20]
+    with pytest.raises(pbio.PbioError, match="PBIO_TWO_MEANINGS"):
+        s3.read("data", schema=N, predicate="day = 1")
 
 
 def test_a_few_bytes_cost_little_and_reading_in_order_few_requests(s3):
@@ -284,5 +285,5 @@ def test_a_stream_keeps_its_schema_in_the_bucket(s3, tmp_path):
     job.folder = f"{s3.root}/data"
     save(job.folder, pa.record_batch({"n": [1]}), **s3.options)
     assert job.run() == [{"n": 1}]
-    save(job.folder, pa.record_batch({"m": [2]}), overwrite=True, **s3.options)
-    assert job.run() == [{"n": None, "m": 2}]
+    save(job.folder, pa.record_batch({"text": ["two"]}), overwrite=True, **s3.options)
+    assert job.run() == [{"n": None, "text": "two"}]

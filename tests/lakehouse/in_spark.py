@@ -196,11 +196,9 @@ def test_a_source_that_is_idle_in_the_first_batch_stores_no_other_unit(spark, tm
     sites["degF"].land(in_unit("degF"), row)
     rows = load("degF").unionByName(load("degC"))
     query = rows.writeStream.start(f"{tmp_path}/table", "delta", checkpointLocation=f"{tmp_path}/state")
-    query.processAllAvailable()
-    sites["degC"].land(in_unit("degC"), row | {"id": 3})
     with conflict():
         query.processAllAvailable()
-    assert list_rows(spark.read.load(f"{tmp_path}/table", "delta").select("id")) == [(1,)]
+    assert not list(tmp_path.glob("table/*.parquet"))
 
 
 @pytest.mark.parametrize("table", TABLES)

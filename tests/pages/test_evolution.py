@@ -21,12 +21,11 @@ def test_the_page_prints_what_it_shows(page, tmp_path, monkeypatch) -> None:
     assert "pbio" in run_examples(blocks(page))
 
 
-def test_the_concepts_print_and_log_what_they_show(tmp_path, monkeypatch, caplog) -> None:
+def test_the_concepts_print_what_they_show_and_log_nothing(tmp_path, monkeypatch, caplog) -> None:
     monkeypatch.chdir(tmp_path)
     page = DOCS / "concepts.md"
     run_examples(blocks(page))
-    _, warning = blocks(page, "Doubts")[-1]
-    assert caplog.messages == [" ".join(warning.split())]
+    assert not caplog.messages
 
 
 def test_the_longer_examples_run() -> None:

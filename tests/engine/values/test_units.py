@@ -43,11 +43,12 @@ def refused(code):
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("reader", READERS, ids=range(len(READERS)))
-def test_a_transform_converts_or_the_read_is_refused(tmp_path, reader):
+@pytest.mark.parametrize("number", range(len(READERS)))
+def test_a_transform_converts_or_the_read_is_refused(tmp_path, number):
+    reader = READERS[number]
     save(tmp_path / "2.ffs", KILO, 2.0)
     save(tmp_path / "1.ffs", PLAIN, 2000.0)
-    if READERS.index(reader) in NAMING_NO_UNIT:
+    if number in NAMING_NO_UNIT:
         with refused("TWO_MEANINGS"):
             pb.read_arrow(tmp_path, **reader)
     else:

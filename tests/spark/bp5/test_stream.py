@@ -217,7 +217,7 @@ def test_a_later_run_names_its_own_columns(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("second", ["a.bp", "b.bp"])
 @pytest.mark.parametrize("restarts", [False, True])
-def test_a_later_run_in_another_unit_is_reported_once(
+def test_a_later_run_in_another_unit_stops_a_stream(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, second: str, restarts: bool
 ) -> None:
     schema = pa.schema([("depth", pa.list_(pa.float64()))])
@@ -226,10 +226,10 @@ def test_a_later_run_in_another_unit_is_reported_once(
     assert (stream.batch("depth"), caplog.text) == ([[1.0]], "")
     if restarts:
         stream = Stream(tmp_path, schema=schema, offset=stream.offset)
-    for depth in (100.0, 200.0):
-        write_depth(tmp_path / second, depth, units="cm")
-        assert stream.batch("depth") == [[depth]]
-        assert caplog.text.count("PBIO_TWO_MEANINGS") == 1
+    write_depth(tmp_path / second, 100.0, units="cm")
+    for _ in range(2):
+        with pytest.raises(PbioError, match="PBIO_TWO_MEANINGS"):
+            stream.batch("depth")
 
 
 def test_a_restart_ignores_the_units_of_runs_that_the_predicate_leaves_out(

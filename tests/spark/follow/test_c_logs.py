@@ -258,7 +258,7 @@ def test_a_date_in_the_future_holds_no_record_for_long(tmp_path, pass_time):
     upload(tmp_path / "log", pack_noted(1, 2) + bytes(6000), -365 * 86400)
     assert times(job.run()) == [1]
     pass_time(700)
-    assert times(job.run()) == [2]
+    assert times(job.run(acceptDoubts="zeros")) == [2]
 
 
 COUNTED = {

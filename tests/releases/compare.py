@@ -74,7 +74,7 @@ def judge(case, trial):
         return verdict, False
     if not case.job.options:
         return "a new error, where strict=all refused", False
-    if case.follow_hint(trial.now) is None:
+    if case.follow_hint(trial.now, trial.default) is None:
         return "breaks rule 2: no option of the hint reaches the stored values", True
     return verdict if breach else "a new error, whose hint reaches the stored values", False
 

@@ -30,15 +30,20 @@ def find_tagged_version(
     """The version in which tagged columns must be published; None if it is the one that the channel has chosen.
 
     Args:
-        expected: the versions that the writer may have in mind. If the columns have all fields of some, the tags must
-            agree with one of these.
+        expected: the versions that the writer may have in mind. If the columns have all fields of some, apart from
+            added ones, the tags must agree with one of these.
 
     Raises PBIO_TAG_CONFLICT; PBIO_TWO_PROGRAMS if readers would convert a scan by a step that its read has replaced.
     """
     tags = ColumnTags(columns)
     if not tags.formats:
         return None
-    fitting = [version for version in expected if not list_missing(version, columns)]
+    before_additions = (
+        form for form in versions.formats if any(_has_only_added(form, one, versions) for one in expected)
+    )
+    fitting = [
+        version for version in dict.fromkeys((*expected, *before_additions)) if not list_missing(version, columns)
+    ]
     if fitting and not tags.are_untouched:
         _check_tagged_columns(tags, fitting, versions)
     if set(tags.formats.values()) == {chosen}:
@@ -55,6 +60,12 @@ def find_tagged_version(
         hint = "make the version again with evolve and the right changes, and give the result as format="
         raise refusal("PBIO_TWO_PROGRAMS", reason, hint)
     return source
+
+
+def _has_only_added(earlier: Format, later: Format, versions: ChannelVersions) -> bool:
+    """Whether a version has all fields of an earlier one, in the same meanings."""
+    has_all = record_to_leaves(earlier.record).keys() <= record_to_leaves(later.record).keys()
+    return has_all and later in versions.formats and not versions.list_redefined(earlier, later)
 
 
 def check_named(columns: pa.Schema, named: Format, versions: ChannelVersions, *, is_from_spark: bool) -> None:

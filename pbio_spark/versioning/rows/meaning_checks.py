@@ -20,6 +20,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.tags import are_stored, has_moving_tag, list_tags, were_corrected
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.names.numbers import MAX_SHOWN
 from pbio_spark.versioning.rows.candidates import Candidates
 from pbio_spark.versioning.rows.choice import Ambiguity
 from pbio_spark.versioning.rows.placement import Placement
@@ -29,12 +30,16 @@ from pbio_spark.versioning.rows.target import WriteMode, WriteTarget
 
 
 def two_meanings(ambiguity: Ambiguity, columns: Candidates, target: WriteTarget) -> PbioError:
-    """Return PBIO_AMBIGUOUS_VERSION for rows that fit two versions, with the option that names each."""
+    """Return PBIO_AMBIGUOUS_VERSION for rows that fit two versions, with the option for each that has such fields."""
     column = ".".join(ambiguity.paths[0])
     formats = (ambiguity.first, ambiguity.second)
     first, second = map(columns.known.label, formats)
     reason = f"the column {column!r} has one meaning in {first} and another in {second}"
-    remedies = Remedies(*(columns.suggest(columns.known.locate(form)) for form in formats), by=" or ")
+    sides = list(map(columns.known.locate, formats))
+    names = list(map(columns.list_paths, sides))
+    alike = [one for one in columns.versions if one.base is None and columns.list_paths(one) in names]
+    offered = list(dict.fromkeys((*sides, *alike[::-1])))[:MAX_SHOWN]
+    remedies = Remedies(*dict.fromkeys(map(columns.suggest, offered)), by=" or ")
     hint = Remedy("say which the rows have, with {}", remedies)
     return refusal("PBIO_AMBIGUOUS_VERSION", reason, hint, column, (first, second), place=target.path)
 

@@ -73,16 +73,24 @@ class Case:
         now = self._observe() if default else {}
         return {name: Trial(one, strict.get(name, _MISSING), now.get(name, _MISSING)) for name, one in default.items()}
 
-    def follow_hint(self, error, tried=({},)):
-        """Return the options from hints with which the job is right, or None. Its failed runs come first."""
+    def follow_hint(self, error, before, tried=({},)):
+        """Return the options from hints with which the job is right, or None. Its failed runs come first.
+
+        A job that names a version, and so had the wrong outcome `before` in the release, may come to that again.
+        """
         for remedy in list_remedies(error.message, self.job):
             options = tried[-1] | remedy
             if options in tried:
                 continue
             (outcome,) = self._observe((*tried, options)).values()
-            if outcome.is_right:
+            is_as_before = not (before.is_right or outcome.code) and outcome.values == before.values
+            if outcome.is_right or (is_as_before and getattr(self.job, "naming", "nothing") != "nothing"):
                 return options
-            if outcome.code and len(tried) < MOST_HINTS and (found := self.follow_hint(outcome, (*tried, options))):
+            if (
+                outcome.code
+                and len(tried) < MOST_HINTS
+                and (found := self.follow_hint(outcome, before, (*tried, options)))
+            ):
                 return found
         return None
 

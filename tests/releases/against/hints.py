@@ -8,6 +8,7 @@ from contextlib import suppress
 _ID = re.compile(r"\b[0-9a-f]{24}\b")
 _OPTION = re.compile(r"\b(\w+)=")
 _WORD = re.compile(r"[\w@]+")
+_NULL_COLUMNS = re.compile(r" and null columns for ((?:'\w+'(?:, )?)+)")
 _JOINTS = (" and ", " with ", ", and ")
 
 
@@ -30,6 +31,8 @@ def _find_options(hint, names):
         if value is not None and found[1] in names:
             remedies += [remedies[-1] | {found[1]: value}] if is_joined and remedies else []
             remedies.append({found[1]: value})
+            if added := _NULL_COLUMNS.match(hint, end):
+                remedies[-1]["null_columns"] = re.findall(r"\w+", added[1])
     return remedies
 
 

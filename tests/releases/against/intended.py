@@ -21,6 +21,12 @@ def refuses_step_to_latest(job, trial):
     return is_such_step and trial.now.code == "PBIO_UNSTABLE_NUMBER"
 
 
+def refuses_tag_against_named_version(job, trial):
+    """The tags of an Arrow table must agree with the version that its write names."""
+    is_named = isinstance(job, Write) and job.naming != "nothing"
+    return is_named and job.rows.endswith("table") and trial.now.code == "PBIO_TAG_CONFLICT"
+
+
 def refuses_lost_column(_job, trial):
     """A column whose values are lost on the way to the reader was null, with a warning."""
     return trial.now.code == "PBIO_UNFILLED" and NULLS in trial.default.warnings
@@ -57,6 +63,7 @@ def _only_fills(before, now):
 INTENDED = (
     keeps_version_of_handle,
     refuses_step_to_latest,
+    refuses_tag_against_named_version,
     refuses_lost_column,
     refuses_restart_by_unfixed_number,
     warns_of_format_after_inference,

@@ -76,9 +76,16 @@ class Write(Job):
         if any("from" in entry for entry in options.get("transforms", ())):
             reading["transforms"] = options.pop("transforms")
         rows = self.make_rows(folder, reading)
+        for name in options.pop("null_columns", ()):
+            rows = pa.table(rows).append_column(name, pa.nulls(1))
         target = folder / "target"
         if self.target == "channel":
-            name = options.get("version") or options.get("format") or self.version.spell(self.naming)
+            name = (
+                options.get("writeFormat")
+                or options.get("version")
+                or options.get("format")
+                or self.version.spell(self.naming)
+            )
             pbio.ChannelSpace.open(target, concentrator="off").channel("trips").submit(rows, format=name)
             return self._read_back(target, {"channel": "trips"})
         pbio.write(rows, target, mode=self.mode, **self._choose_options(**options))
@@ -114,7 +121,7 @@ class Write(Job):
         if "evolve it from" in hint:
             named = [one for end in self.held for one in end.lineage if one.format.id.hex() in hint]
             return [{"writeFormat": replace(self.version, parent=one, is_linked=True).format} for one in named]
-        return [{"writeFormat": self.version.format}] if "writeFormat" in hint else []
+        return [{"writeFormat": self.version.format}] if "writeFormat" in hint or '"to"' in hint else []
 
     def make_rows(self, _folder, _options):
         rows = [self.version.show(NEW_ID)]

@@ -24,7 +24,7 @@ import math
 from collections.abc import Iterator, Sequence
 from enum import IntEnum, auto
 from fractions import Fraction
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from itertools import groupby, takewhile
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -102,24 +102,41 @@ def try_route(graph: TransformGraph, route: Route, origin: Path, path: Path) -> 
     Returns None if the steps show nothing, since they drop the field or do not lead down from both ends.
     Raises what `TransformGraph.effects` raises.
     """
+    ends = _find_ends(graph, route, origin, path)
+    return None if ends is None else _try_ends(*ends)
+
+
+def holds_where_defined(graph: TransformGraph, route: Route, origin: Path, path: Path) -> bool:
+    """Return True if the claim of `try_route` fails only where the steps give NaN, as a root or logarithm does."""
+    ends = _find_ends(graph, route, origin, path)
+    trials = [] if ends is None else _list_trials(*ends)
+    defined = [seen for trial in trials for seen in trial.observe_amounts() if not math.isnan(seen.found)]
+    return bool(defined) and all(seen.holds for seen in defined)
+
+
+def _find_ends(graph: TransformGraph, route: Route, origin: Path, path: Path) -> tuple[_End, _End] | None:
+    """Only the second end may be the oldest version itself."""
     down = tuple(takewhile(lambda step: not step.is_derived, route))
     up = route[len(down) :]
     if not all(step.is_derived for step in up):
         return None
     start = _End(graph.known(route[0].source), origin, tuple(map(graph.program, down)))
     end = _End(graph.known(route[-1].target), path, tuple(graph.program(step.invert()) for step in reversed(up)))
-    return _try_ends(start, end) if down else _try_ends(end, start)
+    return (start, end) if down else (end, start)
 
 
 @lru_cache(maxsize=1 << 12)
 def _try_ends(first: _End, second: _End) -> TrialResult | None:
-    """Only the second end may be the oldest version itself."""
+    return max((trial.judge() for trial in _list_trials(first, second)), default=None)
+
+
+def _list_trials(first: _End, second: _End) -> list[_Trial]:
     if second.programs:
         compared = first.list_reached() & second.list_reached()
     else:
         effect = effect_at(programs_to_effects(first.programs), second.path)
         compared = set() if is_dropped(effect, first.record, second.field) else {second.path}
-    return max((_Trial(first, second, path).judge() for path in compared), default=None)
+    return [_Trial(first, second, path) for path in compared]
 
 
 class _Trial:
@@ -140,28 +157,34 @@ class _Trial:
         self._has_replaced = False
 
     def judge(self) -> TrialResult:
+        if not self._observations:
+            return TrialResult.UNTRIED
+        if all(seen.holds for seen in self._observations):
+            return TrialResult.REPLACES if self._has_replaced else TrialResult.HOLDS
+        amounts = self.observe_amounts()
+        positive = [seen for seen in amounts if seen.sample > 0]
+        negative = [seen for seen in amounts if seen.sample < 0]
+        return TrialResult.PARTIAL if _has_range(positive) or _has_range(negative) else TrialResult.FAILS
+
+    def observe_amounts(self) -> list[_Observation]:
+        """List the observations from the smallest sample to the largest; none unless both fields are amounts."""
+        if not (is_amount(self._first.field) and is_amount(self._result)):
+            return []
+        # Beyond the digits of a float, adding one is lost in the tolerance.
+        exact = (seen for seen in self._observations if abs(seen.sample) < 1e14)
+        return sorted(exact, key=lambda seen: abs(seen.sample))
+
+    @cached_property
+    def _observations(self) -> list[_Observation]:
         first = self._first.field
         second = self._second.field
         if not list_samples(self._second.record, self._second.path) or is_text(first) != is_text(second):
-            return TrialResult.UNTRIED
+            return []
         try:
             scale = notes_to_scale(first.notes, second.notes)
         except NotExpressibleError:
-            return TrialResult.UNTRIED
-        observations = [seen for values in self._list_inputs() for seen in self._observe(values, scale)]
-        if not observations:
-            return TrialResult.UNTRIED
-        if all(seen.holds for seen in observations):
-            return TrialResult.REPLACES if self._has_replaced else TrialResult.HOLDS
-        if not (is_amount(first) and is_amount(self._result)):
-            return TrialResult.FAILS
-        # Beyond the digits of a float, adding one is lost in the tolerance.
-        observations = sorted(
-            (seen for seen in observations if abs(seen.sample) < 1e14), key=lambda seen: abs(seen.sample)
-        )
-        positive = [seen for seen in observations if seen.sample > 0]
-        negative = [seen for seen in observations if seen.sample < 0]
-        return TrialResult.PARTIAL if _has_range(positive) or _has_range(negative) else TrialResult.FAILS
+            return []
+        return [seen for values in self._list_inputs() for seen in self._observe(values, scale)]
 
     def _list_inputs(self) -> Iterator[Values]:
         """Give each sample, with the next ones for further elements, and with values for the further fields."""

@@ -30,6 +30,7 @@ class ColumnSource(NamedTuple):
         number: the type of its numbers, if it is not that of the reference.
         is_optional: whether a value that cannot be computed is null, rather than an error.
         field: the path of the reference's field, if it is not that of the column.
+        is_assumed: whether its values pass by name, although the steps are not shown to keep all of them.
     """
 
     effect: Effect
@@ -38,6 +39,7 @@ class ColumnSource(NamedTuple):
     number: Basic | None = None
     is_optional: bool = False
     field: Path = ()
+    is_assumed: bool = False
 
 
 class RouteEnd(NamedTuple):

@@ -100,7 +100,7 @@ class PinnedSources:
         source = finder.find_one(pin.field, version, pin.column)
         if source.reference is None:  # the stored field passes by name
             holds = column_holds(self._record, self._known(pin.key), pin.field)
-            return self._copy(pin.field, pin) if holds else None
+            return self._copy(pin.field, pin)._replace(is_assumed=source.is_assumed) if holds else None
         if len(source.effect.sources) == 1:
             (stored,) = source.effect.sources
             if has_more_whole_digits(self._stored.get(stored), self._field_of(pin)):

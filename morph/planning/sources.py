@@ -107,12 +107,14 @@ class SourceFinder:
                 return by_name
 
         # After a rollback, another version of the same type may have a route that does not lose the field.
+        is_assumed = False
         if not effect.sources and (shortcut := self.route_finder.between_equals(version)):
             better = _find_effect(shortcut, path)
             fills_more = better.sources or (isinstance(effect, Unwritten) and isinstance(better, Computed))
-            if fills_more and self.route_finder.judge(shortcut, version, path) is not TrialResult.FAILS:
+            if fills_more and (result := self.route_finder.judge(shortcut, version, path)) is not TrialResult.FAILS:
                 composed = shortcut
                 effect = better
+                is_assumed = result is TrialResult.PARTIAL
         if stored is None and not effect.sources and self._takes_other_spelling(path, composed):
             return ColumnSource(Unwritten(), ())
         if stored is None and isinstance(effect, Unwritten):
@@ -121,7 +123,7 @@ class SourceFinder:
 
         is_optional = isinstance(effect, Computed) and self._is_optional(path, composed, effect)
         route = composed.route if composed.can_run else None
-        source = ColumnSource(effect, route, composed.record, is_optional=is_optional)
+        source = ColumnSource(effect, route, composed.record, is_optional=is_optional, is_assumed=is_assumed)
         wanted = None if self.columns is None else record_to_folded(self.columns).get(fold(column))
         if wanted is None:
             return source
@@ -191,7 +193,7 @@ class SourceFinder:
                 return None
             if not is_empty:
                 return self._bypass_steps(path, composed, meanings, stored, bound)
-        return by_name
+        return by_name._replace(is_assumed=is_partial)
 
     def _bypass_steps(
         self, path: Path, composed: ComposedRoute, meanings: RouteMeanings, stored: Field, bound: Field

@@ -54,6 +54,13 @@ class DoubtKind(Enum):
         return getattr, (DoubtKind, self.name)
 
     # Reading versions
+    ASSUMED_INVERSE = DoubtRow(
+        DoubtSubject.READING,
+        "PBIO_TWO_MEANINGS",
+        "An old field fills a newer column, although the steps between them have no inverse and may keep only a range "
+        "of values.",
+        "Give those steps an `upgrade`.",
+    )
     SPLIT_COLUMN = DoubtRow(
         DoubtSubject.READING,
         "PBIO_SPLIT_COLUMN",

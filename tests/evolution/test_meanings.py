@@ -147,12 +147,13 @@ def test_a_declared_saturation_is_no_doubt_beside_a_rounded_conversion(tmp_path)
     assert read(tmp_path, v1) == [3499, 9000]
 
 
-def test_a_step_that_keeps_a_range_runs_for_older_readers_and_is_a_copy_for_newer_ones(tmp_path):
+def test_a_step_that_keeps_a_range_runs_for_older_readers_and_is_a_doubt_for_newer_ones(tmp_path):
     step = "round(fabs((long) x) / 100.0)"
     v1, v2 = make_prices(step)
     write(tmp_path, (v1, {"x": Decimal(3)}), (v2, {"x": Decimal(-5)}))
     assert read(tmp_path, "probe@1") == [3, 5]
-    assert read(tmp_path, "probe@2") == [3, -5]
+    with fails("PBIO_TWO_MEANINGS.*without an inverse"):
+        read(tmp_path, "probe@2")
 
     entry = {"from": "probe@2", "to": "probe@1", "changes": {"x": step}, "upgrade": {"x": "x"}}
     assert read(tmp_path, "probe@2", transforms=[entry]) == [3, -5]

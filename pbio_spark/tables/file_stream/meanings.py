@@ -73,7 +73,9 @@ def check_tags(schema: pa.Schema, progress: Progress, known: Sequence[Format]) -
     inferred = StreamMeanings({path: tagged[path[:1]] for path in kept.versions if path[:1] in tagged})
     for change in kept.compare(inferred, list(carried.values())):
         hint = Remedies(
-            Remedy("give {readerFormat}={}", change.old.id.hex()), Remedy("use {pbio.schemaLocation}"), by=", or "
+            Remedy("give {readerFormat}={}", change.old.id.hex()),
+            Remedy("if no file describes that version any more, give a folder as {pbio.schemaLocation} in its place"),
+            by="; or, ",
         )
         column = ".".join(change.path)
         kept_label, tagged_label = change.labels

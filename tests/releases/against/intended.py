@@ -3,11 +3,16 @@
 A conversion by tags and an unnamed read of two meanings are new errors too, but `strict=all` already refused them.
 """
 
+import re
+
+from tests.evolution.laws.runs import Run
 from tests.releases.against.channels import ChannelUse
 from tests.releases.against.jobs import Job
 from tests.releases.against.restarts import Restart
-from tests.releases.against.steps import NULLS
+from tests.releases.against.steps import NULLS, TypedChange
 from tests.releases.against.writes import Write
+
+_OF_INFERENCE = "a new format appeared", "the stream no longer has these columns"
 
 
 def keeps_version_of_handle(job, trial):
@@ -37,11 +42,17 @@ def refuses_restart_by_unfixed_number(job, trial):
     return isinstance(job, Restart) and job.naming == "number" and trial.now.code == "PBIO_UNSTABLE_NUMBER"
 
 
-def warns_of_format_after_inference(job, trial):
-    """A stream that has inferred its columns still warns of a new format, whose further fields it may leave out."""
+def warns_of_columns_after_inference(job, trial):
+    """A stream that has inferred its columns still warns of a new format, or of a column that it no longer has."""
     is_inferred = isinstance(job, Restart) and job.naming == "inference"
-    is_only_that = all(warning.startswith("a new format appeared") for warning in trial.now.warnings)
+    is_only_that = all(warning.startswith(_OF_INFERENCE) for warning in trial.now.warnings)
     return is_inferred and is_only_that and trial.now.is_right and trial.now.values == trial.default.values
+
+
+def refuses_float_that_no_decimal_holds(job, trial):
+    """NaN, or a float that is too large for its decimal, was null."""
+    is_such_change = isinstance(job, TypedChange) and re.match(r"float\d+ to decimal", Run.draw(job.seed).change)
+    return bool(is_such_change) and trial.now.code == "PBIO_VALUE_BEYOND_TYPE"
 
 
 def fills_fields_beside_unannounced_unit(job, trial):
@@ -49,7 +60,8 @@ def fills_fields_beside_unannounced_unit(job, trial):
     versions = job.versions if isinstance(job, Job) else ()
     has_such_change = any(not one.is_linked and one.unit != one.parent.unit for one in versions)
     before, now = trial.default.values, trial.now.values
-    return has_such_change and trial.now.is_right and before is not None and before != now and _only_fills(before, now)
+    is_no_worse = trial.now.is_right or not (trial.now.code or trial.default.is_right)
+    return has_such_change and is_no_worse and before is not None and before != now and _only_fills(before, now)
 
 
 def _only_fills(before, now):
@@ -66,6 +78,7 @@ INTENDED = (
     refuses_tag_against_named_version,
     refuses_lost_column,
     refuses_restart_by_unfixed_number,
-    warns_of_format_after_inference,
+    warns_of_columns_after_inference,
+    refuses_float_that_no_decimal_holds,
     fills_fields_beside_unannounced_unit,
 )

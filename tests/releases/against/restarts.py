@@ -57,6 +57,9 @@ class Restart(Job):
         known = [one for end in self.versions for one in end.lineage]
         return Outcome(by_id(rows), any(one.accepts(before + rows, ids) for one in known))
 
+    def list_own_remedies(self, hint):
+        return [{"schemaLocation": "schema", "readerFormat": None}] if "schemaLocation in its place" in hint else []
+
     @property
     def _schema(self):
         """A schema that a program gives has the names of its version, and no units."""
@@ -79,6 +82,8 @@ class Restart(Job):
             given |= {"schemaInference": True}
         elif self.naming == "stored schema":
             given |= {"schemaLocation": folder / "schema"}
+        if "schemaLocation" in options:
+            options["schemaLocation"] = folder / options["schemaLocation"]
         return daily.Job(folder / "source", **spell_for_spark(given | options))
 
     def __str__(self):

@@ -18,6 +18,7 @@ def list_remedies(message, job):
     completed = dict.fromkeys(hint.replace("{...}", json.dumps(changes)) for changes in job.list_changes())
     remedies = [remedy for text in completed for remedy in _find_options(text, job.options)]
     remedies += [{option: id_} for id_ in _ID.findall(hint) for option in job.version_options]
+    remedies += [remedy | {"drops_tags": True} for remedy in remedies if "drop the metadata" in hint]
     remedies += job.list_own_remedies(hint)
     return [remedy for place, remedy in enumerate(remedies) if remedy not in remedies[:place]]
 

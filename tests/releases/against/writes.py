@@ -76,6 +76,8 @@ class Write(Job):
         if any("from" in entry for entry in options.get("transforms", ())):
             reading["transforms"] = options.pop("transforms")
         rows = self.make_rows(folder, reading)
+        if options.pop("drops_tags", False) and isinstance(rows, pa.Table):
+            rows = pa.table(rows.to_pydict())
         for name in options.pop("null_columns", ()):
             rows = pa.table(rows).append_column(name, pa.nulls(1))
         target = folder / "target"
@@ -121,7 +123,10 @@ class Write(Job):
         if "evolve it from" in hint:
             named = [one for end in self.held for one in end.lineage if one.format.id.hex() in hint]
             return [{"writeFormat": replace(self.version, parent=one, is_linked=True).format} for one in named]
-        return [{"writeFormat": self.version.format}] if "writeFormat" in hint or '"to"' in hint else []
+        if self.rows.startswith("wider") and self.held:
+            wider, last = {"trip": self.version.type["trip"] | {"checked": "bool"}}, self.held[-1]
+            return [{"writeFormat": pbio.evolve(last.format, wider, changes=find_changes(last, self.version))}]
+        return [{"writeFormat": self.version.format}] if "writeFormat" in hint else []
 
     def make_rows(self, _folder, _options):
         rows = [self.version.show(NEW_ID)]

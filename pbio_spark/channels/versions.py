@@ -13,7 +13,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
 from pbio_spark.formats.history import with_history
 from pbio_spark.formats.store import FormatStore, stored_format
-from pbio_spark.versioning.known import KnownVersions
+from pbio_spark.versioning.catalogue import append_histories, link_formats
 from pbio_spark.versioning.lineage import load_versions
 from pbio_spark.versioning.names.write_labels import find_in_space
 from pbio_spark.versioning.schema_names import has_type
@@ -51,7 +51,7 @@ def check_same_program(form: Format, version: Format, info: ChannelInfo, store: 
     """Raise PBIO_TWO_PROGRAMS if a format would be stored as a version whose step gives other values than its own."""
     if form == version or not carries_transforms(form):
         return
-    history = KnownVersions((with_history(version, store.get), form)).history
+    history = link_formats(append_histories((with_history(version, store.get), form)))
     for step in (step for step in history.graph.transforms if step.source == form.id.hex()):
         for rival in history.find_rivals(step):
             if fields := find_differences(history.graph, (step,), (rival,)):

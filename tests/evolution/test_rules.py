@@ -265,7 +265,7 @@ def test_a_later_version_does_not_change_a_column_of_a_stream(tmp_path):
     schema, offset, values = columns(("id", pa.int32()), ("x", pa.float64()), ("b", pa.int32())), None, []
     for pair in (*LENGTHS, LENGTHS[1]):
         fill(tmp_path, pair)
-        query = Query(tmp_path, offset, schema)
+        query = Query(tmp_path, offset, schema, onUnfilled="ignore")
         values += [row["x"] for row in query.batch()]
         offset = query.offset
     assert values == [1, 2, 2]
@@ -360,7 +360,7 @@ def test_a_return_with_another_meaning_is_no_short_cut(tmp_path):
     returned = pbio.evolve(noted, gross, changes={"note": None})
     renamed = pbio.evolve(returned, typed(net="float64"), changes={"price": "net"})
     fill(tmp_path, (gross, {"price": 12.0}), (renamed, {"net": 10.0}))
-    assert column(tmp_path, "net", readerFormat="latest") == [None, 10]
+    assert column(tmp_path, "net", readerFormat="latest", onUnfilled="ignore") == [None, 10]
 
 
 def test_a_subscriber_stops_at_an_event_with_another_program_than_its_channel(tmp_path):

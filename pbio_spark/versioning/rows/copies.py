@@ -83,7 +83,7 @@ def check_origin(request: WriteRequest, form: Format) -> None:
             raise _other_numbers(request, form, paths[0])
         return
     source = origin.columns[conflict.path[0]]
-    sources = KnownVersions((*origin.history, source))
+    sources = _know_source(origin, source)
     is_first_version = not sources.locate(source).stem.ancestors
     is_converted = conflict.path in converted and conflict.is_certain and is_first_version
     if is_converted and tags.are_untouched:
@@ -94,6 +94,11 @@ def check_origin(request: WriteRequest, form: Format) -> None:
         as_read = request.compare_untagged(form.name, known).suggest(known.locate(form))
         remedies.append(Remedy("if the values are as they were read, give {}", as_read))
     raise conflict.to_error(Remedies(*remedies, "write them to a new folder", by="; or "), target.path)
+
+
+def _know_source(origin: CopyOrigin, source: Format) -> KnownVersions:
+    """Return the versions of the history from which a column was copied."""
+    return KnownVersions((*origin.history, source))
 
 
 def _list_converted(form: Format, target: WriteTarget) -> list[Path]:
@@ -127,7 +132,7 @@ def check_computed(request: WriteRequest, form: Format) -> None:
         return
     columns = [path[0] for path in _list_unstated(target, form)]
     if conflict := request.tags.find_conflict(source, target.origin.history, columns):
-        name = KnownVersions((*target.origin.history, source)).name(source)
+        name = _know_source(target.origin, source).name(source)
         hint = Remedies(
             Remedy("read the rows with {readerFormat}={}, as the stored ones were", name),
             Remedy("if the values have the meaning of the stored ones, give {}", _suggest_format(form, target)),

@@ -69,13 +69,14 @@ def as_seen(channel: Channel, subscriber: str | None = None) -> ChannelInfo:
 def check_reopened(channel: Channel, handlers: Handlers | None, subscriber: str | None) -> None:
     """Raise PBIO_TWO_MEANINGS if a subscription names no version, and would get another than its handle's rows mean.
 
-    That happens if a program opens a channel again after another program has changed a meaning.
+    That happens if a program opens a channel again after another program has changed a meaning. A derived channel takes
+    no rows.
     """
     binding, store = channel.binding, channel.space.formats
     if binding.is_named or binding.meant in (None, binding.version) or isinstance(handlers, Mapping):
         return
     seen = channel.info.as_of(binding.version)
-    if binding.meant not in seen.types or _find_stored(channel, subscriber):
+    if seen.derivation is not None or binding.meant not in seen.types or _find_stored(channel, subscriber):
         return
     if fields := find_redefined(seen, binding.meant, store):
         before, now = versions = name_versions(seen, store, binding.meant, seen.format)

@@ -73,7 +73,7 @@ def judge(case, trial):
     if not trial.is_new_error:
         return verdict, False
     if not case.job.options:
-        return "a new error, where strict=all refused", False
+        return verdict if breach else "a new error, where strict=all refused", False
     if case.follow_hint(trial.now, trial.default) is None:
         return "breaks rule 2: no option of the hint reaches the stored values", True
     return verdict if breach else "a new error, whose hint reaches the stored values", False

@@ -36,7 +36,7 @@ def taken(subscription):
 
 def current(channel):
     """The events in the type that the channel has now."""
-    return values(channel.space.channel(channel))
+    return values(again(channel.space).channel(channel))
 
 
 def stored(space):

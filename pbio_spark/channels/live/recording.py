@@ -22,7 +22,6 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.named import AnyChannel
 from pbio_spark.channels.publish.admission import Admission
 from pbio_spark.channels.publish.publisher import Publisher
-from pbio_spark.channels.reader_versions import pin_version
 from pbio_spark.channels.subscribe.options import seconds_of
 from pbio_spark.formats import Format
 from pbio_spark.formats.store import stored_format
@@ -175,8 +174,7 @@ def record(live: Channel, durable: AnyChannel, capacity: Size) -> Recording:
     info = space.channel(durable).info.check_durable()
     admission = Admission(space.formats, is_foreign=True)
     admission.plans(info, [live.format])  # compiled before events wait
-    pinned, _ = pin_version(live)  # Events are recorded as they were sent, so any version will do.
-    subscription = pinned.subscribe(capacity=capacity, fail_on_loss=False)
+    subscription = live.subscribe(capacity=capacity, fail_on_loss=False)
     assert isinstance(subscription, LiveSubscription)
     return Recording(subscription, space.publisher, info, admission)
 

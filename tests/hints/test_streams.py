@@ -80,7 +80,7 @@ def test_a_stream_whose_inferred_columns_name_another_version_keeps_its_scale(ca
     def restart(text):
         return job.run(**to_options(text))
 
-    assert Hint(restart, r"give (\S+), or use", None).follow(caplog) == [{"x": 2}]
+    assert Hint(restart, r"give (\S+); or, if no file", None).follow(caplog) == [{"x": 2}]
 
 
 def test_a_stream_of_latest_keeps_its_unit_with_the_hinted_schema_location(caplog):

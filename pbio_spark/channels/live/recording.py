@@ -138,6 +138,7 @@ class Recording:
         is_skipped = live is not None and form.id.hex() in live.skipped and durable.derivation is None
         if is_skipped and form in load_versions(durable.types, space.formats).ancestors:
             durable = space.evolve_channel(durable, form).info
+            space.preparer.meant.pop(durable.id, None)  # The source has used that version, and not this program.
         self._durable = durable
         self._met.add(form)
 

@@ -51,7 +51,7 @@ def test_a_scan_cannot_be_named_another_version(fractions, percentages):
 
 def test_a_table_of_another_meaning_says_whether_it_was_converted(fractions, percentages):
     as_read = pa.table(percentages)
-    converted = pa.table([as_read["id"], pc.divide(as_read["load"], 100)], schema=as_read.schema)
+    converted = pa.table([as_read["id"], pc.divide(as_read["load"], 100)], names=as_read.column_names)
     hint = refuse("PBIO_TAG_CONFLICT", fractions.submit, as_read)
     for table, version in zip((as_read, converted), re.findall(r"format='(\w+)'", hint), strict=True):
         fractions.submit(table, format=version)

@@ -30,7 +30,7 @@ def test_producers_are_told_apart_by_their_units(space):
             assert "different meanings" in await archive(address, "c", unstated, [{"temp": 100.0}])
 
     asyncio.run(main())
-    assert values(space.channel(channel)) == [{"temp": 100.0}] * 7
+    assert values(again(space).channel(channel)) == [{"temp": 100.0}] * 7
 
 
 def test_a_renamed_element_arrives_although_the_first_event_lacks_it(space):

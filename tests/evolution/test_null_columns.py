@@ -53,15 +53,6 @@ def test_a_value_is_lost_under_any_name(tmp_path):
     assert column(tmp_path, "probes", readerFormat=last, onUnfilled="ignore") == [None, [251, 252]]
 
 
-def test_a_schema_that_omits_only_the_new_name_is_a_doubt(tmp_path):
-    fill(tmp_path, (pbio.Format.of(typed(cost="float64", volts="int32")), {"cost": 0.5, "volts": 1}))
-    whole = pa.schema({"id": pa.int32(), "fee": pa.float64(), "volts": pa.int32()})
-    with pytest.raises(pbio.PbioError, match="PBIO_SPLIT_COLUMN"):
-        pbio.read_arrow(tmp_path, schema=whole)
-    assert column(tmp_path, "fee", schema=whole, transforms=[{"changes": {"fee": "cost"}}]) == [0.5]
-    assert column(tmp_path, "fee", schema=whole.remove(2)) == [None]
-
-
 def test_a_reader_of_a_channel_with_a_similar_name_is_a_doubt(tmp_path):
     channel = pbio.ChannelSpace.create(tmp_path).create_channel("c", typed(rh="float64", volts="int32"))
     channel.submit({"id": 1, "rh": 0.5, "volts": 1})

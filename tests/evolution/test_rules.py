@@ -265,7 +265,7 @@ def test_a_later_version_does_not_change_a_column_of_a_stream(tmp_path):
     schema, offset, values = columns(("id", pa.int32()), ("x", pa.float64()), ("b", pa.int32())), None, []
     for pair in (*LENGTHS, LENGTHS[1]):
         fill(tmp_path, pair)
-        query = Query(tmp_path, offset, schema, onUnfilled="ignore")
+        query = Query(tmp_path, offset, schema)
         values += [row["x"] for row in query.batch()]
         offset = query.offset
     assert values == [1, 2, 2]

@@ -91,8 +91,7 @@ def find_reader_splits(query: ReadQuery) -> Iterator[Doubt]:
 def find_replaced_columns(query: ReadQuery) -> Iterator[Doubt]:
     """One doubt for each format that may have replaced a column which no known version fills.
 
-    A reader of a channel leaves fields out on purpose, and so does a schema that omits more of them than it has null
-    columns. There only a similar name counts.
+    A schema and a reader of a channel leave many fields out on purpose, so there only a similar name counts.
     """
     for form, wanted, empty, finder in _list_gaps(query):
         effects = finder.effects(form.id.hex())
@@ -106,8 +105,7 @@ def find_replaced_columns(query: ReadQuery) -> Iterator[Doubt]:
             if not (column.notes.hidden or field.notes.hidden or are_unrelated(column, field))
         ]
         likeness, name, other_name = max(pairs, key=itemgetter(0), default=(0, "", ""))
-        omitted = [field for field in unseen.values() if not field.notes.hidden]
-        is_whole = not query.request.reader.channel and (query.plan.wording.has_types or len(omitted) <= len(columns))
+        is_whole = query.plan.wording.has_types and not query.request.reader.channel
         if name and (likeness or is_whole):
             reason = (
                 f"records of the format {form.name} ({form.id.hex()}) leave the column {name!r} null and bring the "

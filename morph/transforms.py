@@ -21,7 +21,7 @@ import dataclasses
 import math
 import re
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import lru_cache
@@ -522,35 +522,13 @@ class TransformGraph:
         The route has the fewest hops, and the first keys among equals; it uses no transform in `without`. Of several
         transforms between two record types, a reader's own comes first, then the one that the format itself carries.
         """
-        return self._extend({source: ()}, [source], (self.transforms_from,), max_hops, without)
-
-    def derived_routes(
-        self, source: Key, max_hops: int = PAPER.max_hops, without: Collection[Transform] = ()
-    ) -> dict[Key, Route]:
-        """The routes to the record types that only inverses lead to; written transforms win wherever they reach.
-
-        A route of inverses alone comes before one that turns, since each version on the way may lack fields.
-        """
-        written = self.routes(source, max_hops, without)
-        routes = self._extend(dict(written), [source], (self.inverses_from,), max_hops, without)
-        starts = sorted(routes, key=lambda key: key in written)
-        routes = self._extend(routes, starts, (self.transforms_from, self.inverses_from), max_hops, without)
-        return {key: route for key, route in routes.items() if key not in written}
-
-    def _extend(
-        self,
-        routes: dict[Key, Route],
-        starts: list[Key],
-        edges: Sequence[Callable[[Key], tuple[Transform, ...]]],
-        max_hops: int,
-        without: Collection[Transform],
-    ) -> dict[Key, Route]:
-        """The routes, and those to the other record types that lie beyond some of their ends."""
-        met = set(map(self.version_of, routes))
+        routes: dict[Key, Route] = {source: ()}
+        starts = [source]
+        met = {self.version_of(source)}
         # The keys are in the order of their routes, so the first route found is the first in order.
         for key in starts:  # grows while it is walked
             best: dict[Key, Transform] = {}
-            for transform in self._leaving(key, routes[key], edges) if len(routes[key]) < max_hops else ():
+            for transform in self._leaving(key, routes[key]) if len(routes[key]) < max_hops else ():
                 if self.record(transform.target) is not None and transform not in without:
                     best.setdefault(self.version_of(transform.target), transform)
             for type_, transform in sorted(best.items(), key=lambda pair: pair[1].target):
@@ -560,16 +538,14 @@ class TransformGraph:
                     starts.append(transform.target)
         return routes
 
-    def _leaving(
-        self, key: Key, route: Route, edges: Sequence[Callable[[Key], tuple[Transform, ...]]]
-    ) -> list[Transform]:
+    def _leaving(self, key: Key, route: Route) -> list[Transform]:
         """The transforms that may continue a route, the best first; those of its own type come before its twins'."""
         has_nulls = any(hop.meets_nulls for hop in route)
         ranked = []
         for twin in self.twins_of(key):
             is_borrowed = twin != self.type_of(key)
             meets_nulls = has_nulls or (is_borrowed and count_nullable(self.known(key)) > 0)
-            for hop in (transform for edge in edges for transform in edge(twin)):
+            for hop in self.transforms_from(twin):
                 rank = hop.is_derived, not hop.is_own, is_borrowed, hop.source != key, hop.target, hop.source
                 ranked.append((rank, replace(hop, meets_nulls=True) if meets_nulls else hop))
         return [hop for _, hop in sorted(ranked, key=lambda pair: pair[0])]

@@ -15,7 +15,7 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.presence import subscribers
 from pbio_spark.channels.presence.returning import read_positions
 from pbio_spark.channels.subscribe.consumer import Handlers
-from pbio_spark.channels.version_hints import name_versions, spell_handle
+from pbio_spark.channels.version_hints import name_versions, suggest_handles
 from pbio_spark.channels.versions import find_redefined, list_lost
 from pbio_spark.engine.reading.names import is_mentioned
 from pbio_spark.formats.store import FormatStore
@@ -91,5 +91,5 @@ def _list_versions(channel: Channel, seen: ChannelInfo, subscriber: str) -> set[
 def _refuse_move(cause: str, seen: ChannelInfo, stored: str, fields: Sequence[str], store: FormatStore) -> PbioError:
     before, now = versions = name_versions(seen, store, stored, seen.format)
     reason = f"{cause} from {before} to {now}, in which {', '.join(fields)} has another name or meaning"
-    hint = f"subscribe on {spell_handle(seen, stored)} for {before}, or on {spell_handle(seen, seen.format)} for {now}"
+    hint = suggest_handles(seen, stored, store)
     return refusal("PBIO_VERSION_MOVED", reason, hint, fields[0], versions)

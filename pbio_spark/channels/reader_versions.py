@@ -41,7 +41,7 @@ from pbio_spark.channels.presence.subscribers import Subscriber
 from pbio_spark.channels.subscribe.consumer import Handlers
 from pbio_spark.channels.subscribe.options import check_handlers
 from pbio_spark.channels.types import AnyType, channel_format, event_format
-from pbio_spark.channels.version_hints import name_versions, spell_handle
+from pbio_spark.channels.version_hints import name_versions, spell_handle, suggest_handles
 from pbio_spark.channels.versions import find_redefined, find_version
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
@@ -83,8 +83,7 @@ def check_reopened(channel: Channel, handlers: Handlers | None, subscriber: str 
         reason = (
             f"this program has used {before} of {seen.name!r}, and {', '.join(fields)} has another meaning in {now}"
         )
-        handles = spell_handle(seen, binding.meant), spell_handle(seen, seen.format)
-        hint = f"subscribe on {handles[0]} for {before}, or on {handles[1]} for {now}"
+        hint = suggest_handles(seen, binding.meant, store)
         raise refusal("PBIO_TWO_MEANINGS", reason, hint, fields[0], versions)
 
 

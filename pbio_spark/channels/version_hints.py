@@ -25,6 +25,12 @@ def spell_handle(info: ChannelInfo, format_id: str) -> str:
     return f"create_channel({info.name!r}, {format_id!r}, exist_ok=True{', live=True' * info.is_live})"
 
 
+def suggest_handles(seen: ChannelInfo, other: str, store: FormatStore) -> str:
+    """The hint for a subscriber that must choose between another version and the one that its handle sees."""
+    before, now = name_versions(seen, store, other, seen.format)
+    return f"subscribe on {spell_handle(seen, other)} for {before}, or on {spell_handle(seen, seen.format)} for {now}"
+
+
 @contextmanager
 def naming_seen_version(seen: ChannelInfo, store: FormatStore) -> Iterator[None]:
     """If code does not compile for an earlier version of a channel, let the hint say how it sees the latest."""

@@ -238,9 +238,8 @@ def chosen_among(formats: tuple[Format, ...], spec: str) -> list[Format]:
         from pbio_spark.versioning.names.numbers import find_listed, find_numbered  # It loads pyarrow.
 
         history = formats_to_history(formats)
-        key = find_numbered(which, history) or find_listed(
-            which, history
-        )  # A single file fixes the order of its types.
+        # A single file fixes the order of its types.
+        key = find_numbered(which, history) or find_listed(which, history)
         chosen = [f for f in formats if f.id.hex() == key]
     if not chosen:
         names = list(dict.fromkeys(text for one in types for text in (one.name, one.label)))

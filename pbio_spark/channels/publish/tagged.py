@@ -111,14 +111,13 @@ def _is_converted(source: Format, chosen: Format, conflict: TagConflict, version
 
 def _refuse_conflict(conflict: TagConflict, target: Format) -> PbioError:
     read_id, target_id = conflict.tag.id.hex(), target.id.hex()
-    dropping = f"withMetadata({conflict.path[0]!r}, {{'comment': ''}})"  # Spark 4.0 optimises empty metadata away.
     hint = Remedies(
         Remedy("if the values are as they were read, give format='{}', in Spark {writeFormat}={}", read_id, read_id),
         Remedy(
             "if the job has converted them, drop the metadata of such columns and give format='{}', in Spark {} and "
             "{writeFormat}={}",
             target_id,
-            dropping,
+            conflict.spell_untagging(),
             target_id,
         ),
         by="; or, ",

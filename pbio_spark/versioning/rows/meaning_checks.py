@@ -145,13 +145,12 @@ def check_conversion(request: WriteRequest, form: Format) -> None:
 
 def _suggest_either(conflict: TagConflict, as_read: str, stored: Format) -> str:
     """Spell how to store a column in the meaning of its tag, and how in that of the stored rows."""
-    in_spark = f"withMetadata({conflict.path[0]!r}, {{'comment': ''}})"  # Spark 4.0 optimises empty metadata away.
     return Remedies(
         Remedy("if the values are as they were read, give {}", as_read),
         Remedy(
             "if the job has converted them, drop the metadata of such columns, in Spark by {}, and give "
             "{writeFormat}={}",
-            in_spark,
+            conflict.spell_untagging(),
             stored.id.hex(),
         ),
         by="; or, ",

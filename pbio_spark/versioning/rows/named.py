@@ -204,9 +204,8 @@ def _place_by_steps(request: WriteRequest, name: str) -> Placement:
         # The parent is not among the given versions, but the rows may bring it.
         placement = place_steps(request, request.compare_untagged(name, _add_brought_parents(request, name)))
         _check_brought_history(request, placement, name, "the parent of the step")
-    request.to_format(
-        replace(placement, strict=request.strict)
-    )  # This reports the doubts about the steps' expressions.
+    # This reports the doubts about the steps' expressions.
+    request.to_format(replace(placement, strict=request.strict))
     return placement
 
 

@@ -73,6 +73,10 @@ class TagConflict(NamedTuple):
             return f"the column {self.column!r} was read as {self.read_as}, and has another meaning in {self.stored_as}"
         return f"the rows were read as {self.read_as}, and {self.column!r} may have another meaning in {self.stored_as}"
 
+    def spell_untagging(self) -> str:
+        """Return the Spark call that drops the tag of the column. Spark 4.0 optimises empty metadata away."""
+        return f"withMetadata({self.path[0]!r}, {{'comment': ''}})"
+
     def to_error(self, hint: str, place: str | None = None) -> PbioError:
         """Return PBIO_TAG_CONFLICT for this column."""
         return refusal("PBIO_TAG_CONFLICT", self.reason, hint, self.column, (self.read_as, self.stored_as), place=place)

@@ -414,7 +414,12 @@ def read_with_entries(folder, chance):
         if any(entry["changes"] for entry in untyped) and are_told_by_names(folder.written):
             forms["untyped"] = chance.sample(untyped, len(untyped))
         for label, entries in forms.items():
-            rows = read_rows(folder.path, readerFormat=history.to_json(reader.fields), transforms=entries or None)
+            options = {"readerFormat": history.to_json(reader.fields), "transforms": entries or None}
+            rows = read_rows(folder.path, **options)
+            if isinstance(rows, str) and "a fraction is cut off" in rows:
+                # An integer that became a float is refused without round(). The values must still be the model's.
+                assert any(" * 100" in (text or "") for entry in entries for text in entry["changes"].values()), rows
+                rows = read_rows(folder.path, **options, strict=False)
             yield Read(f"as {reader} by {label} entries up to {version}", rows, expect(folder, bind_to(reader)))
 
 

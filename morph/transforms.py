@@ -208,6 +208,7 @@ def _add_braces(text: str) -> str:
 @lru_cache(maxsize=1 << 9)
 def _mend_program(program: ecode.Program, upgrade: Upgrade, *, is_own: bool) -> ecode.Program:
     from morph.stored_steps.inner_units import convert_inner_units
+    from morph.stored_steps.padding import pad_with_nulls
     from morph.stored_steps.shared_counts import mend_written
 
     given_up = [tuple(name.split(".")) for name, text in upgrade if text is None]
@@ -218,7 +219,7 @@ def _mend_program(program: ecode.Program, upgrade: Upgrade, *, is_own: bool) -> 
     with suppress(MorphError, NotExpressibleError):  # `evolve` has doubted it
         if (text := convert_inner_units(program)) != program.source:
             program = compile_transform(text, new, old, is_own=is_own)
-    return program
+    return pad_with_nulls(program)
 
 
 @lru_cache(maxsize=1 << 9)
@@ -232,10 +233,11 @@ def _invert(
 ) -> ecode.Program:
     """A stream has a new graph whenever a format appears, and needs the same inverses again."""
     from morph.shortform.inverse import invert_transform
+    from morph.stored_steps.padding import pad_with_nulls
     from morph.stored_steps.read_upgrades import mend_upgrade
 
     entries, target = mend_upgrade(written, stored, dict(complete_upgrade(written, upgrade)), target)
-    return invert_transform(written, source, target, entries, lacking)
+    return pad_with_nulls(invert_transform(written, source, target, entries, lacking))
 
 
 @lru_cache(maxsize=1 << 9)

@@ -28,6 +28,7 @@ from ecode.types import (
     Ref,
     Struct,
     Type,
+    flat,
     references,
 )
 from morph.analysis.slots import list_fields
@@ -140,8 +141,25 @@ def has_null_elements(field: Field) -> bool:
     return field.notes.null_items is not None or (isinstance(array, Array) and _is_pointer_to_value(array.element))
 
 
+@lru_cache(maxsize=1 << 10)
+def list_fixed_arrays(record: Record) -> Mapping[Path, int]:
+    """List the arrays of one fixed dimension that are no text, each with its length."""
+    types = ((path, flat(own.type)) for path, own in record_to_fields(record).items())
+    arrays = ((path, type_.dims) for path, type_ in types if isinstance(type_, Array) and type_.element != CHAR)
+    return {path: dims[0] for path, dims in arrays if len(dims) == 1 and isinstance(dims[0], int)}
+
+
 def with_null_elements(record: Record, paths: Collection[Path] | None = None) -> Record:
     """The twin of a record type in which the numbers of some arrays of one dimension may be null; by default of all."""
+    return _with_marks(record, paths, of_structures=False)
+
+
+def with_marked_elements(record: Record, paths: Collection[Path]) -> Record:
+    """`with_null_elements`, also for arrays of structures."""
+    return _with_marks(record, paths, of_structures=True) if paths else record
+
+
+def _with_marks(record: Record, paths: Collection[Path] | None, *, of_structures: bool) -> Record:
     chosen = None if paths is None else {(struct_at(record, path[:-1]).name, path[-1]) for path in paths}
 
     def mark(struct: Struct) -> Struct:
@@ -152,7 +170,8 @@ def with_null_elements(record: Record, paths: Collection[Path] | None = None) ->
                 marks += "'"
             is_chosen = chosen is None or (struct.name, field.name) in chosen
             is_open = is_chosen and not (field.notes.hidden or has_null_elements(field))
-            if is_open and isinstance(array, Array) and _may_mark(array, field.notes) and not any(references(array)):
+            is_open &= of_structures or not any(references(array))
+            if is_open and isinstance(array, Array) and _may_mark(array, field.notes):
                 fields.append(replace(field, notes=replace(field.notes, null_items=marks)))
                 fields.append(Field(marks, Array(UINT8, array.dims[:1]), Notes(hidden=True)))
             else:

@@ -39,8 +39,9 @@ def test_each_kind_is_used():
 
 
 def test_doubts_that_a_user_cannot_tell_apart_are_equal_also_in_a_worker():
-    cut, padded = (Doubt(kind, "reason", "hint") for kind in (DoubtKind.ARRAY_CUT, DoubtKind.ARRAY_PADDED))
-    assert len({cut, padded, pickle.loads(pickle.dumps(cut))}) == 1
+    kinds = [kind for kind in DoubtKind if kind.value.code == "PBIO_DOUBTFUL_LAYOUT"]
+    one, other = (Doubt(kind, "reason", "hint") for kind in kinds[:2])
+    assert len({one, other, pickle.loads(pickle.dumps(one))}) == 1
 
 
 def test_the_example_of_the_manual_prints_what_is_shown(tmp_path, monkeypatch):

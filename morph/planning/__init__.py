@@ -37,6 +37,7 @@ rollbacks      shortens the routes that return to an earlier type
 conflicts      reports formats that disagree about a step
 columns        matches columns with fields by name and kind
 null_room      lets a reader's lists and maps have the nulls that records may bring
+padded         finds the arrays that steps pad with nulls
 partial_types  takes the fields that a route leaves empty out of a type
 scoring        turns MaxMatch's verdict into an answer, and explains a rejection
 pins           replaces stages 2 and 3 for a stored schema, whose columns have fixed types (`capacity`)

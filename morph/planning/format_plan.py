@@ -16,7 +16,14 @@ from morph.effects import Computed, Copy, Effect, Effects, Linear, Unwritten, ef
 from morph.grafts import Donor, graft
 from morph.planning.columns import fold, record_to_folded
 from morph.transforms import Route
-from morph.twins import has_null_elements, is_nullable, list_values_in_containers, with_null_bit, with_null_elements
+from morph.twins import (
+    has_null_elements,
+    is_nullable,
+    list_values_in_containers,
+    with_marked_elements,
+    with_null_bit,
+    with_null_elements,
+)
 from morph.units import Path, field_at, overlaps, record_to_fields
 
 
@@ -31,6 +38,7 @@ class ColumnSource(NamedTuple):
         is_optional: whether a value that cannot be computed is null, rather than an error.
         field: the path of the reference's field, if it is not that of the column.
         is_assumed: whether its values pass by name, although the steps are not shown to keep all of them.
+        padded: the arrays, among the field and those around it, that the route pads with nulls.
     """
 
     effect: Effect
@@ -40,6 +48,7 @@ class ColumnSource(NamedTuple):
     is_optional: bool = False
     field: Path = ()
     is_assumed: bool = False
+    padded: tuple[Path, ...] = ()
 
 
 class RouteEnd(NamedTuple):
@@ -131,7 +140,8 @@ class FormatPlan:
         for path in nullable:  # inside arrays, a program passes on only the nulls that it can write
             if (column := field_at(reached, path)) and not (is_nullable(column) or column.type == STRING):
                 reached = with_null_bit(reached, path)
-        return reached
+        padded = {path[: len(array)] for path, source in self.foreign.items() for array in source.padded}
+        return with_marked_elements(reached, padded)
 
     def effect_at(self, path: Path) -> Effect:
         """Return what a field of `reached` is in terms of the stored fields."""

@@ -21,6 +21,7 @@ from morph.planning.binding import Binder, BoundColumns
 from morph.planning.columns import fold, record_to_folded
 from morph.planning.flaws import FlawedStepError
 from morph.planning.format_plan import FormatPlan
+from morph.planning.padded import has_padding
 from morph.planning.pins import PinnedSources
 from morph.planning.reader import ReaderSpec
 from morph.planning.routes import RouteFinder
@@ -106,7 +107,9 @@ class FormatPlanner:
         references = binding.references
         # To infer the types of columns, it suffices to plan the format's own fields, in any letter case. But an array
         # with null elements passes them on to the columns that steps make of it, whose types must then allow them.
-        if reader.is_inferring and not any(map(has_null_elements, record_to_fields(record).values())):
+        # So must those of the arrays that steps pad.
+        has_nulls = any(map(has_null_elements, record_to_fields(record).values()))
+        if reader.is_inferring and not (has_nulls or self._has_padding):
             stored = record_to_folded(record)
             references = {path: version for path, version in references.items() if fold(path) in stored}
         asked = {} if reader.columns is None else record_to_folded(reader.columns)
@@ -154,6 +157,10 @@ class FormatPlanner:
             return ()
         written = (route for route in route_finder.routes.values() if route and not route[0].is_derived)
         return find_damage(self._graph, {key, *(route[-1].target for route in written)})
+
+    @cached_property
+    def _has_padding(self) -> bool:
+        return has_padding(self.history)
 
     @cached_property
     def _has_damage(self) -> bool:

@@ -17,6 +17,7 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 
 from ecode.types import STRING, Basic, Field, Kind, Record, references
+from morph.analysis.slots import list_prefixes, locate_values
 from morph.comparison.convertible import field_to_look, shape
 from morph.effects import Computed, Copy, Effect, Linear, Unwritten, effect_at, effect_to_assignment, find_exact_source
 from morph.grafts import Donor, graft
@@ -27,6 +28,7 @@ from morph.meanings.trials import TrialResult
 from morph.planning.bypass import has_cast, has_own_upgrade, is_narrower, steps_deliver_all
 from morph.planning.columns import field_to_kind, fold, record_to_folded
 from morph.planning.format_plan import ColumnSource
+from morph.planning.padded import find_padded
 from morph.planning.routes import ComposedRoute, RouteFinder
 from morph.shapes import record_to_shape
 from morph.shortform.numbers import count_decimals
@@ -124,6 +126,8 @@ class SourceFinder:
         is_optional = isinstance(effect, Computed) and self._is_optional(path, composed, effect)
         route = composed.route if composed.can_run else None
         source = ColumnSource(effect, route, composed.record, is_optional=is_optional, is_assumed=is_assumed)
+        if route and isinstance(effect, Computed) and len(locate_values(composed.record).get(path, ())) > len(path):
+            source = source._replace(padded=tuple(find_padded(self.graph, route).intersection(list_prefixes(path))))
         wanted = None if self.columns is None else record_to_folded(self.columns).get(fold(column))
         if wanted is None:
             return source

@@ -79,15 +79,19 @@ class Exact(NamedTuple):
     doubts: tuple[ScaleDoubt, ...] = ()
 
 
-def make_exact(text: str, source: Record, prefix: str, target: Field) -> Exact:
-    """Raises NotExpressibleError."""
+def make_exact(text: str, source: Record, prefix: str, target: Field, *, is_listed: bool = False) -> Exact:
+    """`is_listed` is for an element of a list, which readers can make null in any fixed array.
+
+    Raises NotExpressibleError.
+    """
     reader = TermReader(text, source, prefix, target)
     if reader.formula.copied or not isinstance(core := shape(target.type).core, Basic):
         return Exact(text)
     term = reader.fill(reader.tree, _Use())
     if term is _NULL:
         term = replace(_NULL, nulls=()) if core == STRING else replace(_NULL, text="0")
-    if reader.says_null and term.nulls and not reader.has_room_for_null:
+    has_room = reader.has_room_for_null or (is_listed and None not in shape(target.type).dims)
+    if reader.says_null and term.nulls and not has_room:
         ways = Remedies(f'as in "*{core}"', Remedy("with {nulls}=mask"), by=" or ")
         hint = Remedy("let the field be null, {}; or give None to leave it out in all records", ways)
         raise NotExpressibleError("the expression may give NULL, but the field cannot be null", hint)

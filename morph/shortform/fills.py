@@ -39,16 +39,16 @@ def parse_fills(changes: Changes, argument: str, source: Record, target: Record)
 def rewrite_exactly(changes: Changes, argument: str, source: Record, target: Record) -> dict[Path, Exact | None]:
     """The expressions of an argument, as C must get them to give what they mean. Raises MORPH_BAD_CHANGES."""
 
-    def rewrite(text: str, path: Path) -> Exact:
+    def rewrite(text: str, path: Path, *, is_listed: bool = False) -> Exact:
         if text_to_path(text, source) is None and (texts := split_list(text)) is not None:
-            parts = [rewrite(part, path) for part in texts]
+            parts = [rewrite(part, path, is_listed=True) for part in texts]
             warnings = dict.fromkeys(warning for part in parts for warning in part.warnings)
             doubts = dict.fromkeys(doubt for part in parts for doubt in part.doubts)
             return Exact(f"{{{', '.join(part.text for part in parts)}}}", warnings=(*warnings,), doubts=(*doubts,))
         field = field_at(target, path)
         assert field is not None
         of_scales = find_scale_doubts(text, source, _FILLED[argument][1], field)
-        exact = make_exact(text, source, _FILLED[argument][1], field)
+        exact = make_exact(text, source, _FILLED[argument][1], field, is_listed=is_listed)
         return exact._replace(doubts=(*of_scales, *exact.doubts))
 
     return _read_entries(changes, argument, source, target, rewrite)

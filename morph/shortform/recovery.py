@@ -35,7 +35,7 @@ from ecode.syntax.lexer import Lexeme, Lexer
 from ecode.syntax.text_to_syntax import text_to_syntax
 from ecode.typed import Assign, Block, Evaluate, If, Logical, Loop, Structs, Typed, walk
 from morph.analysis.assignments import is_refusal, program_to_writes
-from morph.analysis.marks import find_nulled, find_tested
+from morph.analysis.marks import find_marked, find_nulled, find_tested
 from morph.analysis.pointees import Pointing, without_pointees
 from morph.effects import parameter_type
 from morph.refusals import MISFIT, OVERFLOW, TRAP
@@ -238,7 +238,13 @@ def _list_writes(node: Typed, program: Program, statements: Mapping[int, syntax.
             for path in list(written_paths(assign, structs))[:1]:  # the others are arrays that it resizes
                 yield path, text
         case _:
-            yield from ((path, "") for part in walk(node) for path in written_paths(part, structs))
+            parts = (part for part in walk(node) if not _marks_element(part, structs))
+            yield from ((path, "") for part in parts for path in written_paths(part, structs))
+
+
+def _marks_element(node: Typed, structs: Structs) -> bool:
+    """Whether an assignment only makes an element null, as those do that pad an array."""
+    return isinstance(node, Assign) and find_marked(node.place, structs) is not None
 
 
 def _is_generated_loop(loop: syntax.Node | None) -> bool:

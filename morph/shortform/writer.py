@@ -303,7 +303,7 @@ class ProgramDraft:
         return lines
 
     def _pad(self, target: Spot, start: int, scope: _Scope) -> list[str]:
-        """The last elements of a fixed array are null if they can be, else NaN if they can be, else zero."""
+        """The last elements of a fixed array are null if they can be. Else they are NaN or zero, until mended."""
         element = target.index([counter := self._declare("long", f"i{scope.loops}")])
         is_float = isinstance(element.type, Basic) and element.type.kind is Kind.FLOAT
         filling, end = element.nulling or f"{element.text} = 0.0 / 0.0;" * is_float, int(_find_length(target, 0))

@@ -99,18 +99,6 @@ class DoubtKind(Enum):
     )
 
     # Values
-    ARRAY_CUT = DoubtRow(
-        DoubtSubject.VALUES,
-        "PBIO_RESIZED_ARRAY",
-        "An entry of `transforms` cuts a fixed array that no entry names.",
-        "Order the cut with the entry in the hint, or read the older version.",
-    )
-    ARRAY_PADDED = DoubtRow(
-        DoubtSubject.VALUES,
-        "PBIO_RESIZED_ARRAY",
-        "A step pads a fixed array with zeros.",
-        "Give the entry in the hint, or nullable elements, as in `(*int16)[3]`.",
-    )
     VALUE_WRAPPED = DoubtRow(
         DoubtSubject.VALUES,
         "PBIO_VALUE_BEYOND_TYPE",

@@ -59,7 +59,6 @@ CODES: dict[str, str] = {
     "PBIO_UNUSED_TRANSFORM": "An entry of `transforms` is not used, because it lacks `from` and `to`.",
     "PBIO_MEANING_CHANGED": "A restart gives a column of a stream another meaning than in its earlier rows or its tag.",
     "PBIO_SPLIT_COLUMN": "A format that no step explains leaves a column null, and brings another field.",
-    "PBIO_RESIZED_ARRAY": "A step pads a fixed array with zeros, or cuts one that no entry of `transforms` names.",
     "PBIO_VERSION_MOVED": "A handle moves a named subscriber, or its rows, to other names or another meaning.",
     "PBIO_STALE_STATE": "Replaced code keeps state that was computed from a field with another meaning.",
     # wire

@@ -13,6 +13,8 @@ import pyarrow as pa
 from ecode.types import Record
 from morph import Rejection
 from morph.planning.null_room import with_null_decimals
+from morph.planning.padded import with_padded_nulls
+from morph.twins import list_fixed_arrays
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.groups import Int64s
 from pbio_spark.channels.log.state import ChannelInfo
@@ -27,7 +29,7 @@ from pbio_spark.engine.reading.planning.reader_programs import check_filter
 from pbio_spark.engine.reading.request import ErrorPolicy, ReadRequest, Selection, records_to_targets
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
-from pbio_spark.formats.formats_to_graph import carries_transforms
+from pbio_spark.formats.formats_to_graph import carries_transforms, formats_to_history
 from pbio_spark.formats.spellings import has_class_defaults, with_reader_defaults
 from pbio_spark.formats.store import FormatStore, stored_format
 from pbio_spark.versioning.catalogue import append_histories
@@ -171,6 +173,8 @@ class SubscriberPlanner:
         """The planner for events as one of the subscriber's types, or, for the rest, as their own."""
         known = (*load_versions(self.channel.lineage, self._formats).formats, *append_histories(self._own_formats))
         record = with_null_decimals(record, [form.record for form in known])
+        if list_fixed_arrays(record):
+            record = with_padded_nulls(record, formats_to_history(known))
         columns = record_to_arrow(record).append(PLACE if self.channel.is_live else PLACES)
         request = ReadRequest(Selection(columns, metadata_column=PLACE.name), errors=ErrorPolicy(self._options.mode))
         if wanted is not None:

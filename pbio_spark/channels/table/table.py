@@ -86,8 +86,9 @@ class ChannelTable:
             is_plain = not any(map(is_label, options.reader_format))
             # Only the implied steps tell a channel's first type from a later version with the same fields.
             is_first = any(info.lineage[0] in options.reader_format for info in lineages)
-            described = ChannelColumns(lineages, space.formats).described if is_first else ()
-            columns = tag_columns(infer_schema(formats, options), formats, options, described, is_plain=is_plain)
+            described = ChannelColumns(lineages, space.formats).described
+            columns = infer_schema(formats, options, lineage=described)
+            columns = tag_columns(columns, formats, options, described if is_first else (), is_plain=is_plain)
         else:
             columns = _infer_columns(formats, ChannelColumns(lineages, space.formats), options)
         return with_special_columns(columns, options, EVENT_TYPE)
@@ -159,7 +160,7 @@ class ChannelTable:
 def _infer_columns(formats: Sequence[Format], channels: ChannelColumns, options: Options) -> pa.Schema:
     """The columns of the types of some channels, or of what a modulator makes, each tagged with its version."""
     is_disputed = len(channels.types) > 1 and channels.list_disputed(channels.bind())
-    columns = infer_schema(formats, options, channels.described if is_disputed else ())
+    columns = infer_schema(formats, options, channels.described if is_disputed else (), lineage=channels.described)
     if options.transform or options.transforms or options.field_aliases:
         return columns
     if options.modulator:

@@ -40,6 +40,8 @@ from ecode.types import Record
 from morph import Rejection
 from morph.planning.format_plan import FormatPlan
 from morph.planning.null_room import with_brought_nulls
+from morph.planning.padded import with_padded_nulls
+from morph.twins import list_fixed_arrays
 from morph.units import NO_UNITS, Path, Units, has_units
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.forks import fork_safe
@@ -290,10 +292,16 @@ class ReadPlanner:
         if self.request.reader_types:
             stored = [form.record for form in formats]
             types = self.find_types(formats)
-            return merge(with_brought_nulls(type_.record, type_.inner_nulls, stored) for type_ in types)
+            records = (with_brought_nulls(type_.record, type_.inner_nulls, stored) for type_ in types)
+            return merge(self._with_padded_nulls(record, formats) for record in records)
         bound = bind_request(self.request, self.catalogue, formats, None)
         bound = bound or BoundRequest(ends=find_entry_ends(self.request.wording, formats))
         return merge_formats(bound, formats, self.catalogue, is_needed, apart)
+
+    def _with_padded_nulls(self, wanted: Record, formats: Sequence[Format]) -> Record:
+        bound = bind_request(self.request, self.catalogue, formats, None) if list_fixed_arrays(wanted) else None
+        planner = bound and make_planner(bound, self.catalogue)
+        return with_padded_nulls(wanted, planner.history) if planner else wanted
 
     def find_sources(self, form: Format) -> FormatPlan:
         """How a format fills the pinned columns, also if it has new fields. Raises what `bind_request` raises."""

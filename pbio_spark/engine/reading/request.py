@@ -13,6 +13,7 @@ from ecode.types import Default, Record
 from morph import PAPER, Policy, Transform
 from morph.evolution.entry_ends import BY_IDS, EntryEnds
 from morph.planning.reader import Pin, ReaderSpec
+from morph.twins import list_fixed_arrays, with_marked_elements
 from morph.units import NO_UNITS, Units
 from pbio_spark.base.doubts import Doubt, Strict, resolve_strict
 from pbio_spark.engine.pushdown.pruning import Pushdown
@@ -226,8 +227,9 @@ class ReadRequest:
 
     @classmethod
     def of_type(cls, type_: Record | Format | ReaderType, **attributes: Any) -> ReadRequest:
-        """The request for all fields of one record type."""
+        """The request for all fields of one record type. Steps may pad its fixed arrays with nulls."""
         record = type_ if isinstance(type_, Record) else type_.record
+        record = with_marked_elements(record, list_fixed_arrays(record))
         return cls(Selection(record_to_arrow(record)), reader_types=(type_,), **attributes)
 
 

@@ -16,8 +16,10 @@ from ecode.support.remedies import Remedies, Remedy
 from ecode.support.suggest import did_you_mean
 from ecode.types import Record, Struct
 from morph.planning.binding import Binder
+from morph.planning.padded import with_padded_nulls
 from morph.planning.reader import ReaderSpec
 from morph.shapes import record_to_shape
+from morph.twins import list_fixed_arrays
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.reading.names import is_mentioned, renamed
 from pbio_spark.engine.reading.plan import CORRUPT_TYPE
@@ -26,6 +28,7 @@ from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
 from pbio_spark.formats.arrow.tags import with_tags
 from pbio_spark.formats.arrow.written import columns_to_record
+from pbio_spark.formats.formats_to_graph import formats_to_history
 from pbio_spark.formats.history import are_one_history, without_history
 from pbio_spark.formats.spellings import DEFAULT_NAME
 from pbio_spark.formats.transform_text import TransformText
@@ -140,7 +143,12 @@ def new_format(format: Format) -> PbioError:  # noqa: A002
 
 
 def infer_schema(
-    formats: Sequence[Format], options: Options, described: Sequence[Format] = (), *, is_exact: bool = False
+    formats: Sequence[Format],
+    options: Options,
+    described: Sequence[Format] = (),
+    *,
+    is_exact: bool = False,
+    lineage: Sequence[Format] = (),
 ) -> pa.Schema:
     """The columns of `readerFormat`, else the union of all formats, or with `mergeSchema=false` the columns of the last
     one.
@@ -148,6 +156,7 @@ def infer_schema(
     Args:
         described: more formats that `readerFormat` may name.
         is_exact: whether a name that changes its letter case makes two columns.
+        lineage: the versions of channels, whose events are converted to the columns.
 
     Raises PBIO_NO_SCHEMA without formats, PBIO_CANNOT_MERGE, and what `record_to_arrow` raises.
     """
@@ -171,6 +180,8 @@ def infer_schema(
         is_needed,
         None if is_exact else options.field_aliases.values(),
     )
+    if lineage and list_fixed_arrays(union):
+        union = with_padded_nulls(union, formats_to_history(tuple(lineage)))
     if not options.reader_format and any(form.record != formats[0].record for form in formats):
         union = _without_defaults(union)
     return renamed(record_to_arrow(union, presentation_of(options)), options.field_aliases)

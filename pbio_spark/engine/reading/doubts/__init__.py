@@ -17,7 +17,6 @@ These find doubts, which `base.doubts` reports:
 
 reader_splits  a field of `readerFormat` that a sender has renamed without a step
 assumed        a column that passes by name, although the steps keep only some of its values
-arrays         a fixed array that a step pads with zeros, or cuts in passing
 expressions    likely mistakes in `transforms`, as far as the query's columns take those expressions
 code           the reader's own programs
 """

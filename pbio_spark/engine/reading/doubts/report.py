@@ -15,7 +15,6 @@ from pbio_spark.base.doubts import Doubt, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.refusal import refusal
 from pbio_spark.engine.reading.char_check import may_reach
-from pbio_spark.engine.reading.doubts.arrays import find_array_doubts
 from pbio_spark.engine.reading.doubts.assumed import find_assumed
 from pbio_spark.engine.reading.doubts.expressions import find_expression_doubts
 from pbio_spark.engine.reading.doubts.gaps import find_gaps
@@ -65,7 +64,6 @@ def check_meanings(
             _raise_first(find_errors(query))
         check_lost_values(query)
         report_doubts(plan, find_assumed(query))
-        report_doubts(plan, find_array_doubts(query))
     if plan.wording.on_unfilled is None:
         _report_splits(plan, formats, needed, find_replaced_columns)
     # A checkpoint keeps the units of its stream.

@@ -1,0 +1,140 @@
+"""A fixed array that a step makes longer has null for the elements that a record lacks, and never a zero or NaN."""
+
+import pytest
+
+import pbio_spark as pbio
+from tests.hints.following import put, read
+
+
+@pytest.fixture(autouse=True)
+def _in_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def pack(cells, name="cells", **structs):
+    return {"pack": {"id": "int32", name: cells}, **structs}
+
+
+SHORT = pack("int16[2]")
+LONG = pbio.evolve(SHORT, pack("int16[3]"), changes={})
+
+
+@pytest.mark.parametrize("direction", ["inverse", "step", "entry"])
+@pytest.mark.parametrize(
+    ("short", "long", "value", "expected"),
+    [
+        (SHORT, pack("int16[3]"), [4, 5], [4, 5, None]),
+        (pack("float32[1]"), pack("float64[3]"), [1.5], [1.5, None, None]),
+        pytest.param(pack("(*int16)[2]"), pack("int16[3]"), [None, 5], [None, 5, None], marks=pytest.mark.more),
+        pytest.param(SHORT, pack("(*int16)[3]"), [4, 5], [4, 5, None], marks=pytest.mark.more),
+        pytest.param(pack("string[1]"), pack("string[2]"), ["a"], ["a", None], marks=pytest.mark.more),
+        pytest.param(pack("char[2]"), pack("char[4]"), "ab", "ab", marks=pytest.mark.more),
+        pytest.param(
+            *(pack(f"cell[{n}]", cell={"mv": "int16"}) for n in (1, 2)),
+            [{"mv": 1}],
+            [{"mv": 1}, None],
+            marks=pytest.mark.more,
+        ),
+        pytest.param(
+            *(pack("cell[]", cell={"mv": f"int16[{n}]"}) for n in (1, 2)),
+            [{"mv": [1]}, {"mv": [2]}],
+            [{"mv": [1, None]}, {"mv": [2, None]}],
+            marks=pytest.mark.more,
+        ),
+        pytest.param(
+            *(pack("*cell", cell={"mv": f"int16[{n}]"}) for n in (1, 2)),
+            {"mv": [1]},
+            {"mv": [1, None]},
+            marks=pytest.mark.more,
+        ),
+    ],
+)
+def test_the_missing_elements_are_null(direction, short, long, value, expected):
+    put(pbio.evolve(long, short, changes={}) if direction == "step" else short, {"id": 1, "cells": value})
+    options = {
+        "inverse": {"readerFormat": pbio.evolve(short, long, changes={})},
+        "step": {"readerFormat": long},
+        "entry": {"readerFormat": long, "transforms": [{"from": long, "to": short, "changes": {}}]},
+    }
+    assert read(**options[direction])["cells"] == [expected]
+
+
+def test_later_steps_and_a_table_of_all_versions_keep_the_nulls():
+    renamed = pbio.evolve(LONG, pack("int32[3]", "mv"), changes={"cells": "mv"})
+    put(SHORT, {"id": 1, "cells": [4, 5]})
+    put(renamed, {"id": 2, "mv": [6, 7, 8]}, path="in/2.ffs")
+    assert read(readerFormat="latest")["mv"] == [[4, 5, None], [6, 7, 8]]
+    assert read() == {"id": [1, 2], "cells": [[4, 5], [6, 7]], "mv": [[4, 5, None], [6, 7, 8]]}
+
+
+def test_a_table_has_an_array_that_keeps_its_name_as_it_is_stored():
+    put(SHORT, {"id": 1, "cells": [4, 5]})
+    put(LONG, {"id": 2, "cells": [6, 7, 8]}, path="in/2.ffs")
+    assert read()["cells"] == [[4, 5], [6, 7, 8]]
+    assert not pbio.read_arrow("in", readerFormat="oldest").schema.field("cells").type.value_field.nullable
+
+
+def test_an_entry_without_types_pads_and_cuts():
+    long = {"pack": {"key": "int32", "cells": "int16[3]"}}
+    put(SHORT, {"id": 1, "cells": [4, 5]})
+    put(long, {"key": 2, "cells": [6, 7, 8]}, path="in/2.ffs")
+    entries = [{"changes": {"id": "key"}}]
+    assert read(readerFormat=long, transforms=entries)["cells"] == [[4, 5, None], [6, 7, 8]]
+    assert read(readerFormat=SHORT, transforms=entries)["cells"] == [[4, 5], [6, 7]]
+
+
+@pytest.mark.parametrize(
+    ("elements", "expected"),
+    [
+        ("{temp, NULL, NULL, NULL}", [25, None, None, None]),
+        ("{temp}", [25, None, None, None]),
+        ("{NULL, temp > 0 ? temp : NULL, 0}", [None, 25, 0, None]),
+    ],
+)
+def test_a_list_may_have_null(elements, expected):
+    one, four = pack("int16", "temp"), pack("int16[4]", "temp")
+    put(one, {"id": 1, "temp": 25})
+    version = pbio.evolve(one, four, changes={"temp": "temp[0]"}, upgrade={"temp": elements})
+    assert read(readerFormat=version)["temp"] == [expected]
+    put(pbio.evolve(four, one, changes={"temp": elements}), {"id": 1, "temp": 25})
+    assert read(readerFormat=four)["temp"] == [expected]
+
+
+@pytest.mark.parametrize(
+    ("code", "expected"),
+    [
+        ("int i; if (new.id) for (i = 0; i <= 1; i++) old.cells[i] = new.cells[i]; else old.id = 9;", [1, 2, None]),
+        ("old.cells[2] = new.cells[0];", [None, None, 1]),
+        ("old.cells[new.cells[0]] += 1;", [0, 1, 0]),
+    ],
+)
+def test_an_element_that_no_statement_of_a_program_can_write_is_null(code, expected):
+    put(pbio.evolve(pack("int16[3]"), SHORT, f"{{ {code} }}", changes={}), {"id": 1, "cells": [1, 2]})
+    assert read(readerFormat=pack("int16[3]"))["cells"] == [expected]
+
+
+def test_a_list_of_headers_gives_nulls(tmp_path):
+    for n in (2, 3):
+        (tmp_path / f"v{n}.h").write_text(f"struct pack {{ short cells[{n}]; }};")
+    (tmp_path / "old.log").write_bytes(bytes([4, 0, 5, 0]) * 50)
+    entries = [{"from": "pack@2", "to": "pack@1", "changes": {}}]
+    rows = pbio.read("old.log", cHeader=["v2.h", "v3.h"], transforms=entries, readerFormat="pack@2")
+    assert list(rows) == [{"cells": [4, 5, None]}] * 50
+
+
+def test_subscribers_and_tables_of_a_channel_get_nulls():
+    space = pbio.ChannelSpace.create("space")
+    old = space.create_channel("c", SHORT)
+    old.submit({"id": 1, "cells": [4, 5]})
+    new = space.evolve_channel("c", LONG)
+    old.submit({"id": 2, "cells": [6, 7]})
+    expected = [[4, 5, None], [6, 7, None]]
+    with new.subscribe(start="earliest") as subscription:
+        assert [event.values["cells"] for event in subscription.events()] == expected
+    assert pbio.read_arrow("space", channel="c")["cells"].to_pylist() == expected
+
+
+def test_padded_rows_can_be_written_again():
+    put(SHORT, {"id": 1, "cells": [4, 5]})
+    pbio.write(pbio.scan("in", readerFormat=LONG), "copy")
+    assert pbio.read_arrow("copy")["cells"].to_pylist() == [[4, 5, None]]

@@ -66,6 +66,7 @@ class SourceFinder:
         """Find the sources of columns, given the version of each. Raises what `RouteFinder.to` raises."""
         sources: dict[Path, ColumnSource] = {}
         split_structures: set[Path] = {()}  # each of their parts has a source of its own
+        maps = set[Path]()
         for path, version in versions.items():
             if path[:-1] not in split_structures:
                 continue
@@ -73,10 +74,15 @@ class SourceFinder:
             bound = record_to_fields(composed.record).get(path)
             if bound is None:
                 continue
+            # The entries of a map have no place for the parts of another version's list, and the other way round.
+            if len(path) > 1 and (path[:-1] in maps) != _is_map(record_to_fields(composed.record)[path[:-1]]):
+                continue
+            maps |= {path} if _is_map(bound) else set()
             stored = self._stored.get(path)
             is_split = path not in record_to_leaves(composed.record)
             if is_split and stored is not None:
                 is_alike = field_to_kind(stored) == field_to_kind(bound)
+                is_alike &= _is_map(stored) == _is_map(bound)
                 is_split = is_alike and not _converts_unit(composed, path, stored, bound)
             if is_split:
                 split_structures.add(path)
@@ -101,7 +107,11 @@ class SourceFinder:
         stored = self._stored.get(path)
         bound = record_to_fields(composed.record)[path]
         effect = _find_effect(composed, path)
-        if stored is not None:
+        if stored is not None and _is_map(stored) != _is_map(bound) and field_to_kind(stored) == field_to_kind(bound):
+            # One column holds a map or a list of its entries. In a table, it must have room for all that is stored.
+            if self.asked is not None and not self._carries_parts(path, composed):
+                return ColumnSource(Copy(path), ())
+        elif stored is not None:
             copy = Copy(path) if stored.type == STRING else effect_to_assignment(effect)
             if isinstance(copy, Copy) and find_exact_source(effect) == path and _is_kept(copy, stored, bound):
                 return ColumnSource(copy, composed.route if composed.can_run else ())
@@ -133,6 +143,12 @@ class SourceFinder:
             return source
         direct = self._copy_decimal(path, source, bound, wanted) or self._copy_number(path, source, bound, wanted)
         return direct or source
+
+    def _carries_parts(self, path: Path, composed: ComposedRoute) -> bool:
+        """Whether each value inside a stored field fills some value at the end of a route."""
+        effects = (effect_at(composed.effects, part) for part in record_to_leaves(composed.record))
+        read = {source for effect in effects for source in effect.sources}
+        return all(part in read for part in record_to_leaves(self._record) if part[: len(path)] == path)
 
     def _takes_other_spelling(self, path: Path, composed: ComposedRoute) -> bool:
         """Whether a column that the route leaves empty may take a stored field whose name differs only in case."""
@@ -269,6 +285,10 @@ def _convert_number(
     if stored is None or number is None:
         return None
     return ColumnSource(Copy(path, (Operation("as", stored), Operation("as", number))), None, reference, number)
+
+
+def _is_map(field: Field) -> bool:
+    return field.notes.logical == "map"
 
 
 def _forbids_null(value: Field) -> bool:

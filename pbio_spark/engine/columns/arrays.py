@@ -85,3 +85,19 @@ def _decode_text(stored: pa.Array, codec: str) -> tuple[pa.Array, list[int]]:
         return array, []
     pairs = zip(stored.is_null().to_pylist(), array.is_null().to_pylist(), strict=True)
     return array, [at for at, (was_null, is_null) in enumerate(pairs) if is_null and not was_null]
+
+
+def without_null_keys(entries: pa.Array) -> tuple[pa.Array, npt.NDArray[np.int64]]:
+    """Return entries of which Arrow can make a map, and the places of the null keys, whose values are now undefined.
+
+    Arrow ends the process for a map with a null key.
+    """
+    keys = entries.field(0)
+    if not keys.null_count:
+        return entries, np.empty(0, np.int64)
+    parts = [keys.field(number) for number in range(keys.type.num_fields)] if pa.types.is_struct(keys.type) else None
+    parts = [keys.values] if hasattr(keys, "values") else parts
+    buffers = [None, *keys.buffers()[1 : keys.type.num_buffers]]
+    filled = pa.Array.from_buffers(keys.type, len(keys), buffers, offset=keys.offset, children=parts)
+    whole = pa.Array.from_buffers(entries.type, len(entries), [None], children=[filled, entries.field(1)])
+    return whole, np.flatnonzero(keys.is_null().to_numpy(zero_copy_only=False))

@@ -167,7 +167,7 @@ def passed_on(form: Format, case: Case) -> Any:
     with pytest.MonkeyPatch.context() as patch:
         result = run(patch, form, form.record, [encode(form, case.value)], program)
     output = ProgramOutput(form.record, ColumnSpec(case.schema, **case.spec))
-    batch, bad = output.to_batch(result.outputs["input"])
+    batch, bad, _ = output.to_batch(result.outputs["input"])
     assert not len(bad)
     batch.validate(full=True)
     return batch.to_pylist()[0][case.column]
@@ -279,7 +279,7 @@ def test_program_outputs_have_the_nulls_that_bits_and_marks_say() -> None:
     program = ecode.compile("{ return 1; }", [ecode.Param("input", form.record)])
     with pytest.MonkeyPatch.context() as patch:
         result = run(patch, form, form.record, records, program)
-    batch, bad = ProgramOutput(form.record, ColumnSpec(schema)).to_batch(result.outputs["input"])
+    batch, bad, _ = ProgramOutput(form.record, ColumnSpec(schema)).to_batch(result.outputs["input"])
     assert (batch.to_pylist(), bad.tolist()) == (rows, [])
 
 

@@ -14,7 +14,8 @@ import numpy as np
 import numpy.typing as npt
 import pyarrow as pa
 
-from pbio_spark.engine.columns.arrays import Mask, build_symbols, build_text, intersect
+from pbio_spark.engine.columns.arrays import Mask, build_symbols, build_text, intersect, without_null_keys
+from pbio_spark.engine.columns.decode.decoded import NULL_KEY
 from pbio_spark.engine.columns.decode.plan import (
     Absent,
     Chars,
@@ -121,6 +122,9 @@ class _Assembler:
             items = self._numbers(node.item, used, outputs.buffers[number, "data"], present, element_rows)
         else:
             items = self.build(node.item, used, present, outputs.rows[number])
+        if pa.types.is_map(node.type):
+            items, keyless = without_null_keys(items)
+            self.status[outputs.rows[number][keyless]] = NULL_KEY | (number + 1)
         if len(node.extents) > 1:
             extents = [outputs.array((number, f"extents{axis}"), np.int32, count) for axis in range(len(node.extents))]
             return nest(items, shape_lengths(extents), node.type, valid)

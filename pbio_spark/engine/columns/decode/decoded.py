@@ -22,6 +22,9 @@ Int32s: TypeAlias = npt.NDArray[np.int32]
 EXPANDS = 1 << 30
 """This bit is set in the status of a record whose columns would be too large for its length (`wire.room_of`)."""
 
+NULL_KEY = 1 << 29
+"""This bit is set in the status of a record that has a map with a null key."""
+
 
 @dataclass(frozen=True, slots=True)
 class Decoded:

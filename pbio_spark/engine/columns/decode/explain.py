@@ -13,7 +13,7 @@ import pyarrow as pa
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.encodings import WIDE_ORDERS, codec_of_chars
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.columns.decode.decoded import EXPANDS
+from pbio_spark.engine.columns.decode.decoded import EXPANDS, NULL_KEY
 from pbio_spark.engine.columns.decode.plan import (
     Absent,
     Chars,
@@ -53,6 +53,8 @@ def explain(
     except PbioError as error:
         return error
     node, path = _find_blamed(plan, status)
+    if status > 0 and status & NULL_KEY:
+        return explain_null_key(path).at(file=file, offset=offset, format=form.name)
     if status > 0 and status & EXPANDS:
         return PbioError(
             "PBIO_RECORD_EXPANDS",
@@ -81,6 +83,16 @@ def explain(
     )
 
 
+def explain_null_key(path: str | None) -> PbioError:
+    """Return the error of a record that has a null key for a map."""
+    hint = Remedies(
+        Remedy("if a version has the entries as a list, read that with {readerFormat}"),
+        Remedy("leave such records out with {mode}=DROPMALFORMED"),
+        by="; or ",
+    )
+    return PbioError("PBIO_UNEXPECTED_NULL", "a key of the map is null", field=path, hint=hint)
+
+
 def beyond_to_text(want: pa.DataType, *, is_named: bool) -> tuple[str, str]:
     """Return the reason and the hint for a number that does not fit its column."""
     if is_named:
@@ -100,7 +112,7 @@ def _explain_text(encoding: str) -> tuple[str, str]:
 
 def _find_blamed(plan: Plan | None, status: int) -> tuple[Filled, str] | tuple[None, None]:
     """Find the node that a status blames, and the path of its column."""
-    number = (status & ~EXPANDS) - 1
+    number = (status & ~(EXPANDS | NULL_KEY)) - 1
     if plan is not None:
         for node, path in _paths(plan.nodes, plan.schema.names, "$"):
             if node.number == number:

@@ -111,13 +111,13 @@ class _State:
 def result_to_decoded(converter: ProgramConverter, result: BatchResult) -> Decoded:
     """Turn what a pipeline wrote into rows. It raises OverflowError if they are too large for a batch."""
     (filled,) = result.filled.values()  # A pipeline has one output.
-    batch, bad = converter.output.to_batch(filled.column())
+    batch, bad, errors = converter.output.to_batch(filled.column())
     row_count = filled.lengths[0]
     status = np.zeros(row_count, np.int32)
     if len(bad):
         status[bad] = -1
     kept = None if row_count == len(result.passed) else np.flatnonzero(result.passed)
-    return _with_dropped_records(Decoded(batch, status), kept, converter.programs, result)
+    return _with_dropped_records(Decoded(batch, status, errors=errors), kept, converter.programs, result)
 
 
 def _with_dropped_records(decoded: Decoded, kept: Int64s | None, programs: Programs, result: BatchResult) -> Decoded:

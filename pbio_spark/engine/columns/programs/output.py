@@ -21,7 +21,8 @@ from ecode.columns import Column
 from ecode.columns.column import ITEMS, TARGET
 from ecode.types import INT64, Array, Basic, Default, Field, Kind, Record, Ref, Struct
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.columns.arrays import build_symbols, build_text, intersect
+from pbio_spark.engine.columns.arrays import build_symbols, build_text, intersect, without_null_keys
+from pbio_spark.engine.columns.decode.explain import explain_null_key
 from pbio_spark.engine.columns.defaults import default_of
 from pbio_spark.engine.columns.numbers import INT128, Conversion, field_to_conversion
 from pbio_spark.engine.values.lists import bitmap, nest, shape_lengths
@@ -56,6 +57,7 @@ class _Context:
         path: the names of the fields that lead here.
         root: the column of the whole output.
         bad: collects the rows whose values do not fit. Threads share a `ProgramOutput`, so that cannot hold them.
+        errors: collects the reasons of those for which decoding the stored record again shows none.
     """
 
     parent: Column
@@ -65,6 +67,7 @@ class _Context:
     path: Path
     root: Column
     bad: list[npt.NDArray[np.int64]]
+    errors: dict[int, PbioError]
 
 
 class ProgramOutput:
@@ -103,8 +106,8 @@ class ProgramOutput:
         self.structs = {struct.name: struct for struct in flattened.structs}
         self._null_bits = {struct.name: struct.null_bits for struct in flattened.structs}
 
-    def to_batch(self, column: Column) -> tuple[pa.RecordBatch, npt.NDArray[np.int64]]:
-        """Return the batch of an output, and the rows whose values do not fit their columns.
+    def to_batch(self, column: Column) -> tuple[pa.RecordBatch, npt.NDArray[np.int64], dict[int, PbioError]]:
+        """Return the batch of an output, the rows whose values do not fit their columns, and the errors of some.
 
         Raises OverflowError if it is more than one batch should hold.
         """
@@ -117,13 +120,14 @@ class ProgramOutput:
             path=(),
             root=column,
             bad=[],
+            errors={},
         )
         try:
             arrays = [self._column(part, context) for part in self.mapped]
         except PbioError as error:
             raise error.at(format=self.record.name) from None
         bad = np.unique(np.concatenate(context.bad)) if context.bad else _NO_ROWS
-        return columns_to_batch(arrays, self.schema, rows), bad
+        return columns_to_batch(arrays, self.schema, rows), bad, context.errors
 
     def _column(self, mapped: Mapped, context: _Context) -> pa.Array:
         """Build the array for a field of the enclosing structure, with its nulls or its default."""
@@ -289,7 +293,11 @@ class ProgramOutput:
         inner = replace(context, struct=self.structs[array.element.name], present=None)
         children = [self._column(part, inner) for part in mapped.parts]
         wanted = pa.struct((mapped.arrow.key_field, mapped.arrow.item_field))
-        return pa.Array.from_buffers(wanted, items.length, [None], children=children)
+        entries, keyless = without_null_keys(pa.Array.from_buffers(wanted, items.length, [None], children=children))
+        if len(keyless):
+            context.bad.append(rows := context.rows()[keyless])
+            context.errors.update((row, explain_null_key(mapped.where)) for row in rows.tolist())
+        return entries
 
     def _present_by_marks(self, mapped: Mapped, count: int, context: _Context) -> Mask:
         """Say which elements the parallel array of null marks leaves present, or return None if all."""

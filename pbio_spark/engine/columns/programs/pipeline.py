@@ -142,7 +142,7 @@ class Programs:
                 if output is None:
                     return pa.record_batch([])
                 try:
-                    batch, bad = output.to_batch(result.filled[buffers.name].column())
+                    batch, bad, _ = output.to_batch(result.filled[buffers.name].column())
                 except OverflowError:
                     return None
                 return None if len(bad) else batch

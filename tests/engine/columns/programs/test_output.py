@@ -111,7 +111,7 @@ def made_of(
     except ecode.NotCompilable, ecode.ParameterError:
         return None
     output = ProgramOutput(form.record, ColumnSpec(schema, presentation))
-    batch, bad = output.to_batch(result.filled["input"].column())
+    batch, bad, _ = output.to_batch(result.filled["input"].column())
     return batch, result.passed.astype(bool), bad
 
 
@@ -162,7 +162,7 @@ def test_decimals_of_too_many_digits_make_bad_rows(type_: pa.DataType, most: int
     schema = pa.schema([("d", type_)])
     record = arrow_to_record(schema, "row")
     output = Column(5, children={"d": Column(5, np.array([most - 1, most, 1 - most, -most, -(2**63)], np.int64))})
-    batch, bad = ProgramOutput(record, ColumnSpec(schema)).to_batch(output)
+    batch, bad, _ = ProgramOutput(record, ColumnSpec(schema)).to_batch(output)
     assert bad.tolist() == [1, 3, 4]
     assert [int(batch["d"][i].as_py().scaleb(type_.scale)) for i in (0, 2)] == [most - 1, 1 - most]
 
@@ -171,7 +171,7 @@ def test_long_decimals_become_numbers_that_have_their_digits() -> None:
     record = arrow_to_record(pa.schema([("d", pa.decimal128(28, 3))]), "row")
     value = (-1234567).to_bytes(16, "little", signed=True) + (10**28).to_bytes(16, "little")
     output = Column(2, children={"d": Column(2, children={ITEMS: Column(32, np.frombuffer(value, np.int8))})})
-    batch, bad = ProgramOutput(record, ColumnSpec(pa.schema([("d", pa.decimal128(38, 3))]))).to_batch(output)
+    batch, bad, _ = ProgramOutput(record, ColumnSpec(pa.schema([("d", pa.decimal128(38, 3))]))).to_batch(output)
     assert [str(v) for v in batch["d"].to_pylist()] == ["-1234.567", str(10**25) + ".000"]
     assert not len(bad)
     digits = ProgramOutput(record, ColumnSpec(pa.schema([("d", pa.decimal128(28, 3))])))
@@ -218,7 +218,7 @@ def test_columns_that_a_program_wrote_as_they_are_share_its_memory(host: bytes) 
         filled = run(patch, form, form.record, [encode(form, one) for one in rows], program).filled["input"]
     own = record_to_arrow(form.record)
     names = own.names if host.isascii() else ["n", "v", "f"]
-    batch, _ = ProgramOutput(form.record, ColumnSpec(pa.schema([own.field(n) for n in names]))).to_batch(
+    batch, _, _ = ProgramOutput(form.record, ColumnSpec(pa.schema([own.field(n) for n in names]))).to_batch(
         filled.column()
     )
     memory = {one.address for one in filled.memory.values() if isinstance(one, pa.Buffer)}
@@ -227,7 +227,7 @@ def test_columns_that_a_program_wrote_as_they_are_share_its_memory(host: bytes) 
         assert {one.address for one in batch["in"].field("host").buffers()[1:]} <= memory
     schema = pa.schema([*own, pa.field("none", pa.int8())])
     output = ProgramOutput(form.record, ColumnSpec(schema))
-    batch, bad = output.to_batch(filled.column())
+    batch, bad, _ = output.to_batch(filled.column())
     assert bad.tolist() == ([0] if host == b"ad\xe9" else [])
     text = host.decode() if not len(bad) else None
     assert batch.to_pylist() == [

@@ -21,6 +21,7 @@ from heapq import heappop, heappush
 from itertools import permutations
 
 from ecode.types import Record
+from morph.effects import Unwritten
 from morph.errors import MorphError
 from morph.graphs import list_components
 from morph.grouping.finder import VersionFinder
@@ -195,14 +196,38 @@ class History:
         return groups
 
     def _choose(self, hops: list[Transform], key: Key, named: Collection[Key]) -> Transform:
-        """A record goes down by the program of its own format, and comes up by that of the reader's."""
+        """A record goes down by the program of its own format, and comes up by that of the reader's.
+
+        On the way up, an `upgrade` that was added later serves all formats of the older version.
+        """
 
         def rank(hop: Transform) -> tuple[object, ...]:
             carrier = hop.target if hop.is_derived else hop.source
             is_of_twin = self.graph.type_of(hop.source) != self.graph.type_of(key)
-            return not hop.is_own, carrier != key, carrier not in named, is_of_twin, hop.source != key, carrier
+            is_outdated = hop.is_derived and any(self._amends(other, hop) for other in hops)
+            chosen = not hop.is_own, carrier != key, carrier not in named
+            return *chosen, is_outdated, is_of_twin, hop.source != key, carrier
 
         return hops[0] if len(hops) == 1 else min(hops, key=rank)
+
+    def _amends(self, hop: Transform, other: Transform) -> bool:
+        """Whether a derived step is another one with a later `upgrade`.
+
+        Between two formats, nothing tells which is later. So there it must only fill what the other leaves empty.
+        """
+        if not hop.is_derived or hop.is_own != other.is_own or hop.upgrade == other.upgrade:
+            return False
+        if hop.target == other.target:
+            priors = [step.target for step in self.graph.transforms_of(hop.target)]
+            return bool({*hop.upgrade} - {*other.upgrade}) and priors.index(hop.source) > priors.index(other.source)
+        if hop.ecode != other.ecode or not {*other.upgrade} < {*hop.upgrade}:
+            return False
+        try:
+            effects = self.graph.effects((other,))
+        except MorphError:  # a route that needs the program reports it
+            return False
+        added = (tuple(name.split(".")) for name, _ in {*hop.upgrade} - {*other.upgrade})
+        return all(effects.get(path) == Unwritten() for path in added)
 
     def has_link(self, version: Version) -> bool:
         """Whether entries without `from` and `to` lead from a version to another."""
@@ -215,9 +240,10 @@ class History:
         return [(hop, *self.find_routes(hop.target)[self.version_of(key)]) for hop in steps]
 
     def find_rivals(self, hop: Transform) -> list[Transform]:
-        """The transforms of other formats for the same step."""
+        """The transforms of other formats for the same step, apart from those that it amends."""
         hops = self._steps[self.version_of(hop.source)][hop.is_derived, self.version_of(hop.target)]
-        return [other for other in hops if other is not hop and other.is_own == hop.is_own]
+        others = (other for other in hops if other is not hop and other.is_own == hop.is_own)
+        return [other for other in others if not self._amends(hop, other)]
 
     # Numbers
 

@@ -7,8 +7,9 @@ step up is *derived* from it. A *route* is a sequence of steps. `RouteFinder` do
 2. It cuts out the parts that return to the type at which they began, and change nothing (`rollbacks`).
 3. It composes the effects of the remaining steps. The results form a tree, so routes that begin alike share the work.
 
-If that route leaves a field empty, two others may fill it: `between_equals` and `around_link`. A *link* is the step
-that a reader's entries without `from` and `to` make between two *families*, which are groups of related versions.
+If that route leaves a field empty, others may fill it: `between_equals`, `through_upgrade` and `around_link`. A *link*
+is the step that a reader's entries without `from` and `to` make between two *families*, which are groups of
+related versions.
 
 Here a length is in metres in version 1, in centimetres in version 2, and in millimetres in version 3:
 
@@ -32,7 +33,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 
 from ecode.types import Record
-from morph.effects import Effects, compose_effects, effect_at, programs_to_effects
+from morph.effects import Effects, Unwritten, compose_effects, effect_at, programs_to_effects
 from morph.errors import MorphError, Problem
 from morph.history import History
 from morph.meanings.trials import TrialResult
@@ -164,6 +165,27 @@ class RouteFinder:
                 needs_steps = effect_at(self._graph.effects(tail), path).sources - record_to_fields(entered).keys()
                 if needs_steps and effect_at(self._graph.effects((*head, *tail)), path).sources:
                     return self._compose((*head, *tail))
+        return None
+
+    def through_upgrade(self, version: Version, path: Path) -> ComposedRoute | None:
+        """Return a route on which an `upgrade` fills a field that the inverse of a direct step leaves empty.
+
+        Version 3 may have steps to both 2 and 1. Its `upgrade` for the first then serves the records of 1 too.
+        """
+        for step in self.routes.get(version, ()):
+            if (
+                not step.is_derived
+                or len(self._graph.transforms_of(step.target)) < 2
+                or ".".join(path) in dict(step.upgrade)
+            ):
+                continue
+            avoided = [*self._flaws, step, *self._history.find_rivals(step)]
+            route = self._history.find_routes(self._start, avoided, self._named).get(version, ())
+            if all(hop.is_derived for hop in route) and any(hop.upgrade for hop in route):
+                with suppress(MorphError):  # the records of the types on that route report it
+                    effect = effect_at(self._graph.effects(route), path)
+                    if not isinstance(effect, Unwritten):
+                        return self._compose(route)
         return None
 
     def list_skipped(self, version: Version) -> Iterator[tuple[Route, Route]]:

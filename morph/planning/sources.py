@@ -8,7 +8,7 @@ one. `SourceFinder.find_one` takes the first of these that applies, whatever hap
    A reader's type still gets what a cast or an `upgrade` declares (`bypass`).
 3. The effect of the route, such as `1.8 * temp + 32`. A mere copy bypasses narrower types on the way, so an int64
    that was an int16 in the bound version reaches an int64 column whole.
-4. If that route leaves the field empty, the effect of one that goes around a rollback or a link.
+4. If that route leaves the field empty, the effect of one that goes around a rollback, a direct step or a link.
 """
 
 from __future__ import annotations
@@ -127,6 +127,9 @@ class SourceFinder:
                 composed = shortcut
                 effect = better
                 is_assumed = result is TrialResult.PARTIAL
+        if isinstance(effect, Unwritten) and (longer := self.route_finder.through_upgrade(version, path)):
+            composed = longer
+            effect = _find_effect(composed, path)
         if stored is None and not effect.sources and self._takes_other_spelling(path, composed):
             return ColumnSource(Unwritten(), ())
         if stored is None and isinstance(effect, Unwritten):

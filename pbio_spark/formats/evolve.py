@@ -87,12 +87,12 @@ def evolve(
         changes: for an old field, an expression over the new fields, or None to leave it null. Every other field is
             copied from the one of its name, and converted if its unit differs, unless `ecode` writes it.
         upgrade: for a new field, an expression over the old fields. Copies, and linear functions into floating-point
-            fields, need none: they are inverted.
+            fields, need none: they are inverted. If `new` already has its step to `old`, the upgrade is added to that.
         strict: with False, a doubt about an expression is a warning, and not an error.
 
     Raises:
         MorphError: MORPH_BAD_CHANGES, also for an old field that nothing fills; MORPH_BAD_TRANSFORM with all mistakes
-            of the program; MORPH_TRANSFORMS_DISAGREE if `new` already carries a transform to `old`.
+            of the program; MORPH_TRANSFORMS_DISAGREE if `new` already carries another program to `old`.
         PbioError: PBIO_BAD_TYPE; PBIO_BAD_PROGRAM without `changes` and `ecode`; PBIO_BAD_OPT_INFO if the text cannot
             be stored; PBIO_DOUBTFUL_SCALE, PBIO_DOUBTFUL_CODE and PBIO_UNIT_CONFLICT with `strict`; PBIO_BAD_OPTION.
 
@@ -111,14 +111,14 @@ def evolve(
         old = type_to_format(old, name=new.name, nulls="mask")
     old = type_to_format(old, nulls="mask")
     new = type_to_format(new, name=old.name, nulls="mask")
+    carried = next((transform for transform in new.transforms if transform.prior == old.id), None)
+    if carried and upgrade and ecode is None and changes is None:
+        ecode = carried.ecode
     if not isinstance(ecode, str) and (ecode is not None or changes is None):
         hint = 'say what changes, changes={"old field": "expression over the new fields"} or changes={}; or give '
         hint += 'E-code as a string: "{ old.load = new.user + new.system; }"'
         reason = f"a transform cannot be of type {type(ecode).__name__}"
         raise PbioError("PBIO_BAD_PROGRAM", "`changes` is missing" if ecode is None else reason, hint=hint)
-    if any(transform.prior == old.id for transform in new.transforms):
-        reason = f"the format already carries a transform to this version of {old.name}"
-        raise MorphError("MORPH_TRANSFORMS_DISAGREE", reason, new.name, "start from the format without transforms")
     history = tuple(dict.fromkeys((*new.history, old, *old.history)))
     if changes is not None:
         new = _rename_structs(new, old)
@@ -129,6 +129,14 @@ def evolve(
     transform = FormatTransform(
         old.id, *complete_transform(old.record, new.record, changes, ecode, upgrade, partial(log.warning, "%s"), doubt)
     )
+    if carried:
+        if not upgrade or transform.ecode != carried.ecode:
+            reason = f"the format already carries a transform to this version of {old.name}"
+            hint = "to add an `upgrade`, give only that; for another program, start from the format's `record`"
+            raise MorphError("MORPH_TRANSFORMS_DISAGREE", reason, new.name, hint)
+        transform = replace(transform, upgrade=tuple((dict(carried.upgrade) | dict(transform.upgrade)).items()))
+        own = transform_to_opt_info(carried), *upgrade_to_opt_info(carried)
+        new = _with_blocks(new, tuple(block for block in new.structs[0].opt_info if block not in own))
     misplaced = list(check_places(old.record, new.record, transform.ecode, dict(transform.upgrade)))
     for suspect in suspects_to_doubts([*check_step(old.record, new.record, changes, ecode, upgrade), *misplaced]):
         report_doubt(suspect, strict, log=log)

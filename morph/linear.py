@@ -29,7 +29,7 @@ _BITS = {Kind.CHAR, Kind.ENUMERATION, Kind.UNSIGNED}
 @dataclass(frozen=True, slots=True)
 class Operation:
     """`value op constant` in a type; `as` converts to the type, and `from` subtracts the value from the constant.
-    `nearest` divides whole numbers, and rounds halves away from zero. `is_cast` marks a written `(float)`."""
+    `nearest` divides whole numbers, and rounds halves away from zero. `is_cast` marks a written cast."""
 
     op: Literal["as", "+", "-", "from", "*", "/", "nearest"]
     type: Basic
@@ -88,9 +88,14 @@ def holds(wide: Basic, narrow: Basic) -> bool:
     return not may_lose((Operation("as", narrow), Operation("as", wide)))
 
 
+def casts_to_float32(operations: Operations) -> bool:
+    """Whether the program has a written `(float)`."""
+    return any(operation.is_cast and operation.type == FLOAT32 for operation in operations)
+
+
 def may_overflow_float32(operations: Operations) -> bool:
     """Whether a finite number may become infinite in 32 bits, although no cast asks for that."""
-    if not operations or any(operation.is_cast for operation in operations) or not is_floating(operations[-1].type):
+    if not operations or casts_to_float32(operations) or not is_floating(operations[-1].type):
         return False
     return any(
         operation.type == FLOAT32 and (operation.op != "as" or before.type == FLOAT64)
@@ -138,7 +143,7 @@ def _too_narrow(operations: Operations) -> list[Operation]:
             narrow += [step] * (not is_floating(type_) or type_.size < before.size)
             low, high = least, most
         else:
-            low, high = sorted(_exactly(step, bound) for bound in (low, high))
+            low, high = sorted(apply_exactly(step, bound) for bound in (low, high))
             if low < least or high > most:
                 narrow.append(step)
                 low, high = least, most
@@ -153,7 +158,7 @@ def _whole_numbers(type_: Basic) -> tuple[int, int]:
     return (0, 1) if type_.kind is Kind.BOOLEAN else limits(plain(type_) or type_)
 
 
-def _exactly(step: Operation, value: int) -> int:
+def apply_exactly(step: Operation, value: int) -> int:
     """An operation on whole numbers, without a limit of width."""
     constant = int(step.constant)
     if step.op == "nearest":
@@ -170,7 +175,7 @@ def may_wrap(operations: Operations, least: int, most: int) -> bool:
     bounds = [least, most]
     for step in takewhile(lambda step: not is_floating(step.type), operations):
         low, high = _whole_numbers(step.type)
-        bounds = [_exactly(step, bound) for bound in bounds]
+        bounds = [apply_exactly(step, bound) for bound in bounds]
         if min(bounds) < low or max(bounds) > high:
             return True
     return False

@@ -26,16 +26,20 @@ OTHER_LENGTH = "elements, and the value has another number"
 OVERFLOW, RESULT_MISFIT = f"{TRAP}L", "cannot hold the result"
 """The same in a user's expression. The letter tells it from the user's own `1 / 0`."""
 
+ASSIGNED_MISFIT, WRAPS = "cannot hold the value that is assigned", "overflows"
+DECIMAL_MISFIT = "is NaN, or too large for its decimal"
+"""The reasons of the checks that readers add to a program (`chains.checks`). The first two go on with a line."""
+
 _MARK = ";  // bad record: "
 _STORED_TYPE = re.compile(
-    rf"(?<={_MARK})(?P<field>[\w.]+) \([\w\[\]]+\)(?= (?:{MISFIT}|{RESULT_MISFIT})$)", re.MULTILINE
+    rf"(?<={_MARK})(?P<field>[\w.]+) \([\w\[\]]+\)(?= (?:{MISFIT}|{RESULT_MISFIT}|{ASSIGNED_MISFIT} .*)$)", re.MULTILINE
 )
 
 
 def remark(path: Path, reason: str) -> str:
     """The comment after a statement with `TRAP`; the reason goes on from the name of the field."""
     name = ".".join(name if is_identifier(name) else quote(name) for name in path)
-    return f"{_MARK.removeprefix(';')}{name} {reason}"
+    return _MARK.removeprefix(";") + (f"{name} {reason}" if path else reason)
 
 
 def declare_types(source: str, target: Record) -> str:

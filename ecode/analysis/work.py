@@ -37,8 +37,9 @@ _WEIGHTS = {"CompoundAssign": 3, "CopyRecord": 10, "PointerDifference": 2} | dic
 class Work:
     """The units of values and nodes of one program."""
 
-    def __init__(self, structs: Structs) -> None:
+    def __init__(self, structs: Structs, added_at: int | None = None) -> None:
         self.structs = structs
+        self._added_at = added_at
         self._records: dict[str, int] = {}
 
     def value(self, type_: ValueType) -> int:
@@ -60,6 +61,8 @@ class Work:
 
     def node(self, node: Typed) -> int:
         """Units of one node, without the nodes below it and without work that depends on the event."""
+        if self._added_at is not None and node.at >= self._added_at:
+            return 0
         match node:
             case Call():
                 return node.function.cost + (shortest_text(node) or 0)

@@ -13,7 +13,6 @@ For transforms in a row:
 
 guard_statements.py  statements that do not run for nulls
 narrow_output.py     an output without the fields that the program never names
-drop_stores.py       no assignments to an output that nobody takes
 """
 
 from collections.abc import Callable

@@ -27,7 +27,7 @@ def weigh(program: TypedProgram) -> TypedProgram:
 
 class _Weights:
     def __init__(self, program: TypedProgram) -> None:
-        self.work = Work(program.structs)
+        self.work = Work(program.structs, program.added_at)
 
     def statement(self, node: Statement) -> tuple[Statement, int]:
         """A statement with its loops weighed, and its maximal cost without their rounds."""

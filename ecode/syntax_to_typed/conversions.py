@@ -49,7 +49,7 @@ def to_number(node: Expression, type_: Basic) -> Expression:
     if node.type == type_:
         return node
     if isinstance(node, Constant) and isinstance(node.value, int | float):
-        return Constant(node.at, type_, convert(node.value, type_))
+        return Constant(node.at, type_, convert(node.value, type_), node.value)
     return Convert(node.at, type_, node)
 
 

@@ -19,6 +19,7 @@ from ecode.syntax_to_typed.copying import assign_record
 from ecode.syntax_to_typed.specifiers import type_named
 from ecode.typed import (
     AddressOf,
+    Arithmetic,
     Assign,
     Character,
     CompoundAssign,
@@ -28,6 +29,7 @@ from ecode.typed import (
     Expression,
     FieldOf,
     Local,
+    Negate,
     Parameter,
     Place,
     PointerAdd,
@@ -348,7 +350,9 @@ def _cast(context: Context, node: syntax.Cast) -> Expression:
     number = number_type(type_)
     if number is not None and number_type(operand.type) is not None:
         converted = to_number(operand, number)
-        return replace(converted, is_cast=True) if isinstance(converted, Convert) else converted
+        if isinstance(converted, Constant):
+            return replace(converted, given=None)
+        return replace(converted, is_cast=True) if isinstance(converted, Convert | Arithmetic | Negate) else converted
     if isinstance(type_, Pointer):
         if is_null(operand):
             return Constant(node.at, type_, None)

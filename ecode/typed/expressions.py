@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from ecode.environment import Function
@@ -12,10 +12,14 @@ from ecode.types import Basic, Pointer
 
 @dataclass(frozen=True, slots=True)
 class Constant(Typed):
-    """A number, a string (bytes), or None: the null pointer, the absent string."""
+    """A number, a string (bytes), or None: the null pointer, the absent string.
+
+    `given` is the number that it was converted from without a cast, if any.
+    """
 
     type: ValueType
     value: int | float | bytes | None
+    given: int | float | None = field(default=None, compare=False, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,8 +41,11 @@ class Convert(Typed):
 
 @dataclass(frozen=True, slots=True)
 class Negate(Typed):
+    """`is_cast` is as in `Arithmetic`."""
+
     type: Basic
     value: Expression
+    is_cast: bool = field(default=False, compare=False, repr=False)
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,10 +56,13 @@ class Invert(Typed):
 
 @dataclass(frozen=True, slots=True)
 class Arithmetic(Typed):
+    """`is_cast` says that the program casts the result to the type that it has anyway."""
+
     type: Basic
     op: str
     left: Expression
     right: Expression
+    is_cast: bool = field(default=False, compare=False, repr=False)
 
 
 @dataclass(frozen=True, slots=True)

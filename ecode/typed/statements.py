@@ -135,6 +135,7 @@ class TypedProgram:
         functions: the host and library functions that it calls.
         work: what a call costs by the text, without the rounds of loops.
         flags: in a row of transforms, the parameters that say whether none of some inputs is null.
+        added_at: where the lines begin that a host has added to the text. What stands there costs no work.
     """
 
     source: str
@@ -147,6 +148,7 @@ class TypedProgram:
     body: Statement
     work: int = 0
     flags: Mapping[str, Inputs] = field(default_factory=dict)
+    added_at: int | None = None
 
     @property
     def statics(self) -> tuple[Variable, ...]:

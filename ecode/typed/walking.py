@@ -62,6 +62,23 @@ def rewritten[N: Typed](node: N, change: Callable[[Typed], Typed]) -> N:
     return cast(N, result)
 
 
+def with_children[N: Typed](node: N, change: Callable[[Typed], Typed]) -> N:
+    """A node with `change` applied to its direct children, for a rewrite that goes from the outside in."""
+    changes: dict[str, Any] = {}
+    for name in _list_branches(node):
+        value = getattr(node, name)
+        if (new := _changed(value, change)) is not value:
+            changes[name] = new
+    return replace(node, **changes) if changes else node
+
+
+def _changed(value: object, change: Callable[[Typed], Typed]) -> object:
+    if isinstance(value, tuple):
+        new = tuple(_changed(item, change) for item in value)
+        return new if any(a is not b for a, b in zip(new, value, strict=True)) else value
+    return change(value) if isinstance(value, Typed) else value
+
+
 def _rewritten(value: object, change: Callable[[Typed], Typed]) -> object:
     if isinstance(value, Typed):
         return rewritten(value, change)

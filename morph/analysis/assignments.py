@@ -55,7 +55,7 @@ from ecode.typed import (
     walk,
 )
 from ecode.typed.walking import is_of_output
-from ecode.types import FLOAT32, STRING, Array, Basic, Kind, Pointer
+from ecode.types import STRING, Array, Basic, Kind, Pointer
 from morph.analysis.marks import find_nulled, find_tested
 from morph.analysis.pointees import Pointing, without_pointees
 from morph.linear import Operation, Operations
@@ -417,7 +417,7 @@ def find_linear(value: Expression) -> tuple[Place, Operations] | None:
         case Read(place=place) if isinstance(place.type, Basic) and plain(place.type) is not None:
             return place, (Operation("as", place.type),)
         case Convert(value=inner):
-            operation = Operation("as", value.type, is_cast=value.is_cast and value.type == FLOAT32)
+            operation = Operation("as", value.type, is_cast=value.is_cast)
         case Arithmetic(op="+", left=Arithmetic(op="/", left=inner, right=Constant(value=int(by)))) if _rounds(
             value.right, inner, by
         ):
@@ -432,5 +432,7 @@ def find_linear(value: Expression) -> tuple[Place, Operations] | None:
             return None
     if not math.isfinite(operation.constant) or (operation.op in "*/" and not operation.constant):
         return None
+    if isinstance(value, Arithmetic | Negate) and value.is_cast and not is_floating(value.type):
+        operation = replace(operation, is_cast=True)
     linear = find_linear(inner)
     return linear and (linear[0], (*linear[1], operation))

@@ -1,42 +1,37 @@
-"""The value that an assignment to an integer gets before it wraps, and the bounds that such a value may reach."""
+"""The bounds that the value of an expression may reach. They spare the checks that could find nothing."""
 
 from __future__ import annotations
 
-from dataclasses import replace
+from math import inf
+from typing import TypeAlias, TypeIs
 
-from ecode.semantics.arithmetic import is_floating, is_signed, limits, plain
+from ecode.semantics.arithmetic import OPERATORS, is_floating, limits, plain
 from ecode.typed import (
     Arithmetic,
-    Assign,
     Choice,
     Compare,
     Constant,
     Convert,
     Expression,
     Logical,
+    Negate,
     Not,
-    Parameter,
     Present,
-    root,
+    Typed,
 )
-from ecode.types import INT32, INT64, Basic, Kind
+from ecode.types import Basic, Kind
+
+Range: TypeAlias = tuple[float, float]
 
 
-def find_unwrapped(node: Assign) -> Expression:
-    """Return the value of an assignment before it is converted. C lets only unsigned arithmetic wrap."""
-    value = node.value.value if isinstance(node.value, Convert) and not node.value.is_cast else node.value
-    is_small_field = isinstance(root(node.place), Parameter) and isinstance(node.type, Basic) and node.type.size <= 4
-    return _widen(value) if is_small_field and _is_signed_sum(value) else value
+def is_sum(node: Typed) -> TypeIs[Arithmetic | Negate]:
+    """Whether a node adds, subtracts, multiplies or negates integers. Its low bits are right even if it overflows."""
+    is_such = isinstance(node, Negate) or (isinstance(node, Arithmetic) and node.op in ("+", "-", "*"))
+    return is_such and isinstance(node, Arithmetic | Negate) and not is_floating(node.type)
 
 
-def _is_signed_sum(value: Expression) -> bool:
-    return isinstance(value, Arithmetic) and value.type == INT32 and value.op in ("+", "-", "*")
-
-
-def _widen(value: Expression) -> Expression:
-    if isinstance(value, Arithmetic) and _is_signed_sum(value):
-        return replace(value, type=INT64, left=_widen(value.left), right=_widen(value.right))
-    return Convert(value.at, INT64, value)
+def is_within(inner: Range, outer: Range) -> bool:
+    return outer[0] <= inner[0] and inner[1] <= outer[1]
 
 
 def find_limits(type_: Basic) -> tuple[int, int]:
@@ -45,13 +40,12 @@ def find_limits(type_: Basic) -> tuple[int, int]:
     return low, 2 * high + 1 if type_.kind in (Kind.ENUMERATION, Kind.CHAR) else high
 
 
-def find_range(value: Expression) -> tuple[float, float]:
-    """Return bounds of a value. They only spare probes that could find nothing."""
+def find_range(value: Expression) -> Range:
+    """Return bounds of a number as C computes it."""
     assert isinstance(value.type, Basic)
     if is_floating(value.type):
-        return float("-inf"), float("inf")
-    low, high = limits(value.type)
-    found: tuple[float, float] = low, high
+        return -inf, inf
+    found: Range = limits(value.type)
     match value:
         case Constant(value=int(number)):
             found = number, number
@@ -64,8 +58,19 @@ def find_range(value: Expression) -> tuple[float, float]:
             found = min(ends), max(ends)
         case Arithmetic(op="&", right=Constant(value=int(mask))) if mask >= 0:
             found = 0, mask
-        case Arithmetic(op="+" | "-" | "*") if is_signed(value.type):
-            corners = [(left, right) for left in find_range(value.left) for right in find_range(value.right)]
-            results = [{"+": a + b, "-": a - b, "*": a * b}[value.op] for a, b in corners]
-            found = min(results), max(results)
-    return found if low <= found[0] and found[1] <= high else (low, high)
+        case Arithmetic(op="%", right=Constant(value=int(by))) if by > 0:
+            found = 1 - by if find_range(value.left)[0] < 0 else 0, by - 1
+        case Arithmetic(op="/", right=Constant(value=int(by))) if by > 0:
+            low, high = find_range(value.left)
+            found = low // by, -(-high // by)
+        case Negate():
+            found = combine("-", (0, 0), find_range(value.value))
+        case Arithmetic(op="+" | "-" | "*"):
+            found = combine(value.op, find_range(value.left), find_range(value.right))
+    return found if is_within(found, limits(value.type)) else limits(value.type)
+
+
+def combine(op: str, left: Range, right: Range) -> Range:
+    """Return the bounds of a sum, a difference or a product that does not wrap."""
+    corners = [OPERATORS[op](a, b) for a in left for b in right]
+    return min(corners), max(corners)

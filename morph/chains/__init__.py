@@ -8,10 +8,10 @@ A plan says which steps each column needs. For the columns that cannot be decode
 3. If a program of the reader follows, give enumerations and decimals the numbers that it expects (`renumbering`).
 4. Cut each program down to the statements that the columns need (`steps`), and trace which nulls of its input make
    which results null (`nulls`). A program that would lose the nulls of elements is rewritten (`nullable_variants`).
-   Floats of 32 bits get a check of their range (`float_range`).
+   A value that a program cannot carry ends the record (`checks`).
 
-Before that, `unknown_names` and `unfit_decimals` put the reader's defaults into the programs. Beside the chain,
-`probes` plans others that fill no column, and only find the values that steps change unasked (`marking`).
+Before that, `unknown_names` and `unfit_decimals` put the reader's defaults into the programs. A column that is
+decoded directly has the same checks as two bounds (`stored_range`).
 
 Say that version 2 has replaced `area` and `metres`:
 

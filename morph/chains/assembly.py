@@ -10,7 +10,8 @@ field `x`, and columns `a` and `b` that two routes compute from it, the programs
     its steps                  b, carried x, carried 0: a
     collect the columns        x, a, b
 
-A column that only copies or scales a stored field needs no route: the last program computes it.
+A column that only copies or scales a stored field needs no route: the last program computes it, unless its steps may
+refuse a value.
 """
 
 from __future__ import annotations
@@ -24,10 +25,10 @@ from ecode.support.remedies import Remedies, Remedy
 from ecode.types import FLOAT32, Kind, Record, Struct
 from morph.analysis.slots import FOR_NULLABLE_TWINS
 from morph.chains.record_route import ColumnGapError, NamedProgram, RecordRoute
+from morph.chains.stored_range import needs_check
 from morph.comparison.convertible import shape
 from morph.effects import Computed, Copy, Linear, effect_to_assignment, parameter_type
 from morph.grafts import Donor, graft
-from morph.linear import Operation
 from morph.planning.format_plan import ColumnSource, FormatPlan
 from morph.shortform.expressions import Formula, Mention
 from morph.shortform.factors import SAME
@@ -125,7 +126,9 @@ def _join_routes(plan: FormatPlan, route: RecordRoute) -> list[NamedProgram]:
 def _group_computed(plan: FormatPlan) -> dict[Route, list[Path]]:
     columns_by_route: dict[Route, list[Path]] = {}
     for column, source in plan.foreign.items():
-        if isinstance(source.effect, Computed) and source.route:
+        effect = source.effect
+        is_checked = isinstance(effect, Copy | Linear) and needs_check(effect.operations)
+        if (isinstance(effect, Computed) or is_checked) and source.route:
             columns_by_route.setdefault(source.route, []).append(column)
     return columns_by_route
 
@@ -141,7 +144,9 @@ def _to_fill(source: ColumnSource, prefix: str) -> Fill:
     # The same operations in the same types, so that the result is that of the transforms to the last bit.
     parts: tuple[str | Mention, ...] = (Mention(origin),)
     operations = effect.operations[1:]
-    if operations[-1:] == (Operation("as", FLOAT32),):  # the assignment checks the range, and a cast would not
+    is_plain = bool(operations) and operations[-1].op == "as" and not operations[-1].is_cast
+    if is_plain and (operations[-1].type == FLOAT32 or needs_check(effect.operations)):
+        # The assignment checks the range, and a cast would not.
         operations = operations[:-1]
     for operation in operations:
         cast = f"({type_to_c(operation.type)})"

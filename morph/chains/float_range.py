@@ -1,12 +1,11 @@
 """Ends a record where a step would store a finite number as an infinite float of 32 bits.
 
-Stored programs check the range of integers only, and their text decides IDs. So the check is added to the tree that
-runs: the value is computed again in 64 bits if it is infinite in 32. A written `(float)` keeps C's result.
+The value is computed again in 64 bits if it is infinite in 32. A written `(float)` keeps C's result.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Collection
 from dataclasses import replace
 
 from ecode.passes.written_fields import field_path
@@ -25,37 +24,34 @@ from ecode.typed import (
     Negate,
     Typed,
     TypedProgram,
+    place_text,
     rewritten,
     walk,
 )
+from ecode.typed.walking import is_of_output
 from ecode.types import FLOAT32, FLOAT64, INT32
-from morph.refusals import MISFIT, TRAP, remark
+from morph.chains.traps import Traps
+from morph.refusals import MISFIT
+from morph.units import Path
 
 
-def check_float_range(program: TypedProgram, is_needless: Callable[[int], bool]) -> TypedProgram:
-    """Add the check to each assignment that may overflow, and its reason to the end of the text.
-
-    Args:
-        is_needless: says by its place in the text whether nobody wants the result of a statement.
-    """
-    source = program.source
+def check_float_range(program: TypedProgram, unwanted: Collection[Path]) -> TypedProgram:
+    """Add the check to each assignment that may overflow, except to some fields of the output."""
+    traps = Traps(program)
 
     def check(statement: Typed) -> Typed:
-        nonlocal source
         if not (isinstance(statement, Evaluate) and isinstance(node := statement.expression, Assign)):
             return statement
-        if node.type != FLOAT32 or not _may_overflow(node.value) or is_needless(statement.at):
+        path = field_path(node.place)
+        if node.type != FLOAT32 or not _may_overflow(node.value) or (is_of_output(node.place) and path in unwanted):
             return statement
-        at = len(source) + 1
-        source += f"\n{TRAP};{remark(field_path(node.place), f'(float32) {MISFIT}')}"
-        trap = Arithmetic(at, INT32, "/", Constant(at, INT32, 1), Constant(at, INT32, 0))
-        narrow = Convert(at, FLOAT64, node.value)
-        overflows = Logical(at, INT32, "&&", _times_zero(narrow, "!="), _times_zero(_widen(node.value), "=="))
-        checked = Choice(node.at, FLOAT32, overflows, Convert(at, FLOAT32, trap), node.value)
+        at, trap = traps.at, traps.add(path or (place_text(node.place),), f"(float32) {MISFIT}")
+        narrow, wide = node.value, _widen(node.value)
+        overflows = Logical(at, INT32, "&&", _times_zero(Convert(at, FLOAT64, narrow), "!="), _times_zero(wide, "=="))
+        checked = Choice(at, FLOAT32, overflows, Convert(at, FLOAT32, trap), node.value)
         return replace(statement, expression=replace(node, value=checked))
 
-    body = rewritten(program.body, check)
-    return replace(program, source=source, body=body)
+    return traps.finish(rewritten(program.body, check))
 
 
 def _may_overflow(value: Expression) -> bool:

@@ -24,8 +24,9 @@ from ecode.passes.guard_statements import guard_statements
 from ecode.passes.narrow_output import narrow_output
 from ecode.program import replace_tree
 from ecode.types import STRING, Record, Struct
+from morph.analysis.dependences import Dependences
 from morph.analysis.slots import Slot, list_fields, list_prefixes, locate_values, record_to_slots, slot_to_path
-from morph.chains.float_range import check_float_range
+from morph.chains.checks import add_checks
 from morph.comparison.convertible import shape
 from morph.effects import (
     Computed,
@@ -138,23 +139,24 @@ class NullPropagation:
         absent = self.nullable.keys() - self._strings
         return InputNulls(self._output, absent, self._lost)
 
-    def use_marked(self, program: ecode.Program) -> None:
-        """Let `guard` take the program with the marks of a probe, which must see each record whatever its nulls are."""
-        self._program = program
-        self._refused = {}
-
     def guard(self, *, fills_columns: bool) -> ecode.Program:
         """The part of the program that the fields need. It ends a record where a null element would count as zero."""
         refused = self._refused | self._lost if fills_columns else self._refused
         reason = f"gets a null in an array, where it {NOT_NULLABLE}"
         required = {f"{TRAP};{remark(path, reason)}": causes for path, causes in refused.items()}
-        sliced = self._program.slices.sliced(self._names)
-        sliced = sliced if fills_columns else narrow_output(sliced)
-        guarded = guard_statements(sliced, self._find_preconditions, required)
-        return replace_tree(
-            self._program,
-            check_float_range(guarded, lambda at: at in self._dependants and self._find_preconditions(at) is None),
-        )
+        sliced = self._running.checked if fills_columns else narrow_output(self._running.checked)
+        return replace_tree(self._program, guard_statements(sliced, self._find_preconditions, required))
+
+    @cached_property
+    def _running(self) -> ecode.Program:
+        """The statements that the fields need, with the checks of their values."""
+        return add_checks(self._program.writing(self._names), self._idle)
+
+    @cached_property
+    def _guarded(self) -> Dependences:
+        """Checks make more statements that may trap."""
+        has_checks = self._running.source != self._program.source
+        return program_to_dependences(self._running if has_checks else self._program)
 
     def _trace_outputs(self, chain_effects: Effects) -> None:
         """Find the causes of each needed field, and those of parts before those of their structure."""
@@ -273,7 +275,7 @@ class NullPropagation:
     def _dependants(self) -> dict[int, list[Path]]:
         """The fields that need each statement."""
         dependants: dict[int, list[Path]] = {}
-        for path, dependence in program_to_dependences(self._program).fields.items():
+        for path, dependence in self._guarded.fields.items():
             for at in dependence.statements:
                 dependants.setdefault(at, []).append(path)
         return dependants
@@ -290,7 +292,7 @@ class NullPropagation:
                 return None
             causes = [self.null_with[path] for path in self._dependants[at] if path in self.null_with]
             return frozenset.intersection(*causes) if causes else None
-        strict = program_to_dependences(self._program).statements[at].strict
+        strict = self._guarded.statements[at].strict
         effects = (effect_at(self._before, slot_to_path(slot)) for slot in strict)
         is_dropped = any(isinstance(effect, Unwritten) and effect.default is None for effect in effects)
         return None if is_dropped else self._select_nullable(strict)

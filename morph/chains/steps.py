@@ -9,7 +9,7 @@ is null again to the programs after it and in the table (docs/internals/decision
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 import ecode
@@ -57,20 +57,17 @@ def route_to_steps(
     *,
     fills_columns: bool,
     parts: Collection[Path] = (),
-    markers: Mapping[int, Callable[[ecode.Program], ecode.Program]] | None = None,
 ) -> list[ChainStep]:
     """Return the programs that must run on a stored record type for some outermost fields at the end of a route.
 
     Args:
         fills_columns: whether the output becomes columns, rather than the input of a program of the reader.
         parts: the nested fields that are wanted of `fields`; by default all. The others cannot make a record bad.
-        markers: for a probe, what adds marks to the programs of some numbers.
     """
     steps: list[ChainStep] = []
     before: Effects = {}
     nulls = InputNulls(record)
-    markers = markers or {}
-    running = _find_running(route.programs, fields, markers.keys())
+    running = _find_running(route.programs, fields)
     idle = _find_idle(route.programs, running, parts or [(name,) for name in fields])
     for number, (name, program) in enumerate(route.transforms):
         is_last = number == len(route.transforms) - 1
@@ -78,9 +75,7 @@ def route_to_steps(
         if number in running:
             needed = running[number]
             propagation = NullPropagation(program, len(steps), needed, nulls, before, after, idle[number])
-            if number in markers:
-                propagation.use_marked(markers[number](program.writing(needed)))
-            elif propagation.loses_elements:
+            if propagation.loses_elements:
                 rewritten = rewrite_for_nulls(program, needed)
                 propagation = NullPropagation(rewritten, len(steps), needed, nulls, before, after, idle[number])
             guarded = propagation.guard(fills_columns=fills_columns and is_last)
@@ -96,9 +91,7 @@ def route_to_steps(
     return steps
 
 
-def _find_running(
-    programs: Sequence[ecode.Program], fields: Collection[str], marked: Collection[int]
-) -> dict[int, frozenset[str]]:
+def _find_running(programs: Sequence[ecode.Program], fields: Collection[str]) -> dict[int, frozenset[str]]:
     """By its number, the outermost fields that each program must fill, unless it only passes them on.
 
     The first and the last one always run: they meet other types than those of their neighbours. So does one before
@@ -111,7 +104,7 @@ def _find_running(
         marks = {name for struct in output.structs for name in struct.null_marks}
         needed = _with_counts(output.structs[0], needed)
         changed = (path[0] for path in list_changed(program) if path[-1] not in marks)
-        is_needed = number in (0, len(programs) - 1, *marked) or not needed.isdisjoint(changed)
+        is_needed = number in (0, len(programs) - 1) or not needed.isdisjoint(changed)
         if is_needed or (number + 1 in running and _copies_retyped(programs[: number + 2], running[number + 1])):
             running[number] = needed
             needed = _find_read(program, needed)

@@ -1,12 +1,12 @@
 """Lets the default of a reader's enumeration stand for the names that a step would refuse.
 
-`evolve` puts the default into the step if the older format states one. If only the reader's type does, as a dataclass,
+`evolve` puts the default into the step if the older format states one. If only the reader's type does,
 the step ends the record instead. It is then run with the default's number in that place:
 
     old.state = (unsigned int) new.state == 1 ? 1 : 1 / 0;      as it is stored
     old.state = (unsigned int) new.state == 1 ? 1 : 0;          for a reader whose default has the number 0
 
-A comment follows that number, by which `marking` finds it.
+The default of a dataclass is no such order. It is taken out of a step that the reader has declared for that class.
 """
 
 from __future__ import annotations
@@ -25,27 +25,21 @@ from morph.shortform.writer import STEP_LIMITS
 from morph.transforms import Route, Transform
 from morph.units import Path, field_at, record_to_fields
 
-_STAND_IN = ";  // the reader's default"
-_NUMBER_THAT_STANDS_IN = re.compile(rf"-?\d+{_STAND_IN}")
 
-
-def is_stand_in(source: str, at: int) -> bool:
-    """Whether the number at a place of a program is a reader's default, which has replaced a refusal."""
-    return _NUMBER_THAT_STANDS_IN.match(source, at) is not None
-
-
-def default_unknown_names(route: RecordRoute, wanted: Record) -> RecordRoute:
-    """Return the route with programs that refuse no name for which the wanted type has a default."""
+def default_unknown_names(route: RecordRoute, wanted: Record, *, is_ordered: bool) -> RecordRoute:
+    """Return the route with programs that put the wanted type's defaults for unknown names, if that `is_ordered`."""
     if route.plan is None or not route.steps:
         return route
     programs = dict(route.steps)
     for path, field in record_to_fields(wanted).items():
         if field.notes.symbols and field.notes.default is not None:
-            _mend_steps(programs, route.plan.select([path]).steps, path, shown_default(field))
+            _mend_steps(programs, route.plan.select([path]).steps, path, shown_default(field), is_ordered)
     return replace(route, steps=programs, transforms=tuple(programs[step] for step in route.plan.route))
 
 
-def _mend_steps(programs: dict[Transform, NamedProgram], steps: Route, path: Path, default: Default) -> None:
+def _mend_steps(
+    programs: dict[Transform, NamedProgram], steps: Route, path: Path, default: Default, is_ordered: bool
+) -> None:
     """Follow a field back through its steps, for as long as it is an enumeration with the default among its names."""
     for step in reversed(steps):
         name, program = programs[step]
@@ -56,10 +50,14 @@ def _mend_steps(programs: dict[Transform, NamedProgram], steps: Route, path: Pat
         refusal = f"{TRAP};" + remark(path, f"({shape(field.type).core}) {MISFIT}")
         read = effect_at(programs_to_effects([program]), path).sources
         origins = [origin for origin in read if (earlier := field_at(source, origin)) and earlier.notes.symbols]
-        text = program.source.replace(refusal, f"{number}{_STAND_IN}") if origins else program.source
-        for origin in origins if step.is_own else ():  # The reader's own step was written for its type.
-            last_case = rf"\(unsigned \w+\) \S*\b{re.escape(origin[-1])}\b\S* == \d+ \? \d+ : {number}"
-            text = re.sub(rf"({last_case});$", rf"\1{_STAND_IN}", text, flags=re.MULTILINE)
+        text = program.source.replace(refusal, f"{number};") if origins and is_ordered else program.source
+        for origin in (
+            origins if step.is_own and not is_ordered else ()
+        ):  # The reader's own step was written for its type.
+            last_case = rf"\(unsigned \w+\) \S*\b{re.escape(origin[-1])}\b\S* == \d+ \? \d+ : "
+            text = re.sub(
+                rf"({last_case}){number};$", r"\g<1>" + refusal.replace("\\", r"\\"), text, flags=re.MULTILINE
+            )
         if text != program.source:
             programs[step] = NamedProgram(name, ecode.compile(text, program.params, None, limits=STEP_LIMITS))
         if len(origins) != 1:

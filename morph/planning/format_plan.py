@@ -35,7 +35,7 @@ class ColumnSource(NamedTuple):
         route: the transforms that have this effect; None if only the effect itself says how to fill the column.
         reference: the record type whose field gives the column its type and unit; None for the record's own field.
         number: the type of its numbers, if it is not that of the reference.
-        is_optional: whether a value that cannot be computed is null, rather than an error.
+        is_optional: whether a value that does not fit is null, since a later column of a stored schema has it.
         field: the path of the reference's field, if it is not that of the column.
         is_assumed: whether its values pass by name, although the steps are not shown to keep all of them.
         padded: the arrays, among the field and those around it, that the route pads with nulls.

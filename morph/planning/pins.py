@@ -78,8 +78,7 @@ class PinnedSources:
         return findings.sources
 
     def _follow_steps(self, pins: Sequence[Pin]) -> _Findings:
-        asked = {fold(pin.field[: depth + 1]) for pin in pins for depth in range(len(pin.field))}
-        finder = SourceFinder(self.history.graph, self.route_finder, column_holds, self.columns, asked=asked)
+        finder = SourceFinder(self.history.graph, self.route_finder, column_holds, self.columns, is_table=True)
         findings = _Findings(sources={}, candidates={}, outgrown={})
         for pin in map(self._widen_to_structure, pins):
             if pin.column not in findings.sources:

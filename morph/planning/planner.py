@@ -112,8 +112,7 @@ class FormatPlanner:
         if reader.is_inferring and not (has_nulls or self._has_padding):
             stored = record_to_folded(record)
             references = {path: version for path, version in references.items() if fold(path) in stored}
-        asked = {} if reader.columns is None else record_to_folded(reader.columns)
-        finder = SourceFinder(self._graph, route_finder, self._fits, self._table, asked=asked)
+        finder = SourceFinder(self._graph, route_finder, self._fits, self._table, is_table=True)
         plan = FormatPlan(record, finder.find(references))
 
         # A broken step matters only if it may be why a named column, or a version with records, is out of reach.

@@ -13,7 +13,7 @@ one. `SourceFinder.find_one` takes the first of these that applies, whatever hap
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
 from ecode.types import STRING, Basic, Field, Kind, Record, references
@@ -21,7 +21,7 @@ from morph.analysis.slots import list_prefixes, locate_values
 from morph.comparison.convertible import field_to_look, shape
 from morph.effects import Computed, Copy, Effect, Linear, Unwritten, effect_at, effect_to_assignment, find_exact_source
 from morph.grafts import Donor, graft
-from morph.linear import Operation, holds, may_overflow_float32
+from morph.linear import Operation, holds
 from morph.meanings.links import is_dropped
 from morph.meanings.table import Equivalence, RouteMeanings
 from morph.meanings.trials import TrialResult
@@ -47,7 +47,7 @@ class SourceFinder:
 
     Attributes:
         columns: the types of the columns, as far as they are known.
-        asked: for a table, the columns that the user named, in lower case; the others are optional.
+        is_table: whether the reader names no type.
         restores_forgotten: whether a reader's type gets a field by name that a hand-written program never writes.
     """
 
@@ -55,7 +55,7 @@ class SourceFinder:
     route_finder: RouteFinder
     fits: Fits
     columns: Record | None
-    asked: Collection[Path] | None = None
+    is_table: bool = False
     restores_forgotten: bool = False
 
     def __post_init__(self) -> None:
@@ -88,7 +88,7 @@ class SourceFinder:
                 split_structures.add(path)
             else:
                 sources[path] = self.find_one(path, version, path)
-        return sources if self.asked is not None else self._without_empty_maps(sources)
+        return sources if self.is_table else self._without_empty_maps(sources)
 
     def _without_empty_maps(self, sources: dict[Path, ColumnSource]) -> dict[Path, ColumnSource]:
         """A map whose values nothing fills is null as a whole if the reader's type forbids null values."""
@@ -136,9 +136,8 @@ class SourceFinder:
             composed = self.route_finder.around_link(version, path) or composed
             effect = _find_effect(composed, path)
 
-        is_optional = isinstance(effect, Computed) and self._is_optional(path, composed, effect)
         route = composed.route if composed.can_run else None
-        source = ColumnSource(effect, route, composed.record, is_optional=is_optional, is_assumed=is_assumed)
+        source = ColumnSource(effect, route, composed.record, is_assumed=is_assumed)
         if route and isinstance(effect, Computed) and len(locate_values(composed.record).get(path, ())) > len(path):
             source = source._replace(padded=tuple(find_padded(self.graph, route).intersection(list_prefixes(path))))
         wanted = None if self.columns is None else record_to_folded(self.columns).get(fold(column))
@@ -159,28 +158,12 @@ class SourceFinder:
             return False
         return composed.is_detour or any(map(is_in_link, composed.route))
 
-    def _is_optional(self, path: Path, composed: ComposedRoute, effect: Computed) -> bool:
-        """Whether a column is null where it cannot be computed, since nobody has asked for it."""
-        if self.asked is None or fold(path) in self.asked:
-            return False
-        if (
-            effect.is_in_place
-            and effect.assigned
-            and not effect.is_checked
-            and may_overflow_float32(effect.assigned.operations)
-        ):
-            return False  # as where the decoder scales it
-        if path not in self._stored:
-            return True
-        is_converted = units_differ(self._stored[path].notes.units, record_to_fields(composed.record)[path].notes.units)
-        return not is_converted and self.fits(self._record, composed.record, path)
-
     def _pass_by_name(
         self, path: Path, composed: ComposedRoute, effect: Effect, stored: Field, bound: Field
     ) -> ColumnSource | None:
         """Return the stored field as the source, if it fills the column in place of the effect of the route."""
         by_name = ColumnSource(Copy(path), ())
-        is_table = self.asked is not None
+        is_table = self.is_table
         if not self.fits(self._record, composed.record, path):
             # Where no step converts it, the conflict of units or shapes stays, and is an error.
             is_unconverted = effect == Copy(path) and units_differ(stored.notes.units, bound.notes.units)
@@ -276,8 +259,6 @@ class SourceFinder:
         if source.route and self._find_original(path, source.route, source.effect) is None:
             return None  # a cast in a step narrows it on purpose
         number = wanted if wanted.kind is Kind.FLOAT else stored  # the column checks whole numbers
-        if source.is_optional and not holds(wanted, number):
-            return None
         return _convert_number(assigned.source, stored, number, source.reference)
 
 

@@ -24,6 +24,7 @@ from morph.effects import (
     program_to_value_effects,
     programs_to_effects,
 )
+from morph.linear import casts_to_float32
 from morph.refusals import OTHER_LENGTH, list_refusals
 from morph.shortform.expressions import Formula, NotExpressibleError, parse_formula
 from morph.shortform.factors import SAME
@@ -44,7 +45,7 @@ def recover_fills(program: Program, names: Collection[str]) -> dict[Path, Fill]:
         if path[0] not in names or isinstance(effects[path], Unwritten):
             continue
         assigned = effect_to_assignment(program_to_value_effects(program)[path])
-        has_cast = assigned is not None and any(operation.is_cast for operation in assigned.operations)
+        has_cast = assigned is not None and casts_to_float32(assigned.operations)
         if not has_cast and (origin := find_exact_source(effects[path])):
             fills[path] = Take(origin, SAME)
         elif origin := find_converted_bytes(program, path):

@@ -99,12 +99,6 @@ class DoubtKind(Enum):
     )
 
     # Values
-    VALUE_WRAPPED = DoubtRow(
-        DoubtSubject.VALUES,
-        "PBIO_VALUE_BEYOND_TYPE",
-        "A program assigns an integer a value beyond its range.",
-        "Read the sender's version, or let the program limit or cast the value.",
-    )
     ENUMERATION_RENUMBERED = DoubtRow(
         DoubtSubject.VALUES,
         "PBIO_DOUBTFUL_CODE",
@@ -116,42 +110,6 @@ class DoubtKind(Enum):
         "PBIO_DOUBTFUL_SCALE",
         "A read meets a value that a program copies between decimals of different scales.",
         "Read the sender's version, or correct the step.",
-    )
-    NAME_TO_DEFAULT = DoubtRow(
-        DoubtSubject.VALUES,
-        "PBIO_VALUE_BEYOND_TYPE",
-        "The reader's class lacks a name of an enumeration, and its default takes the place.",
-        "Add the name to the class, or give the type as JSON with a `default`.",
-    )
-    NAME_UNKNOWN_TO_READER = DoubtRow(
-        DoubtSubject.VALUES,
-        "PBIO_VALUE_BEYOND_TYPE",
-        "A value is a name that the reader's enumeration lacks.",
-        "Read the sender's version, or give the step an `upgrade` that replaces the name.",
-    )
-    VALUE_BEYOND_UNSIGNED = DoubtRow(
-        DoubtSubject.VALUES,
-        "PBIO_VALUE_BEYOND_TYPE",
-        "A value does not fit the reader's unsigned field, such as 300 for `uint8` or -5 for `uint32`.",
-        "Read the sender's version, or a type in which the field is wider or signed.",
-    )
-    LARGE_FLOAT_TO_DEFAULT = DoubtRow(
-        DoubtSubject.VALUES,
-        "PBIO_VALUE_BEYOND_TYPE",
-        "A float is too large for a decimal, which gets its default.",
-        "Read the older version, or order that default with `defaults`.",
-    )
-    FLOAT_TO_NULL = DoubtRow(
-        DoubtSubject.VALUES,
-        "PBIO_VALUE_BEYOND_TYPE",
-        "A float is NaN or too large for a decimal, which gets null.",
-        "Read the older version to see those floats.",
-    )
-    UNREADABLE_VALUE = DoubtRow(
-        DoubtSubject.VALUES,
-        "PBIO_BAD_VALUE",
-        "A written value is a number that its enumeration has no name for, or text that is not UTF-8.",
-        "Correct the value, add the name, or make the field binary.",
     )
 
     # Sinks of streams

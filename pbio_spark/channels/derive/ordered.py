@@ -25,6 +25,7 @@ import numpy as np
 
 import ecode
 from ecode.support.remedies import Remedy
+from morph.chains.checks import add_checks
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.commit import Change, Held
 from pbio_spark.channels.commits.derivation import Derivation, ParameterBlock, block_to_inputs
@@ -33,6 +34,7 @@ from pbio_spark.channels.datafiles.prepared import Prepared, channels_of, items_
 from pbio_spark.channels.derive.check import EMITTED, period_params, shared_params
 from pbio_spark.channels.derive.derivatives import Derivatives
 from pbio_spark.channels.derive.deriver import Deriver, came_to_events, run_step
+from pbio_spark.channels.derive.plain import explaining_refusals
 from pbio_spark.channels.derive.step import EventSlice, NativeStep, Stage, Statics, Tally
 from pbio_spark.channels.derive.timer import Period
 from pbio_spark.channels.derive.writes import FIELD, as_run, written
@@ -185,7 +187,7 @@ class _Ordered:
         assert self.how.period is not None
         params = [*period_params(self.own.record), *shared_params(self.how)]
         functions, limits = self.deriver.source.granted(self.how.services), ecode.Limits(budget=self.how.max_cost)
-        return ecode.compile(self.how.period, params, functions=functions, limits=limits)
+        return add_checks(ecode.compile(self.how.period, params, functions=functions, limits=limits), may_drop=True)
 
     def run(self, arrived: Sequence[Arrived], idle: Iterable[str], whole: Derivatives) -> list[Prepared]:
         """The channel's events, also for `idle` producers without any; its states and its report go to `whole`."""
@@ -301,7 +303,8 @@ class _Ordered:
         program, own = self.period, self.own
         with kept.of(PERIOD, program.statics) as statics:
             try:
-                events = run_period(program, self.how.parameters.values, statics)
+                with explaining_refusals([program]):
+                    events = run_period(program, self.how.parameters.values, statics)
             except Exception as error:  # a service may return anything
                 tally.add(1, f"period: {error}")
                 tally.runs += 1

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
@@ -15,7 +16,10 @@ from ecode.defaults import find_counted_bytes, stored_default
 from ecode.in_a_row import EACH, Inputs
 from ecode.interpreter.convert import NULL
 from ecode.types import Array, Pointer, Record, Ref, Struct, Type, item_type
+from morph.chains.checks import add_checks
 from morph.chains.steps import ChainStep
+from morph.refusals import find_refusal
+from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.derivation import block_to_inputs
 from pbio_spark.engine.columns import Encoded, RecordRoute, hops_before
 from pbio_spark.engine.reading.request import PARAMETERS
@@ -42,7 +46,7 @@ class PlainProgram:
     def row(self) -> ecode.Row:
         """The filter and the transform, one after the other."""
         named = {"filter": self.route.filter, "transform": self.route.transform}
-        programs = {name: program for name, program in named.items() if program is not None}
+        programs = {name: add_checks(program, may_drop=True) for name, program in named.items() if program is not None}
         return ecode.Row(tuple(programs.values()), tuple(programs) if len(programs) > 1 else ())
 
     @cached_property
@@ -91,17 +95,31 @@ class PlainProgram:
             new, old = hop.program.params
             seen.append(_fitted(values, new.type))
             flags = {name: _are_present(seen, inputs) for name, inputs in hop.program.typed.flags.items()}
-            values = hop.program.run({new.name: seen[-1], **flags}).outputs[old.name]
+            with explaining_refusals([hop.program]):
+                values = hop.program.run({new.name: seen[-1], **flags}).outputs[old.name]
             for path, absence in hop.absences.items():
                 if not isinstance(absence, frozenset):
                     _replace(values, path, {} if absence is None else {path[-1]: absence})
                 elif not _are_present(seen, absence):
                     _replace(values, path, {path[-1]: None})
         inputs = {"input": _fitted(values, self.stage.input.record), **given}
-        outcome = self.row.run(inputs, statics, self.stage.work)
+        with explaining_refusals(self.row.programs):
+            outcome = self.row.run(inputs, statics, self.stage.work)
         if not outcome.passed:
             return None
         return {} if self.stage.output is None else outcome.output
+
+
+@contextmanager
+def explaining_refusals(programs: Sequence[ecode.Program]) -> Iterator[None]:
+    """Raise PBIO_VALUE_BEYOND_TYPE for a trap by which one of some programs in a row refuses a value."""
+    try:
+        yield
+    except ecode.Trap as trap:
+        is_division = trap.kind is ecode.TrapKind.DIVISION_BY_ZERO
+        if is_division and (reason := find_refusal(programs[trap.program].source, trap.line, trap.column)):
+            raise PbioError("PBIO_VALUE_BEYOND_TYPE", reason, hint="let the program limit or cast the value") from trap
+        raise
 
 
 def _are_present(seen: Sequence[Mapping[str, Any]], inputs: Inputs) -> bool:

@@ -8,7 +8,6 @@ from collections.abc import Iterable, Mapping, MutableMapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import chain
-from typing import Literal
 
 import pyarrow as pa
 from cachetools import LRUCache
@@ -19,7 +18,6 @@ from morph.evolution.edits import Insert, Move, Update, edit_script
 from morph.explain import FIELDS_SHOWN
 from morph.type_names import name_type
 from morph.units import field_at
-from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.datafiles.prepared import Prepared
 from pbio_spark.channels.log.state import ChannelInfo
@@ -30,7 +28,6 @@ from pbio_spark.engine.columns import Encoded
 from pbio_spark.engine.reading.parts import read_batches
 from pbio_spark.engine.reading.plan import FilePart, ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.engine.reading.planning.trial_read import with_value_checks
 from pbio_spark.engine.reading.request import ReadRequest, Selection
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.schema import record_to_arrow
@@ -52,18 +49,14 @@ class Admission:
         formats: the store of the space.
     """
 
-    def __init__(
-        self, formats: FormatStore, *, is_foreign: bool = False, strict: Strict | Literal["silent"] | None = "silent"
-    ) -> None:
+    def __init__(self, formats: FormatStore, *, is_foreign: bool = False) -> None:
         """
         Args:
             is_foreign: whether others encoded the events, so that their IDs and further fields are checked too.
                 Threads must not share such a one.
-            strict: as for a subscriber. By default, a value that a step changes unasked is left to the subscribers.
         """
         self.formats = formats
         self._is_foreign = is_foreign
-        self._strict = strict
         self._plans: MutableMapping[tuple[tuple[str, ...], frozenset[Format]], list[ReadPlan]]
         self._plans = LRUCache(_FOREIGN_PLANS) if is_foreign else {}
         self._stored: set[Format] = set()
@@ -133,7 +126,7 @@ class Admission:
         for form in forms:
             if form not in versions.formats:
                 self._check_format(info.name, versions, form)
-        plans = [plan_as(own, versions, forms, self.formats, self._strict)]
+        plans = [plan_as(own, versions, forms, self.formats)]
         for form in foreign:
             if form.record != own.record:
                 with suppress(PbioError):  # it has no columns, so no reader reads it as a whole
@@ -175,20 +168,10 @@ class Admission:
             )
 
 
-def plan_as(
-    version: Format,
-    versions: ChannelVersions,
-    forms: Sequence[Format],
-    store: FormatStore,
-    strict: Strict | Literal["silent"] | None,
-) -> ReadPlan:
-    """How the subscribers of a version read events of some formats, without those of which no value arrives.
-
-    `strict` applies only to the checks of values. What a subscriber selects is its own matter.
-    """
+def plan_as(version: Format, versions: ChannelVersions, forms: Sequence[Format], store: FormatStore) -> ReadPlan:
+    """How the subscribers of a version read events of some formats, without those of which no value arrives."""
     planner = ReadPlanner.among(ReadRequest.of_type(version, on_reject="drop"), (), store)
-    plan = planner.plan(InputSummary(forms, versions.describe(forms), channel=version))
-    return with_value_checks(plan, forms, strict)
+    return planner.plan(InputSummary(forms, versions.describe(forms), channel=version))
 
 
 def ambiguity_to_error(channel: str, versions: ChannelVersions, ambiguity: Ambiguity, hint: str) -> PbioError:

@@ -22,8 +22,15 @@ from pbio_spark.channels.log.state import ChannelInfo
 from pbio_spark.channels.publish.prepare import Preparer
 from pbio_spark.channels.publish.row_versions import HandleVersion, RowVersions
 from pbio_spark.channels.publish.submission import Submission
-from pbio_spark.engine.columns import Encoder, Item, OneCallEncoder, RowWriter, SingleConverter, rows_to_batch
-from pbio_spark.engine.reading.value_check import with_row_check
+from pbio_spark.engine.columns import (
+    Encoder,
+    Item,
+    OneCallEncoder,
+    RowWriter,
+    SingleConverter,
+    check_readable,
+    rows_to_batch,
+)
 from pbio_spark.formats import Format
 
 MANY = (list, pa.RecordBatch, pa.Table)
@@ -108,7 +115,7 @@ class Encoding:
         if (encoded := choice.one_call.encode(batch)) is None:
             return None
         if encoded.may_be_unreadable:
-            self._preparer.unreadable.check(choice.encoder.plan, batch)
+            check_readable(choice.encoder.plan, batch)
         return EncodedEvents(choice.encoder.plan.format, encoded.items, batch.num_rows, encoded.offsets)
 
     def learn(self, submission: Submission) -> None:
@@ -153,4 +160,4 @@ class _GivenFormat:
             return None
         converter = plan.converters[form.id]
         assert not isinstance(converter, Rejection)  # planning raises for it
-        return with_row_check(plan, form.id, SingleConverter(converter, has_views=True).convert)
+        return SingleConverter(converter, has_views=True).convert

@@ -31,7 +31,7 @@ from pbio_spark.engine.columns import (
     Encoders,
     NullValue,
     RowWriter,
-    UnreadableCheck,
+    check_readable,
     check_rows,
     rows_to_batch,
     with_row,
@@ -80,7 +80,7 @@ class Preparer:
 
     Attributes:
         encoders: of the formats of events.
-        unreadable, admission: the checks of encoded events.
+        admission: the check of encoded events.
         meant: by the ID of a channel, the version that this program last named, or that was its only one.
     """
 
@@ -113,8 +113,7 @@ class Preparer:
         self._version = version
         self._strict = strict
         self.encoders = Encoders()
-        self.unreadable = UnreadableCheck(strict)
-        self.admission = Admission(formats, strict=strict)
+        self.admission = Admission(formats)
         self.meant: dict[int, str] = {}
         self._row_versions: dict[tuple[int, tuple[str, ...], HandleVersion], RowVersions] = {}
         self._evolved: dict[int, ChannelInfo] = {}
@@ -142,7 +141,7 @@ class Preparer:
         return self._row_versions[key]
 
     def writer_of(self, form: Format) -> RowWriter:
-        return self._writers.get(form) or self._writers.setdefault(form, RowWriter(form, strict=self._strict))
+        return self._writers.get(form) or self._writers.setdefault(form, RowWriter(form))
 
     def as_version(self, info: ChannelInfo, form: Format) -> Format:
         """A given format; in place of a version's bare type, the version. Refuses one that forks a history."""
@@ -292,7 +291,7 @@ class Preparer:
         encoder = self.encoders.find(form, rows.schema, self._null_value)
         if len(part.infos) == 1:
             encoded = encoder.encode(rows)
-            self.unreadable.check(encoder.plan, rows)
+            check_readable(encoder.plan, rows)
             self.admission.admit(part.infos[0], [form], encoded)
             return split(encoded, groups, [form])
         forms = [channel_format(info, self._formats) for info in part.infos]
@@ -303,7 +302,7 @@ class Preparer:
             for form, end, count in zip(forms, np.cumsum(counts).tolist(), counts.tolist(), strict=True):
                 self.encoders.find(form, rows.schema, self._null_value).encode(rows.slice(end - count, count))
             raise
-        self.unreadable.check(encoder.plan, rows)
+        check_readable(encoder.plan, rows)
         return split(encoded, groups, forms)
 
     def _format_of(self, info: ChannelInfo, schema: pa.Schema, submission: Submission) -> tuple[Format, list[str]]:

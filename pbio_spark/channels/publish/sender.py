@@ -13,7 +13,6 @@ from typing import Any, Self, TypeAlias
 import numpy as np
 
 from ecode.support.signals import deferring_signals
-from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels import lifetime
 from pbio_spark.channels.batcher import Batcher
@@ -104,7 +103,6 @@ class Sender:
         publish: Callable[[list[Prepared], bool], Published],
         admission: Admission,
         choose: Callable[[Any], tuple[Format, bytes | bytearray]] | None = None,
-        strict: Strict | None = None,
     ) -> None:
         """
         Args:
@@ -114,7 +112,7 @@ class Sender:
         self.stored = self.known = 0
         self._info, self._options, self._publish = info, options, publish
         self._largest, self._admission = options.largest, admission
-        self._choose, self._format, self._writer = choose, options.format, RowWriter(options.format, strict=strict)
+        self._choose, self._format, self._writer = choose, options.format, RowWriter(options.format)
         self._quick_item, self._is_safe = self._writer.quick_item, cache(partial(_admit_format, admission, info))
         self._is_plain = self._is_safe(options.format)
         self._failure: Exception | None = None

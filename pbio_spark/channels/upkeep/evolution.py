@@ -13,7 +13,6 @@ from functools import cache, cached_property
 
 from ecode.support.remedies import Remedy
 from morph import PAPER, Policy, Rejection
-from pbio_spark.base.doubts import Strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.channels.commits.checked import Keep
 from pbio_spark.channels.commits.commit import Evolve
@@ -35,7 +34,6 @@ from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import ReadPlanner
 from pbio_spark.engine.reading.planning.column_paths import is_below
-from pbio_spark.engine.reading.planning.trial_read import may_find_misfits
 from pbio_spark.engine.reading.request import ReadRequest
 from pbio_spark.formats import Format
 from pbio_spark.formats.formats_to_graph import carries_transforms
@@ -69,10 +67,8 @@ class Evolution:
         formats: FormatStore,
         info: ChannelInfo,
         type_: AnyType | None,
-        strict: Strict | None,
     ) -> None:
         """`type_` is None if only `keep` changes."""
-        self._strict = strict
         self._type, form = type_, None if type_ is None else successor_format(type_, info.types, formats)
         self._folder, self._history, self._formats, self._info, self._form = folder, history, formats, info, form
         self.version: str | None = None
@@ -198,13 +194,13 @@ class Evolution:
                 return None
             if not versions.reaches_all(form):
                 raise PbioError("PBIO_REJECTED", "no transform leads there", hint="link the formats")
-            plan = plan_as(versions.formats[-1], versions, [form], self._trial, self._strict)
+            plan = plan_as(versions.formats[-1], versions, [form], self._trial)
             answer = plan.converters[form.id]
             if isinstance(answer, Rejection) and not any(
                 pair.comparison.mismatch_ratio == 1 for pair in answer.considered[:1]
             ):
                 raise reject_events(answer)  # it is not due to a step without a way back
-            return plan if may_find_misfits(plan, form) or may_refuse_values(answer) else None
+            return plan if may_refuse_values(answer) else None
 
         for piece in follower.pieces(LogOffset(start), end):
             follower.forget(piece.version)

@@ -9,7 +9,7 @@ own type has too say nothing about the new type. So these are some answers:
     an int32 becomes an int64                       no
     an int64 becomes an int32                       yes
     `upgrade={"rate": "n / seconds"}`               yes, as whenever E-code runs
-    any change of a type with a named enumeration   yes, since a table may have published a number without a name
+    any change of a type with a named enumeration   yes, since an old event may have a number without a name
 """
 
 from __future__ import annotations
@@ -20,7 +20,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pyarrow as pa
 
+from ecode.types import FLOAT32, FLOAT64, Kind
 from morph import Rejection
+from morph.linear import Operations, factor_and_offset, may_overflow_float32
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import Absent, Converter, Deref, Items, Masked, Node, Scalar, Structure, format_to_plan
 from pbio_spark.formats.arrow.mapping import ColumnSpec
@@ -70,7 +72,7 @@ def _list_checks(node: Node, place: _Place) -> Iterator[_Check]:
         case Absent():
             pass
         case Scalar():
-            if node.conversion.is_checked:
+            if node.conversion.is_checked or node.bounds or _may_become_infinite(node.operations):
                 yield _Check(place, replace(node, number=0))
         case Structure():
             yield from _list_checks_of_fields(node.type, node.nodes, place)
@@ -87,6 +89,14 @@ def _list_checks(node: Node, place: _Place) -> Iterator[_Check]:
             yield from _list_checks_of_fields([element], [node.item], (*place, node.place))
         case _:  # a string, or an array of characters
             yield _Check(place, replace(node, number=0))
+
+
+def _may_become_infinite(operations: Operations) -> bool:
+    """Whether steps may make a float too large for 32 bits. One that shrinks in 64, as from degF, fits again."""
+    if not may_overflow_float32(operations) or operations[0].type.kind is not Kind.FLOAT:
+        return False
+    shrinks = operations[0].type == FLOAT32 and abs(factor_and_offset(operations)[0]) <= 1
+    return not (shrinks and all(operation.op == "as" or operation.type == FLOAT64 for operation in operations))
 
 
 def _find_element(array: Items) -> pa.Field:

@@ -37,7 +37,6 @@ from pbio_spark.engine.reading.binary import ValueReader
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
 from pbio_spark.engine.reading.request import ReadRequest
-from pbio_spark.engine.reading.value_check import with_row_check
 from pbio_spark.engine.values.python_rows import sound_rows
 from pbio_spark.engine.values.record_to_row import Shown
 from pbio_spark.engine.values.units import record_to_mapper
@@ -220,7 +219,7 @@ class _TypedReader:
         self._plan, self._format, self._lock = plan, form, threading.Lock()
         self._is_whole, converter = format_to_item_check(form), plan.converters[form.id]
         single = None if isinstance(converter, Rejection) else SingleConverter(converter)
-        self._convert = None if single is None else with_row_check(plan, form.id, single.convert)
+        self._convert = None if single is None else single.convert
 
     def __reduce__(self) -> tuple[object, ...]:
         return _TypedReader, (self._plan, self._format)

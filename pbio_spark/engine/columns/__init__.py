@@ -66,7 +66,7 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.encode.null_value import null_replacement as null_replacement
     from pbio_spark.engine.columns.encode.one_call import OneCallEncoder as OneCallEncoder
     from pbio_spark.engine.columns.encode.planner import format_to_encode_plan as format_to_encode_plan
-    from pbio_spark.engine.columns.encode.unreadable import UnreadableCheck as UnreadableCheck
+    from pbio_spark.engine.columns.encode.unreadable import check_readable as check_readable
     from pbio_spark.engine.columns.encoders import Encoders as Encoders
     from pbio_spark.engine.columns.lossless import exactly as exactly
     from pbio_spark.engine.columns.lossless import text_to_number as text_to_number
@@ -76,7 +76,6 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.programs.arguments import with_parameters as with_parameters
     from pbio_spark.engine.columns.programs.arguments import with_samples as with_samples
     from pbio_spark.engine.columns.programs.arguments import with_state as with_state
-    from pbio_spark.engine.columns.programs.compile import compile_probe as compile_probe
     from pbio_spark.engine.columns.programs.compile import route_to_converter as route_to_converter
     from pbio_spark.engine.columns.programs.converter import AnyConverter as AnyConverter
     from pbio_spark.engine.columns.programs.converter import FilterConverter as FilterConverter
@@ -92,8 +91,6 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.programs.multi_filter import runs_apart as runs_apart
     from pbio_spark.engine.columns.programs.multi_filter import select_apart as select_apart
     from pbio_spark.engine.columns.programs.multi_filter import select_together as select_together
-    from pbio_spark.engine.columns.programs.probes import Probe as Probe
-    from pbio_spark.engine.columns.programs.probes import ProbeRunner as ProbeRunner
     from pbio_spark.engine.columns.programs.query_predicate import stored_predicate as stored_predicate
     from pbio_spark.engine.columns.row_decoder import RowDecoder as RowDecoder
     from pbio_spark.engine.columns.row_decoder import format_to_item_check as format_to_item_check

@@ -8,10 +8,9 @@ from itertools import pairwise, takewhile
 from typing import Any
 
 from morph.units import Path
-from pbio_spark.base.doubts import Strict
 from pbio_spark.engine.columns.encode.encoder import Encoded
 from pbio_spark.engine.columns.encode.null_value import NullValue
-from pbio_spark.engine.columns.encode.unreadable import UnreadableCheck
+from pbio_spark.engine.columns.encode.unreadable import check_readable
 from pbio_spark.engine.columns.encoders import Encoders
 from pbio_spark.engine.columns.row_encoder import FEW_ROWS, RowEncoder, format_to_row_encoder
 from pbio_spark.engine.values.rows import Rows, check_rows, columns_to_batch, rows_to_batch, with_row
@@ -28,9 +27,8 @@ __all__ = ["RowWriter", "Rows", "check_rows", "columns_to_batch", "rows_to_batch
 class RowWriter:
     """Encodes dicts and tables in one format, and caches what it compiled."""
 
-    def __init__(self, form: Format, null_value: NullValue | None = None, strict: Strict | None = None) -> None:
+    def __init__(self, form: Format, null_value: NullValue | None = None) -> None:
         self.format, self._null_value, self._encoders = form, null_value, Encoders()
-        self._unreadable = UnreadableCheck(strict)
         self._units: dict[Path, str] = {}
         self.to_mapping = record_to_mapper(form.record)
 
@@ -45,7 +43,7 @@ class RowWriter:
             check_written_units(batch.schema, self.format.record, self._units)
         encoder = self._encoders.find(self.format, batch.schema, self._null_value)
         encoded = encoder.encode(batch)
-        self._unreadable.check(encoder.plan, batch)
+        check_readable(encoder.plan, batch)
         return encoded
 
     def item(self, row: Any) -> bytes | bytearray:

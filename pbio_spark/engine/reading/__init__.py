@@ -21,8 +21,6 @@ In a task:
     counters    the bytes that were read and the records that were left out
     null_check  nulls where a schema allows none
     char_check  plain chars of C structs whose values depend on the machine
-    value_check     values that fit their column, but not the reader's field
-    changed_values  values that a step has changed without an order
     binary      records as binary values, both ways
     ranges      the least and greatest values of blocks, which file indexes record
 """

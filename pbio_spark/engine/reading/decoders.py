@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, TypeAlias
 from morph import Rejection
 from pbio_spark.engine.columns import AnyDecoder, Plan, SharedPlans
 from pbio_spark.engine.pushdown.predicates import TRUE
-from pbio_spark.engine.reading.changed_values import with_probes
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.engine.reading.prefilter import PrefilterDecoder
 from pbio_spark.engine.reading.walking.bounds import predicate_to_bounds
@@ -17,7 +16,6 @@ from pbio_spark.formats import Format
 if TYPE_CHECKING:
     from ecode.outcome import Statics
     from pbio_spark.engine.columns import AnyConverter
-    from pbio_spark.engine.reading.value_check import CheckedColumn
 
 KeptDecoders: TypeAlias = dict[tuple[int, ...], AnyDecoder]
 """Decoders by the identities of their converters' parts. They must not outlive those converters."""
@@ -35,10 +33,7 @@ class Decoders:
         self._plan, self._name = plan, name
         self._converters: dict[int, AnyConverter | Rejection] = {}
         self._own: KeptDecoders = {}
-        self._probing: dict[int, AnyDecoder] = {}
         self._shared: SharedPlans | None = None
-        self.checked: set[CheckedColumn] = set()
-        """The columns that the formats met so far may overfill."""
         self.is_ordered = plan.selection.request is not None and plan.selection.request.context.ordered
         self._kept = self._own if kept is None or self.is_ordered else kept  # State begins anew in each file.
         converters = (converter for converter in plan.converters.values() if not isinstance(converter, Rejection))
@@ -50,7 +45,6 @@ class Decoders:
         converter = self._converters.get(number)
         if converter is None:
             converter = self._converters[number] = self._converter(form)
-            self.checked.update(self._plan.checked.get(form.id, ()))
         if isinstance(converter, Rejection):
             return converter
         is_planned = converter is self._plan.converters.get(form.id)
@@ -61,9 +55,7 @@ class Decoders:
             decoder = converter.decoder(self._plan.limits.most_bytes)
             decoder = PrefilterDecoder(stages, decoder) if stages else decoder
             (self._kept if is_planned else self._own)[key] = decoder
-        if number not in self._probing and self._plan.probes.get(form.id):
-            self._probing[number] = with_probes(self._plan, form.id, decoder, self._name)
-        return self._probing.get(number, decoder)
+        return decoder
 
     def find_lane(self, number: int, form: Format) -> Lane | None:
         """For a format that can be swept, unless prefilters would spare more. It compiles nothing."""

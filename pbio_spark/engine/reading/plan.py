@@ -25,10 +25,9 @@ from pbio_spark.formats.store import FormatStore
 from pbio_spark.wire.indexes.sidecar import SplitPoint
 
 if TYPE_CHECKING:
-    from pbio_spark.engine.columns import AnyConverter, Probe
+    from pbio_spark.engine.columns import AnyConverter
     from pbio_spark.engine.reading.planning.router import Router
     from pbio_spark.engine.reading.prefilter import Prefilter
-    from pbio_spark.engine.reading.value_check import CheckedColumn
     from pbio_spark.engine.reading.walking.raw import RawLayout
 
 CORRUPT_TYPE = pa.struct(
@@ -78,8 +77,6 @@ class ReadPlan:
         pushdown: what becomes of the selection's batches; see `planning.prune`.
         prefilters: by format ID, the stages that find the records which are worth decoding.
         stored: by format ID, what the predicate requires of stored fields.
-        checked: by format ID, the columns whose values are looked at after decoding (`value_check`).
-        probes: by format ID, what finds the values that its steps change (`changed_values`).
         told: the warnings that its query has given.
         strict: what becomes of a doubt; see `ReadRequest`.
         wording: how the reader has asked.
@@ -106,8 +103,6 @@ class ReadPlan:
     wording: Wording = field(default_factory=Wording)
     reported: set[Doubt] = field(default_factory=set, compare=False)
     subjects: set[tuple[str, tuple[str, ...]]] = field(default_factory=set, compare=False)
-    checked: Mapping[bytes, tuple[CheckedColumn, ...]] = field(default_factory=dict)
-    probes: Mapping[bytes, tuple[Probe, ...]] = field(default_factory=dict)
 
     @property
     def schema(self) -> pa.Schema:

@@ -60,7 +60,6 @@ from pbio_spark.engine.reading.planning.compile import (
     is_fused,
     share_plans,
     warn_of_route,
-    with_checked_columns,
 )
 from pbio_spark.engine.reading.planning.entry_hints import find_entry_ends
 from pbio_spark.engine.reading.planning.match import (
@@ -346,7 +345,7 @@ def plan_in_task(
         compiled = replace(matches.plan, converters={form.id: converter})
         check_splits(compiled, [form], selection.schema)
         check_meanings(compiled, [form], selection.schema)
-        return with_checked_columns(matches.plan, [form]), converter, shared
+        return matches.plan, converter, shared
 
 
 def _has_same_routes(earlier: ReadPlan, plan: ReadPlan) -> bool:

@@ -37,7 +37,7 @@ class TaskReader:
         request = plan.selection.request
         is_ordered = request is not None and request.context.ordered
         # State begins anew in each file, and the metadata column and the doubts about unsigned values name the file.
-        self._may_join = not (is_ordered or plan.selection.metadata_column or any(plan.checked.values()))
+        self._may_join = not (is_ordered or plan.selection.metadata_column)
 
     def read(
         self, plan: ReadPlan, part: FilePart, source: BinaryIO, finder: FormatFinder | None
@@ -92,7 +92,7 @@ class TaskReader:
         yield files
 
     def _decode_together(self, files: Sequence[FileChunk]) -> pa.RecordBatch | None:
-        """Return None if a record is bad, if a probe has a doubt, or if the rows are too large for one batch."""
+        """Return None if a record is bad, or if the rows are too large for one batch."""
         errors = replace(self._plan.errors, mode="FAILFAST")
         strict = replace(self._plan, errors=errors, reported=set(self._plan.reported))
         part, formats, chunk = join_chunks(files)

@@ -439,7 +439,6 @@ def _narrow(plan: ReadPlan, splits: Sequence[Split], progress: Progress) -> Read
         plan,
         converters={key: converter for key, converter in plan.converters.items() if key in ids},
         prefilters={key: stages for key, stages in plan.prefilters.items() if key in ids},
-        probes={key: probes for key, probes in plan.probes.items() if key in ids},
     )
 
 

@@ -8,7 +8,7 @@ import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
 from pbio_spark.base.errors import PbioError
-from pbio_spark.engine.columns import Encoded, RecordBuffer, UnreadableCheck, format_to_encoder
+from pbio_spark.engine.columns import Encoded, RecordBuffer, check_readable, format_to_encoder
 from pbio_spark.formats.body.opt_info import Nulls
 from pbio_spark.formats.merge import extends
 from pbio_spark.tables.options.options import Options, machine_of, nulls_of
@@ -27,7 +27,6 @@ class PlacedEncoder:
 
     def __init__(self, placement: Placement, options: Options, *, wrap: bool = True) -> None:
         self._options, self._wrap, self.has_masked = options, wrap, False
-        self._unreadable = UnreadableCheck(options.strict)
         self._room: RecordBuffer | None = None
         try:
             self._compile(placement, nulls_of(options))
@@ -85,7 +84,7 @@ class PlacedEncoder:
             else:
                 raise
             return self.encode(batch)
-        self._unreadable.check(self._encoder.plan, batch)
+        check_readable(self._encoder.plan, batch)
         return self._room.encoded()
 
     def _find_wider(self) -> Placement | None:

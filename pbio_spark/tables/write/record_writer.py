@@ -195,7 +195,7 @@ class RecordWriter:
         self.format = format
         self._path = os.fsdecode(path)
         self._file = to_item_writer(file)
-        self._writer = RowWriter(format, options.null_value, options.strict)
+        self._writer = RowWriter(format, options.null_value)
         self._pending: list[Any] = []
         self._items: list[bytearray] = []
         """Rows that were encoded one by one; the pending ones, which wait for the kernel, come after them."""

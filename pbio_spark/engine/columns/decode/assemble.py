@@ -8,6 +8,7 @@ name.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING, TypeAlias
 
 import numpy as np
@@ -157,6 +158,10 @@ class _Assembler:
         validity = bitmap(present)
         if node.is_as_stored:
             return pa.Array.from_buffers(node.type, count, [validity, values])
+        if node.spares_nulls:
+            misfits = ~self.outputs.array((node.number, "valid"), np.bool_, count)
+            self._mark_bad(node, np.flatnonzero(misfits if present is None else misfits & present), rows)
+            return self._numbers(replace(node, spares_nulls=False), count, values, present, rows)
         if node.symbols:
             array, unknown = build_symbols(np.frombuffer(values, np.int64, count), node.symbols, node.type, present)
             self._mark_bad(node, unknown, rows)

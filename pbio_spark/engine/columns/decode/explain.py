@@ -11,6 +11,7 @@ from collections.abc import Iterator
 import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
+from morph.linear import may_overflow_float32
 from pbio_spark.base.encodings import WIDE_ORDERS, codec_of_chars
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.decode.decoded import EXPANDS, NULL_KEY
@@ -73,7 +74,9 @@ def explain(
     if isinstance(node, Text | Chars):
         reason, hint = _explain_text(encoding)
         return PbioError("PBIO_BAD_STRING", reason, file=file, offset=offset, format=form.name, field=path, hint=hint)
-    if isinstance(node, Scalar):
+    if isinstance(node, Scalar) and (node.bounds or may_overflow_float32(node.operations)):
+        reason, hint = _explain_step(node)
+    elif isinstance(node, Scalar):
         reason, hint = beyond_to_text(node.type, is_named=bool(node.symbols))
     else:
         reason = "the record does not fit into a batch"
@@ -98,6 +101,18 @@ def beyond_to_text(want: pa.DataType, *, is_named: bool) -> tuple[str, str]:
     if is_named:
         return "a number of the enumeration has no name", "ask for the numbers: BIGINT"
     return f"the value does not survive as {want}", "ask for a type that has all values of the field"
+
+
+def _explain_step(node: Scalar) -> tuple[str, str]:
+    """Return the reason and the hint for a number that steps copy or scale, and may not be able to carry."""
+    reason = f"the value does not survive as {node.type}"
+    if node.bounds:
+        reason += f": the steps between the versions can carry only {node.bounds[0]} to {node.bounds[1]}"
+    return reason, Remedies(
+        Remedy("name the record's own version with {readerFormat}, or leave the column out"),
+        "let the step limit the value, or cast it if it may wrap",
+        Remedy("with {mode=DROPMALFORMED} such a record is left out"),
+    )
 
 
 def _explain_text(encoding: str) -> tuple[str, str]:

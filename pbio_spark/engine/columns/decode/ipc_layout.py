@@ -71,7 +71,7 @@ class IpcLayout:
                     self.add(child, conditions)
             case Scalar(number) if node.is_as_stored:
                 self._add_array(conditions, (number, "values"))
-            case Scalar(number, type_) if pa.types.is_boolean(type_) and node.store == "bool":
+            case Scalar(number, type_) if pa.types.is_boolean(type_) and node.store == "bool" and not node.spares_nulls:
                 self._add_array(conditions, (number, "bits"))
                 self.bitmaps.append(Bitmap((number, "bits"), (ByteTest((number, "values"), 1, 1),), None))
             case Text(number, type_) | Chars(number, type_) if node.codec == UTF_8 and type_ in _TEXTS:

@@ -50,6 +50,8 @@ class Scalar:
     Attributes:
         symbols: the names of an enumeration's values, if the column shows names.
         operations: the arithmetic that transforms apply to the number before its conversion.
+        bounds: the least and the greatest stored number that this arithmetic can carry, unless it carries all.
+        spares_nulls: whether the zero of a marked null is beyond these. The kernel then only notes which numbers fit.
     """
 
     number: int
@@ -58,6 +60,8 @@ class Scalar:
     conversion: Conversion
     symbols: tuple[tuple[str, int], ...] = ()
     operations: Operations = ()
+    bounds: tuple[float, float] | None = None
+    spares_nulls: bool = False
 
     @property
     def store(self) -> str:
@@ -67,7 +71,8 @@ class Scalar:
     @property
     def is_as_stored(self) -> bool:
         """Whether the stored numbers are the column's memory, and all of them fit."""
-        return not self.conversion.is_checked and self.conversion.store not in ("bool", "binary", "symbol")
+        is_checked = self.conversion.is_checked or self.spares_nulls
+        return not is_checked and self.conversion.store not in ("bool", "binary", "symbol")
 
 
 @dataclass(frozen=True, slots=True)
@@ -217,7 +222,7 @@ def number_at(format_: Format, basic: Basic, offset: int) -> Load:
 
 def is_contiguous(node: Items) -> bool:
     """Say whether the elements are plain numbers, copied without a level of their own."""
-    return isinstance(node.item, Scalar)
+    return isinstance(node.item, Scalar) and not node.item.spares_nulls
 
 
 def is_latin(node: Filled) -> bool:

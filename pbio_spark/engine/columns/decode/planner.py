@@ -15,6 +15,7 @@ from math import prod
 import pyarrow as pa
 
 from ecode.types import NO_NOTES, Array, Basic, Field, Pointer, Ref, Struct, Type
+from morph.chains.stored_range import find_stored_range
 from pbio_spark.base.encodings import UTF_8
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.decode.plan import (
@@ -195,7 +196,12 @@ class _Planner:
         conversion = self._conversion(mapped.type, mapped)
         symbols = mapped.notes.symbols if conversion.store == "symbol" else ()
         load = number_at(self.format, mapped.operations[0].type if mapped.operations else mapped.type, location.offset)
-        return Scalar(next(self.numbers), mapped.arrow, load, conversion, symbols, mapped.operations)
+        bounds = find_stored_range(mapped.operations) if mapped.operations else None
+        refuses_zero = bounds is not None and not bounds[0] <= 0 <= bounds[1]
+        spares_nulls = refuses_zero and any(struct.null_marks for struct in self.structs.values())
+        return Scalar(
+            next(self.numbers), mapped.arrow, load, conversion, symbols, mapped.operations, bounds, spares_nulls
+        )
 
     def _conversion(self, basic: Basic, mapped: Mapped) -> Conversion:
         conversion = field_to_conversion(basic, mapped.notes, mapped.arrow, self.presentation.unsigned_long_as)

@@ -9,5 +9,5 @@ text        what that text is written with: its table, helpers, functions and ca
 parts       a batch -> the arrays that the kernel reads
 encoder     `Encoder`: a plan and its kernel; running it
 one_call    `OneCallEncoder`: the same for small batches, with a kernel in the place of `parts`
-unreadable  the doubts about values that are stored, and that no plain read takes
+unreadable  refuses values that no plain read would take
 """

@@ -104,7 +104,7 @@ class EncodedRows(NamedTuple):
     """Holds the records of a batch, as `Encoded` does, in types that cost less to make.
 
     Attributes:
-        may_be_unreadable: whether `UnreadableCheck` has to look at the batch.
+        may_be_unreadable: whether `check_readable` has to look at the batch.
     """
 
     items: memoryview

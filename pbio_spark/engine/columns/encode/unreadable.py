@@ -1,7 +1,6 @@
 """Finds values that fit the bytes of their field, but that a plain read would take for a bad record.
 
-There are two kinds: a number that an enumeration has no name for, and text that is not UTF-8. The encoder stores both
-intact, and a reader can ask for numbers or for another encoding. So they are doubts, and no errors.
+There are two kinds: a number that an enumeration has no name for, and text that is not UTF-8. A writer refuses both.
 """
 
 from __future__ import annotations
@@ -11,8 +10,7 @@ from collections.abc import Iterable, Iterator
 import numpy as np
 import pyarrow as pa
 
-from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.errors import PbioError, path_to_text
 from pbio_spark.engine.columns.encode.plan import CheckedParts, EncodePlan, offset_size
 from pbio_spark.engine.values.leaves import list_leaves
 from pbio_spark.formats.arrow.mapping import FieldRule, Mapped
@@ -41,37 +39,29 @@ def _may_be_unreadable(node: Mapped) -> bool:
     return is_text or bool(node.notes.symbols)
 
 
-class UnreadableCheck:
-    """Checks the batches of one writer, and warns once for each field."""
-
-    def __init__(self, strict: Strict | None) -> None:
-        self._strict = strict
-        self._reported: set[Doubt] = set()
-
-    def check(self, plan: EncodePlan, batch: pa.RecordBatch) -> None:
-        """Look at a batch that was encoded by a plan. Reports the doubt PBIO_BAD_VALUE."""
-        for number, nodes in plan.checked:
-            for node, values in zip(nodes, list_leaves(batch.column(number)), strict=True):
-                if node is not None and values.null_count < len(values) and (doubt := _find_doubt(node, values)):
-                    report_doubt(doubt, self._strict, place=f"format {plan.format.name}", reported=self._reported)
+def check_readable(plan: EncodePlan, batch: pa.RecordBatch) -> None:
+    """Look at a batch that was encoded by a plan. Raises PBIO_BAD_VALUE."""
+    for number, nodes in plan.checked:
+        for node, values in zip(nodes, list_leaves(batch.column(number)), strict=True):
+            if node is not None and values.null_count < len(values):
+                _check_values(node, values, plan.format.name)
 
 
-def _find_doubt(node: Mapped, values: pa.Array) -> Doubt | None:
+def _check_values(node: Mapped, values: pa.Array, format_name: str) -> None:
     name = ".".join(node.path)
     if node.notes.symbols:
         # A column of text may spell a number by its digits.
         known = {spelling for symbol, number in node.notes.symbols for spelling in (symbol, number, str(number))}
         if known.issuperset(values.unique().drop_null().to_pylist()):
-            return None
+            return
         reason = f"the column {name!r} has a number that its enumeration has no name for"
         hint = "write only the field's symbols; or add the number to them"
     elif _is_utf8(values):
-        return None
+        return
     else:
         reason = f"the column {name!r} has text that is not UTF-8"
         hint = "give UTF-8; or make the field binary"
-    outcome = "It is stored, and is a bad record for readers of this type"
-    return Doubt(DoubtKind.UNREADABLE_VALUE, reason, hint, name, outcome=outcome)
+    raise PbioError("PBIO_BAD_VALUE", reason, format=format_name, field=path_to_text(node.path), hint=hint)
 
 
 def _is_utf8(values: pa.Array) -> bool:

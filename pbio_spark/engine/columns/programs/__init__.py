@@ -39,8 +39,8 @@ On an executor, the converter's `decoders` handle each batch:
 4. The filter runs first, and only the records that it keeps are decoded.
 5. `output` turns what a pipeline wrote into Arrow arrays, and `joining` puts the groups and the direct columns
    together.
-6. A *trap* is a program's failure on one record. It makes the record bad (`traps`), unless the column may be null
-   instead (`recovery`).
+6. A *trap* is a program's failure on one record. It makes the record bad (`traps`), unless a later column of a
+   stored schema has the value (`recovery`).
 
 >>> import numpy as np
 >>> memory = np.frombuffer(records, np.uint8)

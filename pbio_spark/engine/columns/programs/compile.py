@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from itertools import combinations
 
 import numpy as np
 
@@ -20,26 +19,24 @@ from ecode.columns import BatchProgram
 from ecode.support.remedies import recall_hint
 from ecode.types import Record
 from morph.chains.assembly import assemble_chain
+from morph.chains.checks import add_checks, make_room
 from morph.chains.narrowing import narrow
 from morph.chains.record_route import RecordRoute
 from morph.chains.steps import ChainStep, route_to_steps, with_presence
 from morph.effects import programs_to_effects, unwritten_paths
 from morph.refusals import declare_types
-from pbio_spark.base.doubts import Doubt
-from pbio_spark.base.encodings import UTF_8
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.decode.compiled import SharedPlans
 from pbio_spark.engine.columns.decode.converter import Converter
 from pbio_spark.engine.columns.programs.arguments import samples_of, with_samples
 from pbio_spark.engine.columns.programs.binding import WireBinding
 from pbio_spark.engine.columns.programs.converter import AnyConverter, FilterConverter, ProgramConverter
-from pbio_spark.engine.columns.programs.direct import ColumnGroup, find_fallible, split_columns
+from pbio_spark.engine.columns.programs.direct import ColumnGroup, split_columns
 from pbio_spark.engine.columns.programs.excluded import NOTHING_EXCLUDED
 from pbio_spark.engine.columns.programs.filter_bounds import program_to_block_filter
-from pbio_spark.engine.columns.programs.inputs import fields_read_by, hops_before, reporting_gaps
+from pbio_spark.engine.columns.programs.inputs import hops_before, reporting_gaps
 from pbio_spark.engine.columns.programs.output import ProgramOutput
 from pbio_spark.engine.columns.programs.pipeline import FILTER, TRANSFORM, Programs
-from pbio_spark.engine.columns.programs.probes import Probe
 from pbio_spark.engine.columns.programs.stored_text import adapt_steps
 from pbio_spark.formats import Format
 from pbio_spark.formats.arrow.mapping import ColumnSpec
@@ -58,34 +55,11 @@ def route_to_converter(
         inner = None if route.transform is not None else _compile_columns(form, route, spec, shared, fused=fused)
         if inner is not None and route.filter is None:
             return inner
-        converter = _compile_reader(form, route, spec, inner)
-        fallback = None
-        for retry in reversed(_list_retries(route, spec)):
-            fallback = replace(_compile_reader(form, retry, spec, inner), fallback=fallback)
-        return replace(converter, fallback=fallback)
+        return _compile_reader(form, route, spec, inner)
     except ecode.ParameterError as error:
         raise PbioError(
             "PBIO_INCOMPATIBLE_TYPE", error.message, format=form.name, hint=recall_hint(error) or None
         ) from error
-
-
-def _list_retries(route: RecordRoute, spec: ColumnSpec) -> list[RecordRoute]:
-    """List the routes to try, in order, for a record on which the reader's pipeline traps.
-
-    The cause may be an optional column, which the reader's programs should then see as null. Each route leaves out one
-    set of such columns, the smallest sets first. Each costs a kernel, so of more than three columns only one or all are
-    left out.
-    """
-    if route.plan is None or not (fallible := find_fallible(route.plan, route)):
-        return []
-    read = fields_read_by(filter(None, (route.filter, route.transform)), route.plan.reached, Names(spec.aliases))
-    paths = [path for path in fallible if path[0] in read]
-    sizes = range(1, len(paths) + 1) if len(paths) <= 3 else (1, len(paths))
-    retries = []
-    for size in sizes:
-        for nulled in combinations(paths, size):
-            retries.append(replace(route, plan=route.plan.without(nulled)))
-    return retries
 
 
 def _compile_reader(
@@ -129,15 +103,6 @@ def _compile_group(form: Format, route: RecordRoute, group: ColumnGroup) -> Prog
     return _validated(ProgramConverter(programs, output, route.text, route.target, is_optional=group.is_optional))
 
 
-def compile_probe(
-    form: Format, steps: Sequence[ChainStep], doubts: Mapping[str, Doubt], codec: str = UTF_8, *, is_tested: bool
-) -> Probe:
-    """Compile the chain of a probe. Raises ecode.NotCompilable."""
-    end = ChainStep("", ecode.compile("{ }", [Param("input", _output_type(steps[-1].program))], None), {})
-    programs = _compile_pipeline(form, [*steps, end], len(steps), codec, {}, has_output=False, has_marks=True)
-    return Probe(programs, doubts, is_tested)
-
-
 def _validated(converter: ProgramConverter) -> ProgramConverter:
     """Decode an empty batch, so that impossible columns are refused on the driver and `unfilled` is known."""
     sampled = with_samples(converter, dict.fromkeys(samples_of(converter), 0.0))
@@ -151,10 +116,19 @@ def _reader_pipeline(
     """Compile the reader's programs behind the transforms that they need."""
     reader_steps = [ChainStep(name, program, {}) for name, program in programs.items() if program is not None]
     transforms = hops_before([step.program for step in reader_steps], form.record, route, Names(spec.aliases))
-    steps = [*transforms, *reader_steps]
+    checked = (replace(step, program=_with_checks(step.program, spec)) for step in reader_steps)
+    steps = [*transforms, *checked]
     return _compile_pipeline(
         form, steps, len(transforms), spec.presentation.codec, spec.aliases, has_output=TRANSFORM in programs
     )
+
+
+def _with_checks(program: ecode.Program, spec: ColumnSpec) -> ecode.Program:
+    """Check the values of a reader's program, except those for columns that the query leaves out."""
+    selected = {name.lower() for name in (*spec.schema.names, *spec.aliases.values())}
+    fields = _output_type(program).fields
+    unwanted = [(field.name,) for field in fields if not (field.notes.hidden or field.name.lower() in selected)]
+    return add_checks(program, unwanted, may_drop=True)
 
 
 def _compile_pipeline(
@@ -165,7 +139,6 @@ def _compile_pipeline(
     aliases: Mapping[str, str],
     *,
     has_output: bool,
-    has_marks: bool = False,
 ) -> Programs:
     """Compile steps into one kernel. The first `transform_count` are transforms between versions."""
     steps = adapt_steps(steps, codec)
@@ -173,10 +146,10 @@ def _compile_pipeline(
     step_names = [step.name for step in steps]
     # The reader's aliases apply to its programs, and not to the transforms between versions.
     binding = WireBinding(form, _record_type(steps[0].program.params[0]), Names() if transform_count else names)
-    # A filter and a transform may have static variables of the same name, as the steps of a probe have.
-    needs_prefixes = has_marks or (FILTER in step_names and TRANSFORM in step_names)
+    # A filter and a transform may have static variables of the same name.
+    needs_prefixes = FILTER in step_names and TRANSFORM in step_names
     program = BatchProgram.in_row(
-        [step.program for step in steps],
+        make_room([step.program for step in steps]),
         binding,
         has_output=has_output,
         morphs=transform_count,

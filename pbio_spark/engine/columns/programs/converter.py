@@ -11,8 +11,8 @@ transform computes as `total - used`:
         beside: Converter           copies `id` from these records, without E-code
 
 A *pipeline* (`Programs`) is a sequence of E-code programs in one kernel. It *traps* if it fails on a record, as in a
-division by zero. That makes the record bad, unless the failing column is *optional*: the reader named no version and
-so did not ask for it. Such a column becomes null instead.
+division by zero. That makes the record bad, unless the failing column is *optional*: a stored schema has a later
+column for the values that have outgrown it. Such a column becomes null instead.
 
 All three classes have these members, so that their callers need not tell them apart:
 
@@ -40,7 +40,7 @@ from pbio_spark.engine.columns.programs.decoders import FilterDecoder, ProgramDe
 from pbio_spark.engine.columns.programs.joining import JoiningDecoder
 from pbio_spark.engine.columns.programs.output import ProgramOutput
 from pbio_spark.engine.columns.programs.pipeline import Programs
-from pbio_spark.engine.columns.programs.recovery import OptionalDecoder, RetryingDecoder
+from pbio_spark.engine.columns.programs.recovery import OptionalDecoder
 from pbio_spark.formats import Format
 
 MAX_OUTPUT_BYTES = 16 << 20
@@ -57,14 +57,12 @@ class FilterConverter:
     Attributes:
         inner: decodes these records.
         programs: the transforms that give the filter its input, and then the filter.
-        fallback: tries a record again on which `programs` trapped, with some optional columns null.
     """
 
     inner: Converter | ProgramConverter
     programs: Programs
     route: str = "direct"
     target: str | None = None
-    fallback: FilterConverter | ProgramConverter | None = None
     plan: ClassVar[None] = None
     is_filter: ClassVar[bool] = True
 
@@ -95,8 +93,7 @@ class FilterConverter:
         return replace(self, programs=self.programs.sharing(shared), inner=self.inner.sharing(shared))
 
     def decoder(self, most_bytes: int = MAX_OUTPUT_BYTES) -> AnyDecoder:
-        decoder = FilterDecoder(self, most_bytes)
-        return decoder if self.fallback is None else RetryingDecoder(decoder, self.fallback.decoder(most_bytes))
+        return FilterDecoder(self, most_bytes)
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,8 +106,6 @@ class ProgramConverter:
         beside: the converters of the columns that the pipeline does not compute.
         schema: the columns of the pipeline and of `beside` together, in the reader's order.
         is_optional: whether the pipeline computes only optional columns.
-        fallback: tries a record again on which `programs` trapped, with some optional columns null. It is needed only
-            if the reader's programs read such columns.
     """
 
     programs: Programs
@@ -121,7 +116,6 @@ class ProgramConverter:
     schema: pa.Schema | None = None
     is_optional: bool = False
     compiled: ClassVar[None] = None
-    fallback: FilterConverter | ProgramConverter | None = None
     plan: ClassVar[None] = None
     is_filter: ClassVar[bool] = False
 
@@ -146,8 +140,6 @@ class ProgramConverter:
 
     def decoder(self, most_bytes: int = MAX_OUTPUT_BYTES) -> AnyDecoder:
         decoder: AnyDecoder = ProgramDecoder(self, most_bytes)
-        if self.fallback is not None:
-            decoder = RetryingDecoder(decoder, self.fallback.decoder(most_bytes))
         if self.is_optional:
             decoder = OptionalDecoder(decoder)
         others = [other.decoder(most_bytes) for other in self.beside]

@@ -30,7 +30,7 @@ TILE = 2048
 
 
 def find_selector(converter: AnyConverter) -> FilterDecoder | None:
-    """Return a decoder that can select records without decoding them, if this is a filter without a fallback."""
+    """Return a decoder that can select records without decoding them, if this is a filter."""
     decoder = converter.decoder() if converter.is_filter else None
     return decoder if isinstance(decoder, FilterDecoder) else None
 

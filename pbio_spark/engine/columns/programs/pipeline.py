@@ -176,6 +176,6 @@ class Programs:
         """Return the error of each record that trapped, or None where the record itself is damaged."""
         errors = {}
         for event, trap in result.traps:
-            source = self.sources[trap.program]
-            errors[event] = trap_to_error(trap, self.names[trap.program], source, self.form)
+            name, source = self.names[trap.program], self.sources[trap.program]
+            errors[event] = trap_to_error(trap, name, source, self.form, is_step=name not in (FILTER, TRANSFORM))
         return errors

@@ -14,7 +14,9 @@ import pyarrow as pa
 
 from ecode.types import Array, Basic, Field, Pointer, Ref, Struct, Type
 from morph.chains.record_route import RecordRoute
+from morph.chains.stored_range import UnorderedError, find_stored_range
 from morph.effects import Copy, Linear, Unwritten, find_origins
+from morph.linear import Operations
 from morph.planning.format_plan import FormatPlan
 from morph.units import Path
 from pbio_spark.base.errors import PbioError
@@ -130,12 +132,21 @@ class ColumnTracer:
             return None
         conversion = field_to_conversion(node.type, node.notes, node.arrow, self._presentation.unsigned_long_as)
         is_number = isinstance(conversion, str) or conversion.store not in ("symbol", "binary")
-        return replace(node, operations=operations) if is_number else None
+        return replace(node, operations=operations) if is_number and _has_bounds(operations) else None
 
     def _is_unchanged(self, path: Path, ends: Sequence[Type]) -> bool:
         """Say whether a value is copied, and has one type from end to end."""
         effect = self._plan.effect_at(path)
         return isinstance(effect, Copy) and len({*ends, *(operation.type for operation in effect.operations)}) == 1
+
+
+def _has_bounds(operations: Operations) -> bool:
+    """Say whether the plain decoder can refuse the numbers that would wrap."""
+    try:
+        find_stored_range(operations)
+    except UnorderedError:
+        return False
+    return True
 
 
 def _are_alike(reached: Type | None, stored: Type) -> bool:

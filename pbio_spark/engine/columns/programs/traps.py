@@ -6,12 +6,15 @@ import ecode
 from ecode import TrapKind
 from ecode.library.text import BAD_TEXT
 from ecode.support.remedies import Remedies, Remedy
-from morph.refusals import NOT_NULLABLE, find_refusal
+from morph.refusals import ASSIGNED_MISFIT, DECIMAL_MISFIT, NOT_NULLABLE, WRAPS, find_refusal
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 
+_READ_AS_SENT = Remedy("name the record's own version with {readerFormat}, or leave the column out")
+_LEAVE_OUT = Remedy("with {mode=DROPMALFORMED} such a record is left out")
 
-def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format) -> PbioError | None:
+
+def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format, *, is_step: bool) -> PbioError | None:
     """Return the error for a trap in the named program, or None for a damaged record, which `explain` describes."""
     format_name = f"{format_.name} ({format_.id.hex()})"
     if trap.reason == BAD_TEXT:
@@ -25,6 +28,8 @@ def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format) -> 
     remark = find_refusal(source, trap.line, trap.column) if trap.kind is TrapKind.DIVISION_BY_ZERO else ""
     if reason := remark or trap.reason:
         hint: str = Remedy("name a type that has the value with {readerFormat}, or a wider column")
+        if remark:
+            hint = _hint_at_refusal(remark, is_step=is_step)
         if remark.endswith(NOT_NULLABLE):
             hint = 'let the field be null in the type that the transform leads to, as in "*float64", or its '
             hint += 'elements, as in "(*float64)[3]"; or let its expression give a value, '
@@ -42,7 +47,19 @@ def trap_to_error(trap: ecode.Trap, name: str, source: str, format_: Format) -> 
         "PBIO_TRAP",
         f"the {name} ended: {trap.message}\n{trap.excerpt}",
         format=format_name,
-        hint=Remedies(
-            f"{count_hint}let the program check for it", Remedy("with {mode=DROPMALFORMED} such a record is left out")
-        ),
+        hint=Remedies(*[_READ_AS_SENT] * is_step, f"{count_hint}let the program check for it", _LEAVE_OUT),
     )
+
+
+def _hint_at_refusal(remark: str, *, is_step: bool) -> str:
+    """A step between versions is the sender's, and the reader can only avoid or replace it."""
+    remedies: list[str] = [_READ_AS_SENT] * is_step
+    if remark.endswith(DECIMAL_MISFIT):
+        remedies.append(Remedy("give the decimal a value for such floats with the option {defaults}"))
+    elif f"{ASSIGNED_MISFIT} in line" in remark:
+        remedies.append("let the program limit the value, or cast it to that type if it may wrap")
+    elif f"{WRAPS} in line" in remark:
+        remedies.append("let the program cast an operand to `long` or `double`, or the result if it may wrap")
+    elif not is_step:
+        remedies.append("give the field a wider type, or let the program cast the value")
+    return Remedies(*remedies, _LEAVE_OUT)

@@ -162,6 +162,8 @@ class _Values:
         return unless_null(value, present)
 
     def _number(self, node: Scalar, at: str, block: Key) -> str:
+        if node.spares_nulls:
+            raise NotImplementedError("a number that only a batch checks")
         if stored_size(node) == 16:
             return self._text.wide_number(self._read(*block, f"16 * {at}:16 * {at} + 16"), node.conversion)
         return self._text.number(self._numbers(node, block), at, node.conversion, node.symbols)
@@ -171,7 +173,7 @@ class _Values:
 
     def _elements(self, node: Items, at: str) -> str:
         (start, end), item, block = self._span(node, at), node.item, (node.number, "data")
-        if isinstance(item, Scalar) and stored_size(item) < 16 and node.marks is None:
+        if isinstance(item, Scalar) and stored_size(item) < 16 and node.marks is None and not item.spares_nulls:
             return self._text.numbers(self._numbers(item, block), start, end, item.conversion, item.symbols)
 
         def element(index: str) -> str:

@@ -6,7 +6,7 @@ Columns that are copied or scaled are decoded directly. Only the others need the
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from copy import copy
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -22,7 +22,6 @@ from pbio_spark.engine.columns import Converter, RecordRoute, SharedPlans, schem
 from pbio_spark.engine.reading.plan import Misfit, ReadPlan, rejection_to_error
 from pbio_spark.engine.reading.planning.match import Matches, find_route
 from pbio_spark.engine.reading.request import Selection
-from pbio_spark.engine.reading.value_check import find_checked_columns, may_need_checks
 from pbio_spark.formats import Format
 
 if TYPE_CHECKING:
@@ -72,7 +71,7 @@ def add_converters(matches: Matches, shared: SharedPlans, *, fused: bool, refuse
             converters[form.id] = converter = compile_converter(matches.plan, form, route, shared, fused=fused)
             if refuses_rejected and isinstance(converter, Rejection) and not isinstance(converter, Misfit):
                 raise rejection_to_error(converter)
-    return with_checked_columns(replace(matches.plan, converters=converters), matches.routes)
+    return replace(matches.plan, converters=converters)
 
 
 def compile_again(plan: ReadPlan, *, fused: bool) -> Matches:
@@ -82,27 +81,6 @@ def compile_again(plan: ReadPlan, *, fused: bool) -> Matches:
     routes = {form: find_route(plan, form) for form in formats}  # The router has kept them.
     compiled = add_converters(Matches(replace(plan, converters=rejected), routes), share_plans(plan), fused=fused)
     return Matches(compiled, routes)
-
-
-def with_checked_columns(plan: ReadPlan, formats: Iterable[Format]) -> ReadPlan:
-    """A plan that knows in which columns the values of some formats must be checked, and has their probes."""
-    if plan.strict == "silent" or plan.selection.request is None:
-        return plan
-    checked, probes = dict(plan.checked), dict(plan.probes)
-    needs_checks = may_need_checks(plan.selection)
-    for format_ in formats:
-        route = find_route(plan, format_)  # Compiling may have replaced the route that matching found.
-        probes.pop(format_.id, None)  # An ID that is no hash may have meant another format before.
-        if isinstance(route, Rejection) or route.plan is None:
-            continue
-        if needs_checks:
-            checked[format_.id] = tuple(find_checked_columns(plan.selection, route.plan))
-        if route.steps and not isinstance(plan.converters.get(format_.id), Rejection):
-            # Imported here: most reads take no steps.
-            from pbio_spark.engine.reading.planning.probes import compile_probes
-
-            probes[format_.id] = compile_probes(plan, format_, route)
-    return replace(plan, checked=checked, probes=probes)
 
 
 def is_fused(size: int, columns: pa.Schema) -> bool:

@@ -49,6 +49,7 @@ from morph.units import Path, field_at, path_to_column, record_to_fields, struct
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns import RecordRoute
 from pbio_spark.engine.reading.names import new_columns
+from pbio_spark.engine.reading.planning.input_type import record_to_seen
 from pbio_spark.engine.reading.planning.reader_programs import ReaderPrograms, compile_reader_programs
 from pbio_spark.engine.reading.request import BoundRequest
 from pbio_spark.formats import Format
@@ -134,10 +135,15 @@ class Router:
         programs = self._programs[case]
         programs.check_state(format_, request)
         if programs.seen is not None:
-            route = default_unfit_decimals(route, programs.seen)
+            route = default_unfit_decimals(route, programs.seen, is_ordered=False)
+        if self.defaults and route.reached is not None:
+            ordered = record_to_seen(wanted or route.reached, self.aliases, self.defaults)
+            route = default_unfit_decimals(route, ordered, is_ordered=True)
+        if wanted is not None:
+            route = default_unknown_names(route, wanted, is_ordered=not request.has_class_defaults)
         shows_wanted_type = route.target is not None and programs.transform is None
         return replace(
-            route if wanted is None else default_unknown_names(route, wanted),
+            route,
             filter=programs.filter,
             transform=programs.transform,
             seen=programs.seen,

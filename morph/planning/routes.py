@@ -174,7 +174,8 @@ class RouteFinder:
         """
         for step in self.routes.get(version, ()):
             if (
-                not step.is_derived
+                is_in_link(step)
+                or not step.is_derived
                 or len(self._graph.transforms_of(step.target)) < 2
                 or ".".join(path) in dict(step.upgrade)
             ):

@@ -40,7 +40,7 @@ from morph.policy import NOMINAL_SIZE, PAPER
 from morph.shortform.expressions import NotExpressibleError
 from morph.shortform.writer import STEP_LIMITS, ProgramDraft
 from morph.twins import count_nullable, to_nullable_twin, with_masks, without_nulls
-from morph.units import Path
+from morph.units import Path, field_at
 
 Key: TypeAlias = str
 """The name of a format, e.g. its ID in hexadecimal. Keys break ties, so use the same keys everywhere."""
@@ -649,7 +649,8 @@ def needs_added_inverse(graph: TransformGraph, route: Route, path: Path) -> bool
 
 def complete_upgrade(program: ecode.Program, upgrade: Upgrade) -> Upgrade:
     """An array that a written program leaves empty has no inverse, unless its upgrade gives one."""
-    emptied = map(".".join, list_declared_empty(program.source))
+    new = parameter_type(program, ecode.Mode.IN)
+    emptied = (".".join(path) for path in list_declared_empty(program.source) if field_at(new, path))
     return (*upgrade, *((name, None) for name in emptied if name not in dict(upgrade)))
 
 

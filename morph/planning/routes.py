@@ -117,6 +117,9 @@ class RouteFinder:
             self._by_version[version] = composed
         return self._by_version[version]
 
+    def version_of(self, key: Key) -> Version:
+        return self._history.version_of(key)
+
     def to_field(self, version: Version, path: Path) -> ComposedRoute:
         """Return the route to one field of a version. It skips the loops that change only other fields."""
         composed = self.to(version)

@@ -48,7 +48,6 @@ class SourceFinder:
     Attributes:
         columns: the types of the columns, as far as they are known.
         is_table: whether the reader names no type.
-        restores_forgotten: whether a reader's type gets a field by name that a hand-written program never writes.
     """
 
     graph: TransformGraph
@@ -56,7 +55,6 @@ class SourceFinder:
     fits: Fits
     columns: Record | None
     is_table: bool = False
-    restores_forgotten: bool = False
 
     def __post_init__(self) -> None:
         self._record = self.route_finder.direct.record
@@ -109,7 +107,7 @@ class SourceFinder:
         effect = _find_effect(composed, path)
         if stored is not None and _is_map(stored) != _is_map(bound) and field_to_kind(stored) == field_to_kind(bound):
             # One column holds a map or a list of its entries. In a table, it must have room for all that is stored.
-            if self.asked is not None and not self._carries_parts(path, composed):
+            if self.is_table and not self._carries_parts(path, composed):
                 return ColumnSource(Copy(path), ())
         elif stored is not None:
             copy = Copy(path) if stored.type == STRING else effect_to_assignment(effect)
@@ -144,7 +142,7 @@ class SourceFinder:
         if wanted is None:
             return source
         direct = self._copy_decimal(path, source, bound, wanted) or self._copy_number(path, source, bound, wanted)
-        return direct or source
+        return direct or self._compute_finer_decimal(path, source, bound, wanted, column) or source
 
     def _carries_parts(self, path: Path, composed: ComposedRoute) -> bool:
         """Whether each value inside a stored field fills some value at the end of a route."""
@@ -175,8 +173,6 @@ class SourceFinder:
         if needs_added_inverse(self.graph, composed.route, path):
             effect = Unwritten()
         is_empty = is_dropped(effect, self._record, bound)
-        if is_empty and not (is_table or composed.is_detour or composed.route[0].is_derived or self.restores_forgotten):
-            return None
 
         def allows(equivalence: Equivalence) -> bool:
             match equivalence:
@@ -239,6 +235,23 @@ class SourceFinder:
         if len(origin) != len(path) or self._stored[origin].notes.logical != column.notes.logical:
             return None
         return ColumnSource(Copy(origin), None, graft(source.reference, {path: Donor(self._record, origin)}))
+
+    def _compute_finer_decimal(
+        self, path: Path, source: ColumnSource, bound: Field, wanted: Field, column: Path
+    ) -> ColumnSource | None:
+        """Return the source of the same field in a version on the way, if that has more of the column's decimals."""
+        route, finest = source.route or (), None
+        decimals = count_decimals(bound.notes)
+        if not self.is_table or not isinstance(source.effect, Computed | Linear):
+            return None
+        for done, step in enumerate(route[:-1], 1):
+            field = record_to_leaves(self.graph.known(step.target)).get(path)
+            is_finer = field is not None and decimals < count_decimals(field.notes) <= count_decimals(wanted.notes)
+            if not (field and is_finer) or is_in_link(step) or units_differ(field.notes.units, bound.notes.units):
+                continue
+            if self._find_original(path, route[done:], Copy(path)):
+                decimals, finest = count_decimals(field.notes), step.target
+        return None if finest is None else self.find_one(path, self.route_finder.version_of(finest), column)
 
     def _copy_number(self, path: Path, source: ColumnSource, bound: Field, column: Field) -> ColumnSource | None:
         """Return a direct copy of a stored number, if the route would copy it through a narrower type."""

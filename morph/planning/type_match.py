@@ -5,7 +5,6 @@ step to `{m}` is a perfect match for a reader of `{m}`. The match is found in th
 
 1. Find the source of each column by itself (`sources`), and judge what these sources fill (`_judge`).
 2. If all columns pass by name, the stored type may be judged in place of the steps' result (`_names_may_do_better`).
-   Only then, or to rescue a sparse match, does a field that a hand-written program forgets pass by name too.
 3. Accept a version of the wanted type even if most fields stay empty (`_relative_needs_no_threshold`).
 
 A step is *written* if its author gave it, and *derived* if it is the inverse of such a step. A match is *sparse* if
@@ -74,15 +73,12 @@ class TypeMatcher:
 
     def find_match(self) -> TypeMatch | None:
         """The result is None if the type has another name. Raises what `RouteFinder.to` raises."""
-        plan = self._plan(restores_forgotten=False)
+        plan = self._plan()
         match = self._judge(plan, may_skip_steps=self._to_nearest.is_detour)
         if match is None:
             return None
         if self._names_may_do_better(match):
-            restored = plan if plan.is_direct or match.is_derived else self._plan(restores_forgotten=True)
-            fills_more = match.is_sparse and len(restored.unwritten) < len(plan.unwritten)
-            if fills_more or all(map(self._resembles_copy, restored.foreign)):
-                match = self._judge(restored, may_skip_steps=True) or match
+            match = self._judge(plan, may_skip_steps=True) or match
         if match.is_sparse and self._relative_needs_no_threshold(match):
             return match._replace(candidate=replace(match.candidate, verdict=Verdict.ACCEPTED))
         return match
@@ -99,11 +95,9 @@ class TypeMatcher:
 
     # Stage 1
 
-    def _plan(self, *, restores_forgotten: bool) -> FormatPlan:
+    def _plan(self) -> FormatPlan:
         columns = self.scorer.matcher.wanted[self.wanted]
-        finder = SourceFinder(
-            self.scorer.graph, self.route_finder, _fills_exactly, columns, restores_forgotten=restores_forgotten
-        )
+        finder = SourceFinder(self.scorer.graph, self.route_finder, _fills_exactly, columns)
         return FormatPlan(self.route_finder.direct.record, finder.find(self.binding.references))
 
     def _judge(self, plan: FormatPlan, *, may_skip_steps: bool) -> TypeMatch | None:
@@ -166,12 +160,6 @@ class TypeMatcher:
         if match.is_sparse:
             return stored.comparison.mismatch_ratio != 1
         return match.is_derived or stored.comparison.is_perfect
-
-    def _resembles_copy(self, path: Path) -> bool:
-        """Whether release 1.5.0 passed a field by name. Its step then keeps no forgotten field from passing."""
-        composed = self._to_nearest
-        fits = _fills_exactly(self.route_finder.direct.record, composed.record, path)
-        return fits and self.route_finder.meanings.seems_to_arrive(composed.route, path, path)
 
     # Stage 3
 

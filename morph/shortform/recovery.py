@@ -127,11 +127,6 @@ def find_outermost(program: Program, *, enters_blocks: bool = False) -> dict[Pat
     return assignments
 
 
-def ends_in_block(program: Program) -> bool:
-    """Whether its last statement is a block, as that which holds a user's code in a generated program."""
-    return any(isinstance(last, syntax.Block) for last in _parse(program).items[-1:])
-
-
 def remove_fields(program: Program, names: Collection[str]) -> str:
     """Return the text of a generated program without the statements that write some outermost fields."""
     text = program.source

@@ -11,8 +11,8 @@ they are, and readers add what is missing:
 >>> TransformGraph({"v1": both, "v2": both}, [step]).program(step).run({"new": {"a": [1], "b": [2]}}).outputs
 {'old': {'n': 1, 'a': [7], 'b': [2]}}
 
-An array that cannot be copied, since it gets another count or no inverse fills it, is declared empty: readers get null.
-An old array that the newer version lacks keeps its zeros.
+An array that cannot be copied, since the newer version lacks it, it gets another count or no inverse fills it, is
+declared empty: readers get null.
 """
 
 from __future__ import annotations
@@ -22,36 +22,34 @@ from collections.abc import Collection, Sequence
 from ecode import Mode, Program
 from ecode.types import Record, Struct
 from morph.analysis.assignments import Write, program_to_writes
-from morph.analysis.slots import declare_empty
+from morph.analysis.slots import FOR_NULLABLE_TWINS, declare_empty
 from morph.effects import parameter_type
 from morph.linear import is_exact
-from morph.shortform.recovery import ends_in_block
 from morph.shortform.unfilled_arrays import list_unfilled
 from morph.shortform.writer import NO_SOURCE, ProgramDraft, Take
 from morph.units import Path, field_at
 
-_BLOCK = "\n    {"
-"""How a user's program begins behind the statements that `evolve` generates for `changes`."""
-
 
 def mend_written(program: Program, given_up: Collection[Path]) -> str:
-    """Return the text of a written step, with the copies that `changes` was to make. Raises MORPH_TOO_COMPLEX.
+    """Return the text of a written step, with a copy or a null for each such array. Raises MORPH_TOO_COMPLEX.
 
     Args:
         given_up: the fields that `changes` leaves null, although both versions have them.
     """
     new = parameter_type(program, Mode.IN)
     old = parameter_type(program, Mode.OUT)
-    has_block = _BLOCK in program.source
-    unfilled = [path for path in list_unfilled(program) if field_at(new, path)] if has_block or given_up else []
-    lost = [path for path in unfilled if path in given_up or (has_block and ends_in_block(program))]
+    lost = list_unfilled(program)
     if not lost:
         return program.source
     writes = program_to_writes(program.checked)
-    fills = {path: Take(path) for path in lost if path not in given_up and _copies_counts(writes, new, old, path)}
+    kept = (path for path in lost if field_at(new, path) and path not in given_up)
+    fills = {path: Take(path) for path in kept if _copies_counts(writes, new, old, path)}
     gaps = ProgramDraft(new, old, fills, (), by_name=False).gaps
     fills = {path: fill for path, fill in fills.items() if gaps.get(path, NO_SOURCE) is NO_SOURCE}
-    text = ProgramDraft(new, old, fills, (), by_name=False).render_before(program) if fills else program.source
+    names = program.params[0].name, program.params[1].name
+    draft = ProgramDraft(new, old, fills, (), by_name=False, names=names)
+    head = FOR_NULLABLE_TWINS * program.source.startswith(FOR_NULLABLE_TWINS)
+    text = head + draft.render_before(program) if fills else program.source
     return declare_empty(text, [path for path in lost if path not in fills])
 
 

@@ -43,7 +43,14 @@ from pbio_spark.engine.values.units import record_to_mapper
 from pbio_spark.formats import Format
 from pbio_spark.formats.history import prior_ids, with_history
 from pbio_spark.formats.open_store import to_store
-from pbio_spark.formats.spellings import RecordType, is_label, is_spelling, type_to_format, type_to_reader_type
+from pbio_spark.formats.spellings import (
+    RecordType,
+    is_label,
+    is_spelling,
+    type_to_format,
+    type_to_reader_type,
+    with_schema_nulls,
+)
 from pbio_spark.formats.store import FormatStore
 from pbio_spark.storage.settings import with_storage_options
 from pbio_spark.versioning.names.lookup import resolve_label
@@ -141,7 +148,7 @@ class PbioDeserializer:
             _check_type(type)
         self._formats = to_store(with_storage_options(store, storage_options), settings, wait)
         wanted = None if type is None else _resolve(type, self._formats)
-        self._type = None if wanted is None else type_to_reader_type(wanted)
+        self._type = None if wanted is None else with_schema_nulls(type_to_reader_type(wanted), wanted)
         self._own_formats = [wanted] if isinstance(wanted, Format) else []
         self._known: FIFOCache[bytes, tuple[Format, Shown | None]] = FIFOCache(MOST_FORMATS)
         self._readers: FIFOCache[bytes, _TypedReader] = FIFOCache(MOST_FORMATS)

@@ -13,7 +13,9 @@ from ecode.support.remedies import Remedies, Remedy
 from morph import Rejection
 from morph.analysis.slots import list_prefixes
 from morph.effects import Unwritten, effect_at, effect_to_assignment
-from morph.transforms import Route, TransformGraph
+from morph.history import History
+from morph.meanings.trials import TrialResult
+from morph.transforms import Route
 from morph.units import Path, record_to_fields
 from pbio_spark.base.refusal import refusal
 from pbio_spark.base.remedies import spell_hint
@@ -71,27 +73,35 @@ def _list_lost(query: ReadQuery, form: Format) -> Iterator[str]:
 
 def _is_lost_on_way(query: ReadQuery, form: Format, column: str, given_up: Collection[str]) -> bool:
     """Return True if a step drops a field that has a value, and that the other steps only rename or convert."""
-    graph = query.planner.history.graph
+    history = query.planner.history
     for route in _list_routes(query, form):
-        for before, field in _trace_back(graph, route, tuple(column.split("."))):
-            name = ".".join(field)
-            has_value = effect_at(graph.effects(before), field).sources if before else _has_values(form, name)
-            if has_value and not is_below(name, given_up):
+        for before, origin, field in _trace_back(history, route, tuple(column.split("."))):
+            sources = effect_at(history.graph.effects(before), origin).sources if before else {origin}
+            has_value = bool(sources) if before else _has_values(form, ".".join(origin))
+            # A table of all versions may show the value under its earlier name.
+            is_shown = origin != field and not query.request.reader.types and all(map(query.needs_part, sources))
+            if has_value and not is_shown and not is_below(".".join(field), given_up):
                 return True
     return False
 
 
-def _trace_back(graph: TransformGraph, route: Route, field: Path) -> Iterator[tuple[Route, Path]]:
+def _trace_back(history: History, route: Route, field: Path) -> Iterator[tuple[Route, Path, Path]]:
     """Follow a field back through the steps that copy or scale it.
 
-    If it comes to a step that has it on both sides, and does not fill it, yield the steps before that and its path.
+    If it comes to a step that has it on both sides, and does not fill it, yield the steps before that, and its paths
+    before and after the step. These differ if the step only renames it, but cannot be inverted.
     """
+    graph = history.graph
     for place, step in reversed(list(enumerate(route))):
         if field not in record_to_fields(graph.known(step.target)):
             return
         effect = effect_at(graph.effects((replace(step, lacking=()),)), field)
         if isinstance(effect, Unwritten) and field in record_to_fields(graph.known(step.source)):
-            yield route[:place], field
+            yield route[:place], field, field
+        elif isinstance(effect, Unwritten) and step.is_derived:
+            link = history.meanings.find_links(step.invert()).get(field)
+            if link and history.meanings.check_step(step.invert(), field, link.path) is TrialResult.HOLDS:
+                yield route[:place], link.path, field
         if (assignment := effect_to_assignment(effect)) is None or len(assignment.sources) != 1:
             return
         (field,) = assignment.sources

@@ -1,19 +1,9 @@
-"""A value beyond a reader's unsigned field is delivered with a warning, and stops only a job with `strict=all`."""
-
-import json
+"""A value beyond a reader's unsigned field arrives intact if its column holds it."""
 
 import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
-from pbio_spark.engine.reading import batches
-from pbio_spark.engine.reading.binary import ValueReader
-from pbio_spark.engine.reading.planner import InputSummary, ReadPlanner
-from pbio_spark.engine.reading.request import ReadRequest
-from pbio_spark.formats.store import FolderStore
-from pbio_spark.versioning.catalogue import Catalogue
-from tests.entries import entries
-from tests.entries.inputs import Input
 
 CODE = "PBIO_VALUE_BEYOND_TYPE"
 NARROW = {"count": {"n": "uint8"}}
@@ -56,82 +46,31 @@ def from_kafka(folder, old, new, row):
 @pytest.mark.more
 @pytest.mark.parametrize("read", [from_file, from_channel, from_subscription, from_live_channel, from_kafka])
 @pytest.mark.parametrize(
-    ("narrow", "wide", "fitting", "beyond"),
+    ("narrow", "wide", "beyond"),
     [
-        (pa.uint8(), pa.uint16(), 255, 300),
-        (pa.uint32(), pa.int64(), 0, -5),
-        (pa.uint64(), pa.int64(), None, -1),
-        (pa.list_(pa.struct({"a": "uint8"})), pa.list_(pa.struct({"a": "int16"})), [], [{"a": 1}, {"a": 256}]),
-        (pa.map_("string", "uint8"), pa.map_("string", "int16"), {"a": 1}, {"a": -1}),
+        (pa.uint8(), pa.uint16(), 300),
+        (pa.uint32(), pa.int64(), -5),
+        (pa.uint64(), pa.int64(), -1),
+        (pa.list_(pa.struct({"a": "uint8"})), pa.list_(pa.struct({"a": "int16"})), [{"a": 1}, {"a": 256}]),
+        (pa.map_("string", "uint8"), pa.map_("string", "int16"), {"a": -1}),
     ],
 )
-def test_a_value_beyond_the_type_is_a_doubt(tmp_path_factory, monkeypatch, caplog, read, narrow, wide, fitting, beyond):
+def test_a_value_beyond_the_type_arrives_intact(tmp_path, caplog, read, narrow, wide, beyond):
     old = pbio.Format.of(pa.schema({"n": narrow}))
     new = pbio.evolve(old, pa.schema({"n": wide}), changes={})
+    delivered = read(tmp_path, old, new, {"n": beyond})["n"]
+    assert (dict(delivered) if isinstance(beyond, dict) else delivered) == beyond
+    assert CODE not in caplog.text
 
-    def deliver(value, strict):
-        monkeypatch.setenv("PBIO_STRICT", strict)
-        delivered = read(tmp_path_factory.mktemp("data"), old, new, {"n": value})["n"]
-        return dict(delivered) if isinstance(value, dict) else delivered
 
-    assert deliver(fitting, "all") == fitting
-    assert deliver(beyond, "false") == beyond
-    assert caplog.text.count(CODE) == 1
+@pytest.mark.parametrize(("type_", "expression", "value"), [("int16", "m", 300), ("uint8", "m * 2", 150)])
+def test_a_step_that_assigns_the_value_refuses_it(tmp_path, type_, expression, value):
+    sender = pbio.evolve(NARROW, {"count": {"m": type_}}, changes={"n": expression})
     with pytest.raises(pbio.PbioError, match=CODE):
-        deliver(beyond, "all")
+        pbio.read_arrow(store(tmp_path, sender, {"m": value}), readerFormat=NARROW)
 
 
-@pytest.mark.more
-@pytest.mark.usefixtures("spark")  # so that the worker that has the session runs them
-@pytest.mark.parametrize(
-    "entry",
-    [
-        *entries.IN_SPARK,
-        *(entries.read_batches, entries.scan_by_polars, entries.write, entries.pbio_cat, entries.pbio_convert),
-    ],
-)
-def test_each_entry_stops_under_strict_all(tmp_path_factory, monkeypatch, request, entry):
-    store(folder := tmp_path_factory.mktemp("data"), WIDE, {"n": 300})
-    options = {"readerFormat": json.dumps(NARROW)}
-    if entry in entries.COMMANDS:
-        monkeypatch.setenv("PBIO_STRICT", "all")
-    else:
-        options["strict"] = "all"
-    with pytest.raises(Exception, match=CODE):
-        entry(entries.Read(Input(None, "", options=options, records=[(WIDE, {"n": 300})]), folder, request))
-
-
-@pytest.mark.parametrize(
-    ("sender", "row", "options"),
-    [
-        ({"count": {"n": "int16"}}, {"n": 300}, {"fieldAliases": {"m": "n"}}),
-        (pbio.evolve(NARROW, {"count": {"m": "int16"}}, changes={"n": "m"}), {"m": 300}, {}),
-        (pbio.evolve(NARROW, {"count": {"m": "uint8"}}, changes={"n": "m * 2"}), {"m": 150}, {}),
-        (WIDE, {"n": 300}, {"mode": "DROPMALFORMED"}),
-    ],
-)
-def test_no_route_hides_the_value(tmp_path, sender, row, options):
-    with pytest.raises(pbio.PbioError, match=CODE):
-        pbio.read_arrow(store(tmp_path, sender, row), readerFormat=NARROW, strict="all", **options)
-
-
-def test_rows_and_columns_that_are_not_selected_raise_nothing(tmp_path):
-    file = store(tmp_path, {"count": {"n": "int16", "id": "int8"}}, {"n": 1, "id": 1}, {"n": 300, "id": 2})
-    options = {"readerFormat": {"count": {"n": "uint8", "id": "int8"}}, "strict": "all"}
-    assert pbio.read_arrow(file, predicate="id = 1", **options).num_rows == 1
-    assert pbio.read_arrow(file, columns=["id"], predicate="n > 0", **options).num_rows == 2
-
-
-def test_values_that_always_fit_are_not_looked_at(tmp_path, monkeypatch):
-    monkeypatch.delattr(batches, "check_batch")
-    renamed = pbio.evolve(NARROW, {"count": {"m": "uint8"}}, changes={"n": "m"})
-    assert from_file(tmp_path, NARROW, renamed, {"m": 255}) == {"n": 255}
-    assert from_file(tmp_path, WIDE, NARROW, {"n": 255}) == {"n": 255}
-
-
-def test_a_format_that_only_a_task_finds_is_checked(tmp_path):
-    pbio.PbioSerializer(NARROW, tmp_path)({"n": 1})
-    request = ReadRequest.of_type(narrow := pbio.Format.of(NARROW), strict="all")
-    plan = ReadPlanner(request, Catalogue([narrow], FolderStore(str(tmp_path)))).plan(InputSummary([narrow]))
-    with pytest.raises(pbio.PbioError, match=CODE):
-        ValueReader(plan).read(pa.array([pbio.PbioSerializer(WIDE, tmp_path)({"n": 300})]))
+def test_the_value_is_not_written_as_that_type(tmp_path):
+    rows = pbio.scan(store(tmp_path, WIDE, {"n": 300}), readerFormat=NARROW)
+    with pytest.raises(pbio.PbioError):
+        pbio.write(rows, tmp_path / "copy", writeFormat=NARROW)

@@ -95,7 +95,7 @@ CHANGES = {
         {"lat": "deg * 1e7"},
         ([473977419], [47.3977419]),
         down=(BAD, [nan]),
-        plain={"lat": [473977419, None]},
+        plain=BAD,
     ),
     "7 millimetres": Change("alt:int32@mm", "altitude:float64@m", {"alt": "altitude"}, ([488123], [488.123])),
     "8 longer array": Change(

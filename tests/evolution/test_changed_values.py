@@ -182,7 +182,7 @@ def test_the_programs_of_a_reader_are_checked(folder):
 
     with pytest.raises(pbio.PbioError, match=rf"{BEYOND}.*x \(int16\) cannot hold"):
         transform().to_arrow()
-    assert transform().to_reader(columns=["id"]).read_all().to_pydict() == {"id": [0, 1]}
+    assert transform().to_polars().select("id").collect()["id"].to_list() == [0, 1]
     assert transform("return input.x < 100;").to_arrow().to_pydict() == {"id": [0], "x": [1]}
     assert "overflows" in refuse(folder, None, filter="{ return input.x * 40000 > 0; }").reason
 

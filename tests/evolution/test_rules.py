@@ -179,16 +179,13 @@ def ratios(tmp_path):
     return tmp_path
 
 
-def test_a_column_that_cannot_be_computed_is_null_and_empties_no_other(ratios, caplog):
-    assert (column(ratios, "p"), column(ratios, "q")) == ([1, None, 3, 0], [1, 0, 0, None])
-    assert "'p' is null where it cannot be computed" in caplog.text
-    assert column(ratios, "id", predicate="p IS NULL") == [1]
-    assert passing(ratios, "!present(input.p) || input.p == 3") == [1, 2]
-    program, schema = (
-        "{ output.id = input.id; output.n = input.p + 10; }",
-        pa.schema({"id": pa.int32(), "n": pa.int32()}),
-    )
-    assert [row["n"] for row in read(ratios, schema=schema, transform=program)] == [11, 10, 13, 10]
+def test_a_column_that_cannot_be_computed_fails_only_the_queries_that_use_it(ratios):
+    with pytest.raises(pbio.PbioError, match="PBIO_TRAP"):
+        read(ratios)
+    with pytest.raises(pbio.PbioError, match="PBIO_TRAP"):
+        read(ratios, columns=["id"], filter="{ return input.p == 3; }")
+    assert column(ratios, "a", columns=["id", "a"]) == [None, 6, 6, 0]
+    assert column(ratios, "p", mode="DROPMALFORMED") == [1, 3]
 
 
 def test_a_column_that_was_asked_for_fails_where_it_cannot_be_computed(ratios):
@@ -312,13 +309,6 @@ def test_a_copy_by_hand_keeps_its_meaning_unless_it_moves_elements(tmp_path, loo
     assert column(tmp_path, "v", **({} if shown == values else pinned(tmp_path))) == [[], shown]
 
 
-def test_a_filter_sees_the_columns_beside_one_that_cannot_be_computed(tmp_path):
-    old = typed(mean="int32", both="int32")
-    new = pbio.evolve(old, typed(sum="int32", n="int32"), changes={"mean": "sum / n", "both": "sum + n"})
-    fill(tmp_path, (old, {"mean": 1, "both": 1}), (new, {"sum": 4, "n": 0}))
-    assert passing(tmp_path, "input.both == 4 || input.mean > 100") == [1]
-
-
 def test_a_renamed_decimal_is_not_rounded_on_its_way_to_a_wide_column(tmp_path):
     narrow = typed(p="decimal(8,2)")
     wide = pbio.evolve(narrow, typed(p="decimal(12,4)"), changes={})
@@ -373,11 +363,12 @@ def test_a_subscriber_stops_at_an_event_with_another_program_than_its_channel(tm
     assert [event.values["x"] for event in events] in ([], [2])
 
 
-def test_a_computed_value_beyond_its_column_is_null(tmp_path):
+def test_a_computed_value_beyond_its_column_is_an_error(tmp_path):
     old = typed(sum="decimal(2,0)")
     new = pbio.evolve(old, typed(a="int32", b="int32"), "{ old.id = new.id; old.sum = new.a + new.b; }")
     fill(tmp_path, (old, {"sum": 1}), (new, {"a": 1, "b": 2}), (new, {"a": 99, "b": 2}))
-    assert column(tmp_path, "sum") == [1, 3, None]
+    with pytest.raises(pbio.PbioError, match=r"(?s)PBIO_VALUE_BEYOND_TYPE.*decimal.*\$\.sum"):
+        column(tmp_path, "sum")
 
 
 @pytest.mark.parametrize(("expression", "price"), [("price + tax", 10), ("price * 2", 20)])

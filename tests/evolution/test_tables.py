@@ -89,7 +89,7 @@ def test_a_scaled_column_has_the_bits_that_the_transform_gives(tmp_path):
     assert [row["price"] for row in read(tmp_path, **pinned(tmp_path))] == [2.5, *(n / 100 for n in range(1, 200))]
 
 
-def test_a_transform_that_may_trap_fills_no_column_of_a_plain_read(tmp_path):
+def test_a_transform_that_traps_leaves_the_stored_columns_of_a_plain_read(tmp_path):
     old, new = (
         {"load": {"host": "string", "average": "int32"}},
         {"load": {"name": "string", "total": "int32", "cpus": "int32"}},
@@ -97,7 +97,9 @@ def test_a_transform_that_may_trap_fills_no_column_of_a_plain_read(tmp_path):
     write(tmp_path / "1.ffs", old, {"host": "a", "average": 1})
     new = pbio.evolve(old, new, changes={"host": "name", "average": "total / cpus"})
     write(tmp_path / "2.ffs", new, {"name": "b", "total": 1, "cpus": 0})
-    assert read(tmp_path)[1] == {"host": "b", "average": None, "name": "b", "total": 1, "cpus": 0}
+    with pytest.raises(pbio.PbioError, match="PBIO_TRAP"):
+        read(tmp_path)
+    assert read(tmp_path, columns=["host", "total", "cpus"])[1] == {"host": "b", "total": 1, "cpus": 0}
 
 
 @pytest.mark.more

@@ -238,9 +238,7 @@ class Run:
                 rows = {row["id"]: row for row in read(path, reader, **options)}
         except ERRORS as error:
             return {f"{name}: error": error.code}
-        results = {
-            f"{name}: doubts a value": any("BEYOND_TYPE" in text and "has the value" in text for text in warnings)
-        }
+        results = {}
         results[f"{name}: warns of nulls"] = any(
             "probed" in text and re.search(" null (for|there)", text) for text in warnings
         )

@@ -11,6 +11,7 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
+from pbio_spark.formats.spellings import type_to_reader_type, with_name
 from tests.evolution.laws.spelled import (
     MEMBER_PLACES,
     STATES,
@@ -254,8 +255,7 @@ def test_the_defaults_of_a_dataclass_serve_its_readers_and_change_no_id(tmp_path
 
 @pytest.mark.more
 @pytest.mark.parametrize("is_nested", [False, True])
-@pytest.mark.usefixtures("doubts_warn")
-def test_the_default_of_a_dataclass_stands_for_names_of_all_later_versions(tmp_path, is_nested):
+def test_only_a_stated_default_stands_for_names_of_all_later_versions(tmp_path, is_nested):
     def make_type(*names):
         state = IntEnum("State", names)
         part = make_dataclass("Part", [("id", int), ("x", state, state.UNKNOWN)])
@@ -270,10 +270,12 @@ def test_the_default_of_a_dataclass_stands_for_names_of_all_later_versions(tmp_p
     third = pbio.evolve(second, make_type("UNKNOWN", "PAID", "SENT", "LOST"), changes={})
     rows = make_rows("PAID", "SENT", "LOST")
     expected = make_rows("PAID", "UNKNOWN", "UNKNOWN")
-    assert read(store(tmp_path / "3.ffs", third, rows), readerFormat=first) == expected
-    assert outcome(read, tmp_path / "3.ffs", readerFormat=pbio.Format.of(first)) == "PBIO_VALUE_BEYOND_TYPE"
+    stated = with_name(type_to_reader_type(first), first.__name__)
+    assert read(store(tmp_path / "3.ffs", third, rows), readerFormat=stated) == expected
+    for reader in (first, pbio.Format.of(first)):
+        assert outcome(read, tmp_path / "3.ffs", readerFormat=reader) == "PBIO_VALUE_BEYOND_TYPE"
     space = pbio.ChannelSpace.create(tmp_path / "space")
     space.create_channel("c", first)
     channel = space.evolve_channel("c", third)
     channel.submit(rows)
-    assert receive(channel, first) == expected
+    assert receive(channel, stated) == expected

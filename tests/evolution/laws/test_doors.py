@@ -53,7 +53,9 @@ RANGES = {
     "timestamp_ntz": ("timestamp_ntz", datetime(2024, 1, 1), datetime(2024, 1, 1, tzinfo=UTC), None),
     "interval": ({"type": "int64", "logical": "interval"}, timedelta(1), 7, None),
 }
-NARROWED = [name for name, (*_, wider) in RANGES.items() if wider and name != "unnamed number"]
+INTACT = ["uint8", "uint16", "uint32", "uint64", "code", "symbol"]
+"""The column of such a field holds the value beyond it, so a reader gets that as it was sent."""
+NARROWED = [name for name, (*_, wider) in RANGES.items() if wider and name not in ("unnamed number", *INTACT)]
 
 
 def is_refused(job, *arguments, **options):
@@ -96,15 +98,12 @@ def test_all_doors_take_and_refuse_the_same_values(tmp_path, name, place):
     ("kind", "column", "place"),
     [(STATES, pa.array([7]), "map"), ("char[5]", NO_TEXT, "list"), ("string", NO_TEXT.view(pa.string()), "pointer")],
 )
-def test_a_value_that_is_stored_intact_is_a_doubt(tmp_path, caplog, kind, column, place):
-    given = type_with(place, kind), None, table_with(place, column)
-    assert all(try_doors(tmp_path / "all", *given, "all").values())
-    assert not any(try_doors(tmp_path / "false", *given, False).values())
-    assert "PBIO_BAD_VALUE" in caplog.text
+def test_no_switch_stores_a_value_that_readers_would_refuse(tmp_path, kind, column, place):
+    assert all(try_doors(tmp_path, type_with(place, kind), None, table_with(place, column), False).values())
 
 
 @pytest.mark.more
-def test_values_outside_a_slice_or_below_a_null_raise_no_doubt(tmp_path):
+def test_values_outside_a_slice_or_below_a_null_are_not_judged(tmp_path):
     texts = pa.array([b"\xff", "ö".encode(), b"\xff"]).view(pa.string())
     parts = pa.StructArray.from_arrays([pa.array([7, 4, 7]), texts], ["x", "s"], mask=pa.array([False, False, True]))
     type_ = {"r": {"at": "*part"}, "part": {"x": STATES, "s": "string"}}
@@ -154,13 +153,11 @@ def test_an_evolution_judges_kept_and_later_events_as_dicts(tmp_path, name, plac
 
 
 @pytest.mark.parametrize(("name", "place"), [("uint32", "top"), ("symbol", "list"), ("code", "top")])
-def test_an_evolution_to_a_type_that_cannot_hold_a_kept_value_is_a_doubt(tmp_path, caplog, name, place):
+def test_a_value_that_its_column_holds_arrives_intact_after_an_evolution(tmp_path, name, place):
     beyond = RANGES[name][2]
-    assert outcome(narrow, tmp_path / "all", name, place, beyond, "all") == "PBIO_CANNOT_EVOLVE"
-    earlier = narrow(tmp_path / "false", name, place, beyond, False)
-    assert "PBIO_VALUE_BEYOND_TYPE" in caplog.text
+    earlier = narrow(tmp_path, name, place, beyond, None)
     earlier.submit(row_with(place, beyond))
-    assert receive(earlier, "r@1") == [row_with(place, beyond)] * 2
+    assert receive(earlier, "r@1") == receive(earlier, "r@2") == [row_with(place, beyond)] * 2
 
 
 def test_no_switch_lets_a_channel_evolve_to_floats_too_small_for_a_kept_value(tmp_path):
@@ -170,20 +167,11 @@ def test_no_switch_lets_a_channel_evolve_to_floats_too_small_for_a_kept_value(tm
 @pytest.mark.parametrize("live", [False, True])
 def test_events_of_a_wider_type_are_judged_by_the_fields_of_their_channel(tmp_path, live):
     space = pbio.ChannelSpace.create(tmp_path, strict="all")
-    channel = space.create_channel("c", type_with("top", "uint8"), live=live)
-    for value in (255, 256):
+    channel = space.create_channel("c", type_with("top", "int8"), live=live)
+    for value in (127, 128):
         table = table_with("top", pa.array([value])).append_column("more", [[1]])
-        assert is_refused(channel.submit, table) == (value == 256)
-        assert is_refused(channel.submit, row_with("top", value), format=type_with("top", "int16")) == (value == 256)
-
-
-@pytest.mark.more
-def test_events_with_further_symbols_are_judged_by_those_of_their_channel(tmp_path):
-    channel = pbio.ChannelSpace.create(tmp_path, strict="all").create_channel("c", type_with("map", STATES))
-    for name in ("RUN", "HOLD"):
-        assert is_refused(channel.submit, row_with("map", name), format=type_with("map", MORE_STATES)) == (
-            name == "HOLD"
-        )
+        assert is_refused(channel.submit, table) == (value == 128)
+        assert is_refused(channel.submit, row_with("top", value), format=type_with("top", "int16")) == (value == 128)
 
 
 UNTOUCHED = [("symbol", "top"), ("uint64", "list"), ("char", "map"), ("code", "structures")]

@@ -30,8 +30,8 @@ def folder(tmp_path):
     ("change", "expected"),
     [
         ("uint16 to uint32 by (unsigned short) $", {"older: 201": "4464", "table: 201": "70000"}),
-        ("uint8 to uint16", {"older: 201": "300", "older: doubts a value": True}),
-        ("more states to states", {"newer: 102": "HOLD", "newer: doubts a value": True}),
+        ("uint8 to uint16", {"older: 201": "300"}),
+        ("more states to states", {"newer: 102": "HOLD"}),
         ("int32 to float32", {"newer: 103": "16777216.0"}),
         ("int32 to int64 by $ and $ * 2", {"newer: 100": "6"}),
         ("float32 to float64", {"older: 204": BAD, "older: 205": "-inf", "table: 204": "1e+300"}),
@@ -222,14 +222,12 @@ def test_a_decimal_that_is_split_into_two_fields_is_not_filled_from_one(folder):
 
 
 @pytest.mark.more
-def test_a_float_becomes_the_nearest_decimal_and_only_a_null_is_a_doubt(folder, caplog):
+def test_a_float_becomes_the_nearest_decimal_or_a_bad_record(folder):
     new = pbio.evolve(typed("float64[]"), typed("decimal(4,2)[]"), changes={})
     folder.send([{"id": 1, "x": [19.99, -0.126]}], typed("float64[]"))
-    assert read_x(folder, new, strict="all") == [[Decimal("19.99"), Decimal("-0.13")]]
-    assert not caplog.messages
-    folder.send([{"id": 2, "x": [nan, 99.994, 99.996, -inf]}], typed("float64[]"))
-    assert read_x(folder, new, strict=False)[1] == [None, Decimal("99.99"), None, None]
-    assert "too large for the decimal 'x'" in caplog.text
+    assert read_x(folder, new) == [[Decimal("19.99"), Decimal("-0.13")]]
+    folder.send([{"id": 2, "x": [x]} for x in (nan, 99.994, 99.996, -inf)], typed("float64[]"))
+    assert read_x(folder, new, mode="DROPMALFORMED")[1:] == [[Decimal("99.99")]]
 
 
 @pytest.mark.parametrize("expression", ["x", "x * 10", "x * id", "fabs(x)"])

@@ -22,7 +22,7 @@ from ecode.columns.column import ITEMS, TARGET
 from ecode.types import INT64, Array, Basic, Default, Field, Kind, Record, Ref, Struct
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.arrays import build_symbols, build_text, intersect, without_null_keys
-from pbio_spark.engine.columns.decode.explain import explain_null_key
+from pbio_spark.engine.columns.decode.explain import beyond_to_text, explain_null_key
 from pbio_spark.engine.columns.defaults import default_of
 from pbio_spark.engine.columns.numbers import INT128, Conversion, field_to_conversion
 from pbio_spark.engine.values.lists import bitmap, nest, shape_lengths
@@ -230,7 +230,7 @@ class ProgramOutput:
             offsets = np.arange(0, 8 * count + 1, 8, dtype=np.int32)
             buffers = [validity, pa.py_buffer(offsets), pa.py_buffer(data.astype(">u8"))]
             return pa.Array.from_buffers(arrow_type, count, buffers)
-        return self._converted(conversion, data != 0 if conversion.store == "bool" else data, context)
+        return self._converted(mapped, conversion, data != 0 if conversion.store == "bool" else data, context)
 
     def conversion(self, basic: Basic, mapped: Mapped) -> tuple[Conversion, np.dtype[Any] | None]:
         """Return the conversion of a number, and its numpy type in the column if a cast is all it needs."""
@@ -240,10 +240,13 @@ class ProgramOutput:
         is_stored = not (conversion.is_checked or conversion.store in _CONVERTED or pa.types.is_boolean(mapped.arrow))
         return conversion, np.dtype(conversion.store) if is_stored else None
 
-    def _converted(self, conversion: Conversion, numbers: Any, context: _Context) -> pa.Array:
+    def _converted(self, mapped: Mapped, conversion: Conversion, numbers: Any, context: _Context) -> pa.Array:
         array, bad = conversion.to_array(numbers, bitmap(context.present))
         if bad is not None:
-            context.bad.append(context.rows()[bad if context.present is None else bad & context.present])
+            context.bad.append(rows := context.rows()[bad if context.present is None else bad & context.present])
+            reason, hint = beyond_to_text(mapped.arrow, is_named=False)
+            for row in rows.tolist():
+                context.errors[row] = PbioError("PBIO_VALUE_BEYOND_TYPE", reason, field=mapped.where, hint=hint)
         return array
 
     def _array(self, mapped: Mapped, array: Array, written: Column, context: _Context) -> pa.Array:
@@ -312,7 +315,7 @@ class ProgramOutput:
         arrow_type = mapped.arrow
         if mapped.rule is FieldRule.DECIMAL:
             halves = np.frombuffer(items.data, np.int64, 2 * len(lengths)).reshape(-1, 2)
-            return self._converted(self.conversion(INT128, mapped)[0], halves, context)
+            return self._converted(mapped, self.conversion(INT128, mapped)[0], halves, context)
         offsets = np.zeros(len(lengths) + 1, np.int32)
         np.cumsum(lengths, out=offsets[1:])
         buffers = [bitmap(context.present), pa.py_buffer(offsets), pa.py_buffer(items.data)]

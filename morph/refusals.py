@@ -27,8 +27,9 @@ OVERFLOW, RESULT_MISFIT = f"{TRAP}L", "cannot hold the result"
 """The same in a user's expression. The letter tells it from the user's own `1 / 0`."""
 
 ASSIGNED_MISFIT, WRAPS = "cannot hold the value that is assigned", "overflows"
+RETURN_MISFIT = "becomes zero"
 DECIMAL_MISFIT = "is NaN, or too large for its decimal"
-"""The reasons of the checks that readers add to a program (`chains.checks`). The first two go on with a line."""
+"""The reasons of the checks that readers add to a program (`chains.checks`). All but the last go on with a line."""
 
 _MARK = ";  // bad record: "
 _STORED_TYPE = re.compile(

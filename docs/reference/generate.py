@@ -368,13 +368,13 @@ Plain `pbio cat` prints dates and times as their stored numbers, such as `19783`
 
 Columns of Arrow and Spark must be of the field's kind: cast a `DOUBLE` column before writing it to an integer field.
 
-A value beyond its field is noticed in a dict, a table and a DataFrame alike, at any depth. Two kinds can be stored
-intact, so they are [doubts](doubts.md), and a write with `strict=false` stores them:
+A value beyond its field is refused in a dict, a table and a DataFrame alike, at any depth. That includes two kinds that other
+writers may have stored:
 
 | value | is a bad record, unless the reader |
 | --- | --- |
-| a number without a name in an enumeration, from a column of integers or as digits | asks for `BIGINT` |
-| text that is not UTF-8, from a column of strings or bytes | sets `encoding`, or asks for `BINARY` |
+| a number without a name in an enumeration | asks for `BIGINT` |
+| text that is not UTF-8 | sets `encoding`, or asks for `BINARY` |
 
 ## Defaults
 

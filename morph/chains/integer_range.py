@@ -62,7 +62,7 @@ from ecode.typed.walking import has_assignment, is_of_output, with_children
 from ecode.types import FLOAT64, INT32, INT64, UINT8, Basic, Kind
 from morph.analysis.ranges import Range, combine, find_limits, find_range, is_sum, is_within
 from morph.chains.traps import Traps
-from morph.refusals import ASSIGNED_MISFIT, WRAPS, find_refusal
+from morph.refusals import ASSIGNED_MISFIT, RETURN_MISFIT, WRAPS, find_refusal
 from morph.units import Path, overlaps
 
 
@@ -129,6 +129,11 @@ class _Checker:
             case Arithmetic(op="/") if is_signed(node.type) and not node.is_cast:
                 tested = self._test_quotient(node, is_stored)
                 return self._require(tested, node, (), f"a result ({node.type}) {WRAPS}")
+            case Convert(is_cast=False) if is_stored and node.type.kind is Kind.UNSIGNED:
+                tested = self._test_value(node, node.type, limits(node.type), is_stored)
+                return self._require(tested, node, (), f"an operand ({node.type}) {WRAPS}")
+            case Return(value=Convert(is_cast=False) as result) if self._may_drop:
+                return replace(node, value=self._check_verdict(result))
             case Arithmetic(op="+" | "-" | "*" | "/") | Negate() | Convert():
                 return with_children(node, onward)
             case Choice():
@@ -141,6 +146,19 @@ class _Checker:
     def _let_wrap[N: Typed](self, node: N) -> N:
         """Check only the operands of a sum."""
         return with_children(node, self._let_wrap) if is_sum(node) else self.visit(node)
+
+    def _check_verdict(self, result: Convert) -> Expression:
+        """A result whose low bits are zero must not drop the record."""
+        assert isinstance(result.value.type, Basic)
+        if is_floating(result.value.type) or result.value.type.size <= result.type.size:
+            return self.visit(result)
+        before: list[Expression] = []
+        kept = self.traps.keep(self.visit(result.value), before)
+        cut = replace(result, value=kept)
+        test = Logical(self._at, INT32, "||", self._compare(kept, "==", 0), self._compare(cut, "!=", 0))
+        return self._require(
+            _Tested(cut, before, [test]), result, (), f"the returned value ({result.type}) {RETURN_MISFIT}"
+        )
 
     def _check_argument(self, call: Call, is_stored: bool, node: Typed) -> Typed:
         if not (isinstance(node, Convert) and not node.is_cast and is_signed(node.type)):
@@ -159,7 +177,7 @@ class _Checker:
             return replace(node, place=self.visit(node.place), value=self._let_wrap(node.value))
         before: list[Expression] = []
         place = self._fix_place(node.place, before)
-        old = self.traps.keep(Read(self._at, type_, place) if not node.is_old else Read(node.at, type_, place), before)
+        old = self.traps.keep(Read(node.at, type_, place), before)
         result = Arithmetic(node.at, common, node.op, _convert(old, common), node.value)
         checked = self._check_assignment(Assign(node.at, type_, place, _convert(result, type_), node.resizes))
         return Sequence(node.at, type_, (*before, checked), old) if node.is_old else _after(before, checked)
@@ -388,11 +406,6 @@ def _after(before: Collection[Expression], value: Expression) -> Expression:
     return Sequence(value.at, value.type, tuple(before), value) if before else value
 
 
-def _is_part(node: Expression) -> bool:
-    """Whether an operand of a sum belongs to that sum."""
-    return is_sum(node) and not node.is_cast
-
-
 def _unconverted(operand: Expression) -> Expression:
     """Return the integer that an operand is before C makes it unsigned."""
     return operand.value if isinstance(operand, Convert) and not operand.is_cast else operand
@@ -411,10 +424,12 @@ def _map_operands[N: Arithmetic | Negate](node: N, change: Callable[[Expression]
 
 def _find_true_range(node: Arithmetic | Negate, ranges: list[Range]) -> Range:
     """Return the bounds of a sum that does not wrap, and add those of all its parts to a list."""
-    operands = [(0.0, 0.0)] * isinstance(node, Negate)
+    operands: list[Range] = [(0, 0)] * isinstance(node, Negate)
     for part in cast(Iterator[Expression], children(node)):
-        is_part = is_sum(part) and not part.is_cast
-        operands.append(_find_true_range(part, ranges) if is_sum(part) and is_part else find_range(_unconverted(part)))
+        if is_sum(part) and not part.is_cast:
+            operands.append(_find_true_range(part, ranges))
+        else:
+            operands.append(find_range(_unconverted(part)))
     found = combine("-" if isinstance(node, Negate) else node.op, *operands)
     ranges += (*operands, found)
     return found
@@ -422,7 +437,6 @@ def _find_true_range(node: Arithmetic | Negate, ranges: list[Range]) -> Range:
 
 def _widen(node: Expression, type_: Basic, at: int) -> Expression:
     """Return a sum that computes in another type."""
-    if not _is_part(node):
-        return Convert(at, type_, _unconverted(node))
-    assert isinstance(node, Arithmetic | Negate)
+    if not is_sum(node) or node.is_cast:
+        return _convert(_unconverted(node), type_)
     return replace(with_children(node, lambda part: _widen(cast(Expression, part), type_, at)), at=at, type=type_)

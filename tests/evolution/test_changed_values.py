@@ -11,7 +11,10 @@ import pyarrow as pa
 import pytest
 
 import pbio_spark as pbio
+from pbio_spark.channels import Source
 from pbio_spark.engine.reading import planner
+from tests.channels.derive.test_plain import UNUSED
+from tests.channels.spaces import surviving
 from tests.evolution.places import Channel, Folder, LiveChannel
 
 BEYOND = "PBIO_VALUE_BEYOND_TYPE"
@@ -66,6 +69,8 @@ WRAPS = {
     "product": ("old.x = new.x * 1000;", "int64", "int32", {2147483: 2147483000}, 2147484),
     "square": ("old.x = new.x * new.x / 2;", "int64", "int64", {2**31: 2**61}, 2**32),
     "unsigned product": ("old.x = new.x * new.x;", "uint32", "uint32", {65535: 65535**2}, 65536),
+    "unsigned operand": ("old.x = new.x / 2u;", "int64", "int32", {7: 3}, -2),
+    "counter": ("int n = new.x; n++; old.x = n;", "int64", "int32", {7: 8}, 2**31 - 1),
     "variable": ("short n = new.x; old.x = n;", "int32", "int64", {-32768: -32768}, 70000),
     "constant": ("if (new.x) old.x = 70000;", "int16", "int32", {0: 0}, 1),
     "pointer": ("short n; if (new.x) { n = *new.x; old.x = &n; }", "*int16", "*int32", {None: None, 7: 7}, 70000),
@@ -185,6 +190,7 @@ def test_the_programs_of_a_reader_are_checked(folder):
     assert transform().to_polars().select("id").collect()["id"].to_list() == [0, 1]
     assert transform("return input.x < 100;").to_arrow().to_pydict() == {"id": [0], "x": [1]}
     assert "overflows" in refuse(folder, None, filter="{ return input.x * 40000 > 0; }").reason
+    assert "!= 0" in refuse(folder, None, filter="{ return (long) input.x << 32; }").hint
 
 
 @pytest.mark.more
@@ -223,6 +229,27 @@ def test_a_subscriber_gets_no_wrapped_value(tmp_path, kind, count):
             if kind is Channel:
                 subscription.run()
     assert rows == [7] * count + [8] * count
+
+
+@pytest.mark.more
+@pytest.mark.parametrize("services", [[], ["double unused(double x)"]], ids=["kernel", "interpreter"])
+def test_a_derived_channel_gets_no_wrapped_value(tmp_path, caplog, services):
+    old, new = evolve_by(COPY, typed("int16"), typed("int32"))
+    pbio.ChannelSpace.create(tmp_path)
+    space = pbio.ChannelSpace.open(tmp_path, source=Source(services=[UNUSED]))
+    space.create_channel("c", old)
+    program = "{ output.id = input.id; output.x = input.x; return 1; }"
+    small = space.derive_channel("small", "c", transform=program, type=typed("int8"), services=services)
+    space.evolve_channel("c", new).submit([{"id": 1, "x": x} for x in (65537, 257, 1)])
+    assert surviving(small, "x") == [1]
+    assert "cannot hold the value" in caplog.text
+
+
+@pytest.mark.more
+def test_checks_make_no_step_too_large_for_its_kernel(folder):
+    old, new = evolve_by("old.x += new.x * new.x;" * 800, typed("int16"), typed("int32"))
+    send(folder, [6, 7], new)
+    assert read_x(folder, old, mode="DROPMALFORMED") == [28800]
 
 
 @pytest.mark.more

@@ -6,7 +6,7 @@ import ecode
 from ecode import TrapKind
 from ecode.library.text import BAD_TEXT
 from ecode.support.remedies import Remedies, Remedy
-from morph.refusals import ASSIGNED_MISFIT, DECIMAL_MISFIT, NOT_NULLABLE, WRAPS, find_refusal
+from morph.refusals import ASSIGNED_MISFIT, DECIMAL_MISFIT, NOT_NULLABLE, RETURN_MISFIT, WRAPS, find_refusal
 from pbio_spark.base.errors import PbioError
 from pbio_spark.formats import Format
 
@@ -60,6 +60,8 @@ def _hint_at_refusal(remark: str, *, is_step: bool) -> str:
         remedies.append("let the program limit the value, or cast it to that type if it may wrap")
     elif f"{WRAPS} in line" in remark:
         remedies.append("let the program cast an operand to `long` or `double`, or the result if it may wrap")
+    elif f"{RETURN_MISFIT} in line" in remark:
+        remedies.append("return a comparison, as in `return x != 0;`")
     elif not is_step:
         remedies.append("give the field a wider type, or let the program cast the value")
     return Remedies(*remedies, _LEAVE_OUT)

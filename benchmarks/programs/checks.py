@@ -1,6 +1,6 @@
-"""Checks of values: a scan whose step may change a value unasked, against one whose step orders the same change.
+"""Checks of values: a scan whose step may refuse a value, against one whose step orders what becomes of it.
 
-Both give the same table. Only the first runs a probe, which finds nothing, and so looks at every record.
+Both give the same table, since every value fits.
 """
 
 from __future__ import annotations
@@ -38,21 +38,19 @@ def _compare(fields: dict[str, str], table: pa.Table) -> Iterator[Row]:
 
     with tempfile.TemporaryDirectory() as folder:
         old = typed("int16")
-        scans = []
-        for number, cast in enumerate(("", "(short)")):
-            new = pbio.evolve(old, typed("int32"), f"{{ old.x = {cast} new.x; }}", changes={})
-            scans.append(partial(_scan, store(f"{folder}/{number}.ffs", new, np.int32), readerFormat=old))
-        yield Row(
-            f"{1 + len(fields)} numbers, one is narrowed",
-            "with a cast",
-            *side_by_side(scans[0], scans[1], 9),
-            RECORDS,
-            goal=0.95,
-        )
+        for what, value in (("narrowed", "new.x"), ("squared and narrowed", "(new.x * new.x / 100)")):
+            scans = []
+            for number, ordered in enumerate(
+                (value, f"(short) {value.replace('new.x * new.x', '(int) (new.x * new.x)')}")
+            ):
+                new = pbio.evolve(old, typed("int32"), f"{{ old.x = {ordered}; }}", changes={})
+                scans.append(partial(_scan, store(f"{folder}/{number}.ffs", new, np.int32), readerFormat=old))
+            times = side_by_side(scans[0], scans[1], 9)
+            yield Row(f"{1 + len(fields)} numbers, one is {what}", "with casts", *times, RECORDS, goal=0.95)
 
         new = pbio.evolve(typed("float64"), typed(["decimal(8,2)", 0]), changes={})
-        probed = partial(_scan, store(f"{folder}/floats.ffs", typed("float64"), np.float64), readerFormat=new)
-        times = side_by_side(probed, partial(probed, defaults={"x": 0}), 9)
+        checked = partial(_scan, store(f"{folder}/floats.ffs", typed("float64"), np.float64), readerFormat=new)
+        times = side_by_side(checked, partial(checked, defaults={"x": 0}), 9)
         yield Row(f"{1 + len(fields)} numbers, one becomes a decimal", "with `defaults`", *times, RECORDS, goal=0.95)
 
 

@@ -368,8 +368,8 @@ Plain `pbio cat` prints dates and times as their stored numbers, such as `19783`
 
 Columns of Arrow and Spark must be of the field's kind: cast a `DOUBLE` column before writing it to an integer field.
 
-A value beyond its field is refused in a dict, a table and a DataFrame alike, at any depth. That includes two kinds that other
-writers may have stored:
+A value beyond its field is refused in a dict, a table and a DataFrame alike, at any depth. That includes two
+kinds that other writers may have stored:
 
 | value | is a bad record, unless the reader |
 | --- | --- |

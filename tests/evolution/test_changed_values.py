@@ -16,6 +16,7 @@ from pbio_spark.engine.reading import planner
 from tests.channels.derive.test_plain import UNUSED
 from tests.channels.spaces import surviving
 from tests.evolution.places import Channel, Folder, LiveChannel
+from tests.selection import LONG
 
 BEYOND = "PBIO_VALUE_BEYOND_TYPE"
 
@@ -246,6 +247,7 @@ def test_a_derived_channel_gets_no_wrapped_value(tmp_path, caplog, services):
 
 
 @pytest.mark.more
+@pytest.mark.skipif(not LONG, reason="it compiles for ten seconds")
 def test_checks_make_no_step_too_large_for_its_kernel(folder):
     old, new = evolve_by("old.x += new.x * new.x;" * 800, typed("int16"), typed("int32"))
     send(folder, [6, 7], new)

@@ -1,7 +1,6 @@
 """The law of integers: drawn arithmetic gives the true result or a bad record, alike in a read and the interpreter."""
 
 import math
-import os
 from random import Random
 
 import pytest
@@ -11,6 +10,7 @@ import pbio_spark as pbio
 from morph.chains.checks import add_checks
 from morph.transforms import compile_transform
 from tests.evolution.places import Folder
+from tests.selection import LONG
 
 LIMITS = {f"int{bits}": (-(2 ** (bits - 1)), 2 ** (bits - 1) - 1) for bits in (8, 16, 32, 64)}
 LIMITS |= {f"uint{bits}": (0, 2**bits - 1) for bits in (8, 16, 32, 64)}
@@ -40,7 +40,7 @@ def draw_value(chance, type_):
 
 
 @pytest.mark.more
-@pytest.mark.parametrize("seed", range(300 if os.environ.get("PBIO_LONG") else 6))
+@pytest.mark.parametrize("seed", range(300 if LONG else 6))
 def test_a_result_is_true_or_refused(tmp_path, seed):
     chance = Random(seed)
     types = {name: chance.choice(list(LIMITS)) for name in "ab"}

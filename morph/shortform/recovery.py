@@ -22,12 +22,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from itertools import pairwise, takewhile
 
-from ecode import Mode, Program
+from ecode import Program
 from ecode.analysis.slices import written_paths
 from ecode.passes.written_fields import field_path
 from ecode.syntax import tree as syntax
@@ -37,11 +36,8 @@ from ecode.typed import Assign, Block, Evaluate, If, Logical, Loop, Structs, Typ
 from morph.analysis.assignments import is_refusal, program_to_writes
 from morph.analysis.marks import find_marked, find_nulled, find_tested
 from morph.analysis.pointees import Pointing, without_pointees
-from morph.effects import parameter_type
 from morph.refusals import MISFIT, OVERFLOW, TRAP
-from morph.shortform.expressions import NotExpressibleError, parse_formula
-from morph.shortform.scales import find_scale_doubts
-from morph.units import Path, record_to_leaves
+from morph.units import Path
 
 
 @dataclass(frozen=True)
@@ -168,18 +164,6 @@ def recover_expressions(program: Program) -> Mapping[Path, str]:
     for path, text in _list_writes(without_pointees(program.checked.body), program, statements):
         texts[path] = "" if path in texts else text
     return {path: text for path, text in texts.items() if text}
-
-
-def warn_of_scales(program: Program) -> Iterator[str]:
-    """Doubt the scales of a stored step's expressions. One of a single field may be a generated conversion."""
-    source, prefix = parameter_type(program, Mode.IN), program.params[0].name
-    fields = record_to_leaves(parameter_type(program, Mode.OUT))
-    for path, text in recover_expressions(program).items():
-        result = text.removesuffix(f" : {OVERFLOW}").partition(" ? ")[2] if text.endswith(OVERFLOW) else text
-        with suppress(NotExpressibleError):  # it reads a variable
-            if path in fields and len({*parse_formula(result, source, prefix).mentions}) > 1:
-                doubts = find_scale_doubts(result, source, prefix, fields[path], is_generated=True)
-                yield from (f"{'.'.join(path)}: {doubt}" for doubt in doubts)
 
 
 @lru_cache(maxsize=64)

@@ -1,7 +1,7 @@
 """Expressions see decimals and times as stored numbers. `find_scale_doubts` finds those that overlook it.
 
 A constant beside such a field is a stored number too: `price > 100` compares with 1.00. A cast says that this is meant.
-So it does between a decimal and a plain integer: `(long) price` gives cents.
+A cast of the whole value settles every scale: `(long) price` gives cents. `morph.suspects.rescaled` follows programs.
 
 >>> from ecode.types import INT64, record
 >>> price, weight = (Field(name, INT64, Notes("decimal(12,2)")) for name in ("price", "weight"))
@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import math
 import re
+from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
@@ -35,13 +36,13 @@ _ONE = Fraction(1)
 _NUMBER = re.compile(r"-?\d*\.?\d+")
 _NO_CORRECTION = "timestamps and intervals count microseconds, and dates count days"
 _CAST = "a cast of the field or of the constant, such as (long), says that stored numbers are meant"
-_PER_SECOND = dict.fromkeys(("timestamp", "timestamp_ntz", "interval"), Fraction(10**6)) | {"date": _ONE / 86400}
-_KEEPING = (*ROUNDINGS, "fabs", "hypot", "fmod", "remainder")
+PER_SECOND = dict.fromkeys(("timestamp", "timestamp_ntz", "interval"), Fraction(10**6)) | {"date": _ONE / 86400}
+KEEPING = (*ROUNDINGS, "fabs", "hypot", "fmod", "remainder")
 """Functions whose result has the scale of their arguments."""
 
 
 @dataclass(frozen=True, slots=True)
-class _Amount:
+class Amount:
     """A part of an expression, with its corrected text.
 
     Attributes:
@@ -52,6 +53,8 @@ class _Amount:
         is_stored: whether it is the stored number of a decimal or a time, and no cast has said that this is meant.
         constant: if it is made of constants alone and has no cast, the text of one that is not zero.
         is_counted: whether a cast to an integer has said that its fields count their last digits, such as cents.
+        is_open: whether it may have any scale, and so may a product with it.
+        units: those that its fields state.
     """
 
     term: Term
@@ -62,32 +65,29 @@ class _Amount:
     is_stored: bool = False
     constant: str = ""
     is_counted: bool = False
+    is_open: bool = False
+    units: frozenset[str] = frozenset()
 
 
-def find_scale_doubts(
-    text: str, source: Record, prefix: str, target: Field, *, is_generated: bool = False
-) -> list[ScaleDoubt]:
+def find_scale_doubts(text: str, source: Record, prefix: str, target: Field) -> list[ScaleDoubt]:
     """The doubts about the factors that an expression lacks, and about its constants.
-
-    Args:
-        is_generated: whether the text is that of a stored program. Its constants may be `evolve`'s own.
 
     Raises NotExpressibleError, also for arithmetic on decimals of more than 18 digits.
     """
-    if not any(_is_scaled(field.notes) for field in (target, *record_to_fields(source).values())):
+    if not any(is_scaled(field.notes) for field in (target, *record_to_fields(source).values())):
         return []
     reader = TermReader(text, source, prefix, target)
     paths = [mention.path for mention in reader.formula.mentions]
     read = (field for path, field in record_to_fields(source).items() if any(path[: len(p)] == p for p in paths))
-    meanings = {field.notes.logical for field in (target, *read) if _is_scaled(field.notes)}
+    meanings = {field.notes.logical for field in (target, *read) if is_scaled(field.notes)}
     if reader.formula.copied or not meanings:
         return []
-    has_times = not meanings.isdisjoint(_PER_SECOND)
-    follower = _Follower(reader, has_times=has_times)
+    has_times = not meanings.isdisjoint(PER_SECOND)
+    follower = _ExpressionFollower(reader, has_times=has_times)
     follower.correct(target)
     has_mismatch = follower.has_corrected
-    constant = "" if is_generated else follower.unscaled
-    if not (has_mismatch or constant):
+    constant = follower.unscaled
+    if not (has_mismatch or constant) or isinstance(reader.tree, syntax.Cast):
         return []
     follower.has_corrected, follower.unscaled = True, ""
     corrected = follower.correct(target)  # now that all constants count as what they say
@@ -104,7 +104,7 @@ def find_scale_doubts(
     return doubts
 
 
-class _Follower:
+class ScaleFollower(ABC):
     """Follows the scales through an expression, and corrects its text.
 
     Attributes:
@@ -112,34 +112,16 @@ class _Follower:
         unscaled: the first constant that meets a stored number and is not corrected.
     """
 
-    def __init__(self, reader: TermReader, *, has_times: bool) -> None:
-        self._reader, self._has_times = reader, has_times
+    def __init__(self, *, has_times: bool) -> None:
+        self._has_times = has_times
         self.has_corrected = self.has_other_units = False
         self.unscaled = ""
-        self._units: set[str] = set()
 
-    def correct(self, target: Field) -> str:
-        result, wanted = self.follow(self._reader.tree), self.measure(Term("", field=target))
-        _check_alike([result, wanted])
-        if self._counts_last_digits(result, target):
-            wanted = replace(wanted, scale=result.scale)
-        text = self.align(self._scale_constant(result, wanted), wanted).term.text
-        if shape(target.type).core in (FLOAT32, FLOAT64) or not (result.scale and self.has_corrected):
-            return text
-        rounding = "floor" if target.notes.logical == "date" else "round"
-        return f"{rounding}({text})" if " / " in text or self._reader.read(self._reader.tree).has_fraction else text
+    @abstractmethod
+    def read(self, node: syntax.Expression) -> Amount:
+        """Return the amount of a node that `follow` does not take apart, such as a field or a constant."""
 
-    def _counts_last_digits(self, result: _Amount, target: Field) -> bool:
-        """Return True if a cast passes stored numbers between a decimal and a plain integer.
-
-        Two fields that state one unit must have one amount, so a cast does not settle their scales.
-        """
-        if self._has_times or not result.is_counted or shape(target.type).core in (FLOAT32, FLOAT64):
-            return False
-        has_one_unit = any(same_unit(unit, target.notes.units) for unit in self._units if target.notes.units)
-        return result.is_stated != _is_scaled(target.notes) and not has_one_unit
-
-    def follow(self, node: syntax.Expression) -> _Amount:
+    def follow(self, node: syntax.Expression) -> Amount:
         match node:
             case syntax.Binary():
                 return self._apply(node.op, self.follow(node.left), self.follow(node.right))
@@ -151,7 +133,7 @@ class _Follower:
             case syntax.Conditionals():
                 return self._choose(node.alternatives, node.otherwise)
             case syntax.Unary() | syntax.Cast():
-                _check_narrow(amount := self.follow(node.operand))
+                self._check_narrow(amount := self.follow(node.operand))
                 op = node.op if isinstance(node, syntax.Unary) else f"({spell_type(node.type)}) "
                 term = Term(op + amount.term.after("!"), RANKS["!"])
                 if isinstance(node, syntax.Cast):
@@ -160,72 +142,73 @@ class _Follower:
                         is_whole and amount.term.is_integer and amount.term.field is not None
                     )
                     return replace(amount, term=term, is_stored=False, constant="", is_counted=is_counted)
-                return _Amount(term) if op in "!~" else replace(amount, term=term)
+                return Amount(term) if op in "!~" else replace(amount, term=term)
             case syntax.Call(function=syntax.Name(name=name)) if node.arguments:
                 return self._call(name, list(map(self.follow, node.arguments)))
-            case syntax.Name() if not self._reader.names_field(node):
-                return _Amount(Term(node.name))
-        term = self._reader.read(node)
-        if term.field and term.field.notes.units:
-            self._units.add(term.field.notes.units)
-        return self.measure(term)
+        return self.read(node)
 
-    def measure(self, term: Term) -> _Amount:
+    def measure(self, term: Term) -> Amount:
         """Of a field or a constant."""
         if term.field is None:
             is_factor = term.is_constant and 0 < term.low < math.inf
-            return (
-                _Amount(term, factors=(Fraction(repr(term.low)),), constant=term.text) if is_factor else _Amount(term)
-            )
+            return Amount(term, factors=(Fraction(repr(term.low)),), constant=term.text) if is_factor else Amount(term)
         notes, core = term.field.notes, shape(term.field.type).core
-        scale = _PER_SECOND.get(notes.logical or "", Fraction(10 ** count_decimals(notes)))
-        is_stated = _is_scaled(notes) or (core in (FLOAT32, FLOAT64) and not self._has_times)
-        if self._has_times and notes.units and notes.logical not in _PER_SECOND:
+        scale = PER_SECOND.get(notes.logical or "", Fraction(10 ** count_decimals(notes)))
+        is_stated = is_scaled(notes) or (core in (FLOAT32, FLOAT64) and not self._has_times)
+        if self._has_times and notes.units and notes.logical not in PER_SECOND:
             try:
                 scale, is_stated = scale * units_to_scale("s", notes.units).factor, True
             except NotExpressibleError:
                 self.has_other_units = True
-        return _Amount(term, scale, (), is_stated, core == CHAR and _is_scaled(notes), _is_scaled(notes))
+        amount = Amount(term, scale, (), is_stated, core == CHAR and is_scaled(notes), is_scaled(notes))
+        return replace(amount, units=frozenset(filter(None, [notes.units])))
 
-    def align(self, amount: _Amount, wanted: _Amount) -> _Amount:
+    def align(self, amount: Amount, wanted: Amount) -> Amount:
         """An amount in the scale of another."""
         if amount.scale is None or wanted.scale is None or self._fits(amount, wanted):
             return amount
         self.has_corrected, ratio = True, wanted.scale / amount.scale
         if self._has_times:  # a wrong conversion, as in `(end - start) / 1000` for seconds
             ratio /= math.prod(factor for factor in amount.factors if _converts_times(factor))
-        op, number = ("*", str(ratio)) if ratio.denominator == 1 else ("/", repr(float(1 / ratio)))
+        op, number = ("*", self._spell_factor(ratio)) if ratio.denominator == 1 else ("/", repr(float(1 / ratio)))
         return replace(wanted, term=join(op, amount.term, Term(number), None), factors=())
 
-    def _fits(self, amount: _Amount, wanted: _Amount) -> bool:
-        scales = {amount.scale or _ONE}
-        for factor in amount.factors[:12]:
-            scales |= {scale * factor for scale in scales}
-        is_chosen = any(self._has_times or _is_power(factor, 10) for factor in amount.factors)
-        return wanted.scale in scales or (is_chosen and not (amount.is_stated and wanted.is_stated))
+    def _spell_factor(self, factor: Fraction) -> str:
+        return str(factor)
 
-    def _unify(self, amounts: Sequence[_Amount]) -> tuple[list[Term], _Amount]:
+    def _fits(self, amount: Amount, wanted: Amount) -> bool:
+        is_chosen = any(self._has_times or _is_power(factor, 10) for factor in amount.factors)
+        return wanted.scale in list_scales(amount) or (is_chosen and not (amount.is_stated and wanted.is_stated))
+
+    def _unify(self, amounts: Sequence[Amount]) -> tuple[list[Term], Amount]:
         """Amounts in one scale, and the one that gives it: one that all fit, or else the finest."""
         scaled = sorted((a for a in amounts if a.scale), key=lambda a: (not a.is_stated, -(a.scale or 0)))
         fitting = (model for model in scaled if all(self._fits(amount, model) for amount in scaled))
         constant = next((amount.constant for amount in amounts if amount.constant), "")
-        model = next(fitting, scaled[0] if scaled else _Amount(Term(""), constant=constant))
+        if not scaled:
+            model = Amount(Term(""), constant=constant, is_open=any(amount.is_open for amount in amounts))
+        elif (fitted := next(fitting, None)) is not None:
+            model = fitted
+        else:  # each may have been brought to a third scale
+            shared = set.intersection(*map(list_scales, scaled))
+            is_one = len({(amount.scale or _ONE) * math.prod(amount.factors) for amount in scaled}) == 1
+            model = replace(scaled[0], scale=max(shared), factors=()) if shared and not is_one else scaled[0]
         model = replace(model, is_counted=bool(scaled) and all(amount.is_counted for amount in scaled))
         amounts = [self._scale_constant(amount, model) for amount in amounts]
         if len({(amount.scale or _ONE) * math.prod(amount.factors) for amount in scaled}) == 1:
             return [amount.term for amount in amounts], model
         return [self.align(amount, model).term for amount in amounts], model
 
-    def _scale_constant(self, amount: _Amount, model: _Amount) -> _Amount:
+    def _scale_constant(self, amount: Amount, model: Amount) -> Amount:
         """A constant in the scale of what it meets, or else as it is. Other amounts stay."""
         if (stored := self._to_stored(amount, model)) is not None:
             self.has_corrected = True
-            return _Amount(Term(f"(long) {stored}", RANKS["!"]))
+            return Amount(Term(f"(long) {stored}", RANKS["!"]))
         if amount.constant and self._lacks_scale(amount, model):
             self.unscaled = self.unscaled or amount.constant
         return amount
 
-    def _to_stored(self, amount: _Amount, model: _Amount) -> Fraction | None:
+    def _to_stored(self, amount: Amount, model: Amount) -> Fraction | None:
         """Beside a decimal, 99.99 is no stored number; nor is 1, in an expression that overlooks scales elsewhere."""
         scale = model.scale or _ONE
         if self._has_times or scale == 1 or not (amount.constant and _NUMBER.fullmatch(amount.term.text)):
@@ -235,53 +218,116 @@ class _Follower:
         is_rescaled = any(_is_power(factor, 10) for factor in model.factors)
         return value * scale if is_meant and not is_rescaled and (value * scale).denominator == 1 else None
 
-    def _lacks_scale(self, constant: _Amount, model: _Amount) -> bool:
+    def _lacks_scale(self, constant: Amount, model: Amount) -> bool:
         """Whether neither side has the factor between a constant and a stored number, as `5 * 100` or `price / 100`."""
-        if not model.is_stored or self._fits(model, _Amount(Term(""), _ONE)):
+        if not model.is_stored or self._fits(model, Amount(Term(""), _ONE)):
             return False
         return len(constant.factors) < 2 or not self._fits(replace(constant, is_stated=True), model)
 
-    def _apply(self, op: str, left: _Amount, right: _Amount) -> _Amount:
-        _check_narrow(left, right)
+    def _apply(self, op: str, left: Amount, right: Amount) -> Amount:
+        self._check_narrow(left, right)
         if op in ("*", "/"):
-            power, first = (1, left.term) if op == "*" else (-1, Term(f"(double) {left.term.before('!')}", RANKS["!"]))
+            power, first = (1, left.term) if op == "*" else (-1, self._spell_dividend(left.term, right.term))
+            if left.is_open or right.is_open:
+                return Amount(join(op, first, right.term, None), is_open=True)
             scale = (left.scale or _ONE) * (right.scale or _ONE) ** power if left.scale or right.scale else None
             factors = (*left.factors, *(factor**power for factor in right.factors))
-            product = _Amount(join(op, first, right.term, None), scale, factors, left.is_stated or right.is_stated)
+            product = Amount(join(op, first, right.term, None), scale, factors, left.is_stated or right.is_stated)
             constant = left.constant if right.constant else ""
             # In a product, the cast of a plain integer only avoids an overflow. A decimal has 64 bits anyway.
             scaled = [side for side in (left, right) if side.scale]
             is_counted = len(scaled) == 1 and scaled[0].is_counted and scaled[0].is_stated
             is_stored = left.is_stored or right.is_stored
-            return replace(product, is_stored=is_stored, constant=constant, is_counted=is_counted)
+            units = left.units | right.units
+            return replace(product, is_stored=is_stored, constant=constant, is_counted=is_counted, units=units)
         if op not in ("+", "-", "%", *COMPARISONS):
-            return _Amount(join(op, left.term, right.term, None))
+            return Amount(join(op, left.term, right.term, None))
         (first, second), model = self._unify([left, right])
         term = join(op, first, second, None)
-        return _Amount(term) if op in COMPARISONS else replace(model, term=term)
+        return Amount(term) if op in COMPARISONS else replace(model, term=term)
 
-    def _choose(self, pairs: Sequence[tuple[syntax.Expression, syntax.Expression]], last: syntax.Expression) -> _Amount:
+    def _spell_dividend(self, dividend: Term, divisor: Term) -> Term:
+        """Spell it so that the quotient keeps its fraction."""
+        return Term(f"(double) {dividend.before('!')}", RANKS["!"])
+
+    def _choose(self, pairs: Sequence[tuple[syntax.Expression, syntax.Expression]], last: syntax.Expression) -> Amount:
         tests, results = ([self.follow(pair[side]) for pair in pairs] for side in (0, 1))
-        _check_narrow(*tests)
-        _check_alike(results := [*results, self.follow(last)])
+        self._check_narrow(*tests)
+        self._check_alike(results := [*results, self.follow(last)])
         if any("present(" in test.term.text for test in tests):
-            _check_narrow(*results)
+            self._check_narrow(*results)
         (*terms, otherwise), model = self._unify(results)
         text = "".join(f"{test.term.after('?')} ? {term.text} : " for test, term in zip(tests, terms, strict=True))
         return replace(model, term=Term(text + otherwise.text, RANKS["?"]))
 
-    def _call(self, name: str, arguments: Sequence[_Amount]) -> _Amount:
-        _check_narrow(*arguments)
-        terms, model = [argument.term for argument in arguments], _Amount(Term(""))
-        if name in _KEEPING:
+    def _call(self, name: str, arguments: Sequence[Amount]) -> Amount:
+        self._check_narrow(*arguments)
+        terms, model = [argument.term for argument in arguments], Amount(Term(""))
+        if name in KEEPING:
             terms, model = self._unify(arguments)
         elif name == "sqrt" and (scale := arguments[0].scale) and not arguments[0].factors:
             model = replace(arguments[0], scale=Fraction(repr(math.sqrt(scale))))
         return replace(model, term=Term(f"{name}({', '.join(term.text for term in terms)})"))
 
+    def _check_alike(self, amounts: Sequence[Amount]) -> None:
+        """Wide decimals are chosen byte by byte, which is right among those of one scale, and zero."""
+        if len({(amount.is_wide, amount.scale) for amount in amounts if amount.term.text != "0"}) > 1:
+            self._check_narrow(*amounts)
 
-def _is_scaled(notes: Notes) -> bool:
-    return notes.logical in _PER_SECOND or (notes.logical or "").startswith(DECIMAL)
+    def _check_narrow(self, *amounts: Amount) -> None:
+        if any(amount.is_wide for amount in amounts):
+            hint = "copy or rename it, use decimals of at most 18 digits, or compute the column in Spark"
+            raise NotExpressibleError("an expression cannot compute with a decimal of more than 18 digits", hint)
+
+
+class _ExpressionFollower(ScaleFollower):
+    """For an expression of `changes` or `upgrade`."""
+
+    def __init__(self, reader: TermReader, *, has_times: bool) -> None:
+        super().__init__(has_times=has_times)
+        self._reader = reader
+        self._units: set[str] = set()
+
+    def correct(self, target: Field) -> str:
+        result, wanted = self.follow(self._reader.tree), self.measure(Term("", field=target))
+        self._check_alike([result, wanted])
+        if self._counts_last_digits(result, target):
+            wanted = replace(wanted, scale=result.scale)
+        text = self.align(self._scale_constant(result, wanted), wanted).term.text
+        if shape(target.type).core in (FLOAT32, FLOAT64) or not (result.scale and self.has_corrected):
+            return text
+        rounding = "floor" if target.notes.logical == "date" else "round"
+        return f"{rounding}({text})" if " / " in text or self._reader.read(self._reader.tree).has_fraction else text
+
+    def _counts_last_digits(self, result: Amount, target: Field) -> bool:
+        """Return True if a cast passes stored numbers between a decimal and a plain integer.
+
+        Two fields that state one unit must have one amount, so a cast does not settle their scales.
+        """
+        if self._has_times or not result.is_counted or shape(target.type).core in (FLOAT32, FLOAT64):
+            return False
+        has_one_unit = any(same_unit(unit, target.notes.units) for unit in self._units if target.notes.units)
+        return result.is_stated != is_scaled(target.notes) and not has_one_unit
+
+    def read(self, node: syntax.Expression) -> Amount:
+        if isinstance(node, syntax.Name) and not self._reader.names_field(node):
+            return Amount(Term(node.name))
+        term = self._reader.read(node)
+        if term.field and term.field.notes.units:
+            self._units.add(term.field.notes.units)
+        return self.measure(term)
+
+
+def list_scales(amount: Amount) -> set[Fraction]:
+    """List the scales that an amount may have, depending on which of its factors are meant to change it."""
+    scales = {amount.scale or _ONE}
+    for factor in amount.factors[:12]:
+        scales |= {scale * factor for scale in scales}
+    return scales
+
+
+def is_scaled(notes: Notes) -> bool:
+    return notes.logical in PER_SECOND or (notes.logical or "").startswith(DECIMAL)
 
 
 def _converts_times(factor: Fraction) -> bool:
@@ -290,15 +336,3 @@ def _converts_times(factor: Fraction) -> bool:
 
 def _is_power(number: Fraction, base: int) -> bool:
     return bool(Fraction(base) ** round(math.log(number, base)) == number)
-
-
-def _check_alike(amounts: Sequence[_Amount]) -> None:
-    """Wide decimals are chosen byte by byte, which is right among those of one scale, and zero."""
-    if len({(amount.is_wide, amount.scale) for amount in amounts if amount.term.text != "0"}) > 1:
-        _check_narrow(*amounts)
-
-
-def _check_narrow(*amounts: _Amount) -> None:
-    if any(amount.is_wide for amount in amounts):
-        hint = "copy or rename it, use decimals of at most 18 digits, or compute the column in Spark"
-        raise NotExpressibleError("an expression cannot compute with a decimal of more than 18 digits", hint)

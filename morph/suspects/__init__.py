@@ -1,7 +1,12 @@
 """Finds what is suspect in the code that a user gives. Nothing here changes a program.
 
-find        the suspects of a text, a program or a step, each with its place
-copies      copies between enumerations with other numbers, or decimals of other scales
-unit_flow   follows the stated units of fields through expressions and assignments
-quantities  products of units, and whether one is the unit of a field
+find          the suspects of a text, a program or a step, each with its place
+rescaled      decimals and times that a program takes for numbers of another scale
+renumbered    numbers of an enumeration that get another name
+quotients     divisions of integers that become a float
+other_units   fields that get a value in another unit than they state
+program_flow  follows values through the variables, branches and loops of a program
+unit_flow     follows the stated units of fields through expressions and assignments
+quantities    products of units, and whether one is the unit of a field
+lines         quotes a program, and spells its corrections
 """

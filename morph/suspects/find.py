@@ -11,30 +11,51 @@ changes['free']: the value has the unit MB, but the field 'free' has GB
 from __future__ import annotations
 
 import json
-from collections import Counter
-from collections.abc import Collection, Iterator
+import re
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
+from enum import Enum, auto
+from functools import lru_cache
 from typing import NamedTuple
 
 from ecode import Diagnostic, Mode, Program
+from ecode.passes.written_fields import field_path
 from ecode.syntax.suspects import find_suspects
-from ecode.syntax.text_to_syntax import text_to_syntax
-from ecode.types import FLOAT32, FLOAT64, Field, Record
-from morph.analysis.assignments import program_to_writes
+from ecode.typed import Assign, CompoundAssign, walk
+from ecode.typed.walking import is_of_output
+from ecode.types import Field, Record
 from morph.comparison.convertible import shape
+from morph.effects import parameter_type
+from morph.errors import MorphError
 from morph.refusals import OVERFLOW, TRAP
-from morph.shortform.exact import TermReader
+from morph.shortform.exact import TermReader, make_exact
 from morph.shortform.expressions import NotExpressibleError, split_list, text_to_path
 from morph.shortform.fills import Changes, parse_fills
 from morph.shortform.inverse import draft_upgrade, find_field
-from morph.shortform.writer import NO_SOURCE
+from morph.shortform.recovered_fills import find_converted
+from morph.shortform.recovery import recover_expressions
+from morph.shortform.scales import is_scaled
+from morph.shortform.terms import Term
+from morph.shortform.writer import NO_SOURCE, ProgramDraft
 from morph.stored_steps.inner_units import convert_inner_units, find_unconverted
-from morph.suspects.copies import find_number_copies, has_coded_fields
-from morph.suspects.quantities import find_mismatch
+from morph.suspects.lines import Correction, Mistake, ProgramText, apply_corrections
+from morph.suspects.other_units import ADD_ZERO, convert_term, explain_units, find_other_units, is_float
+from morph.suspects.quotients import find_cut_quotients, list_cut_quotients
+from morph.suspects.renumbered import find_renumbered
+from morph.suspects.rescaled import find_rescaled
 from morph.suspects.unit_flow import UnitFlow, Value, field_to_quantity, node_to_place
 from morph.transforms import compile_transform
 from morph.units import Path, field_at, has_units, record_to_fields, with_inner_units
 
 _CASTS = [f"{word}) " for word in ("char", "short", "int", "long", "double")]
+
+
+class Topic(Enum):
+    """What a suspect is about."""
+
+    CODE = auto()
+    SCALES = auto()
+    UNITS = auto()
 
 
 class Concern(NamedTuple):
@@ -55,14 +76,15 @@ class Suspect(NamedTuple):
 
     Attributes:
         reason: it begins with the place.
-        concern: None if it is about a whole program.
+        concerns: empty if it is about a whole program.
+        correction: of the program's text, if the hint has one.
     """
 
     reason: str
     hint: str
-    is_about_units: bool = False
-    concern: Concern | None = None
-    is_about_scales: bool = False
+    topic: Topic = Topic.CODE
+    concerns: tuple[Concern, ...] = ()
+    correction: Correction | None = None
 
     def __str__(self) -> str:
         return f"{self.reason}; {self.hint}"
@@ -84,43 +106,88 @@ def check_stored(program: Program) -> Iterator[Suspect]:
         may_be_rewritten = any(mark in warning.excerpt for mark in (OVERFLOW, TRAP, *_CASTS))
         if not (may_be_rewritten and warning._is_about_brackets):
             yield _warning_to_suspect(place, warning)
-    yield from check_units(place, program)
-    yield from _check_copies(place, program)
-
-
-def _check_copies(place: str, program: Program) -> Iterator[Suspect]:
-    """A copy that shares its field with other assignments may be one case of a conversion."""
-    copies = find_number_copies(program)
-    writes = Counter(_list_assigned(program) if copies else ())
-    for copy in copies:
-        if writes[copy.target] <= 1:
-            concern = Concern(copy.target)
-            yield Suspect(f"{place}: {copy.reason}", copy.hint, concern=concern, is_about_scales=not copy.numbers)
-
-
-def _list_assigned(program: Program) -> Iterator[Path]:
-    """Give the field of each write of a value, and not only of a length or a null."""
-    for write in program_to_writes(program.checked):
-        if not (write.is_resize or write.marks or write.null_with or write.refuses_null):
-            yield write.path
+    yield from check_values(place, program)
 
 
 def _warning_to_suspect(place: str, warning: Diagnostic) -> Suspect:
     return Suspect(f"{place}, line {warning.line}, column {warning.column}: {warning.message}", warning.hint)
 
 
-def check_units(place: str, program: Program) -> Iterator[Suspect]:
-    """The fields of a program's output that get a value in another unit than they state."""
-    records = {param: param.type for param in program.params if isinstance(param.type, Record)}
-    inputs = {param.name: record for param, record in records.items() if param.mode is Mode.IN}
-    outputs = {param.name: record for param, record in records.items() if param.mode is Mode.OUT}
-    if not (any(map(has_units, inputs.values())) and any(map(has_units, outputs.values()))):
-        return
-    flow = UnitFlow({name: (record, ()) for name, record in inputs.items()})
-    flow.follow(text_to_syntax(program.source, program.type_names, program.limits).body)
-    for (name, *path), value in flow.assigned.items():
-        if name in outputs and (field := field_at(outputs[name], tuple(path))):
-            yield from _check_value(place, ".".join(path), field, value, None)
+@lru_cache(maxsize=1 << 9)
+def check_values(place: str, program: Program) -> tuple[Suspect, ...]:
+    """The places at which a transform, generated or not, gives a number another scale, unit or name."""
+    records = [param.type for param in program.params if isinstance(param.type, Record)]
+    if len(records) != 2 or not any(param.mode is Mode.OUT for param in program.params):
+        return ()
+    notes = [[field.notes for struct in record.structs for field in struct.fields] for record in records]
+    searches = (
+        (Topic.UNITS, find_other_units, all(map(has_units, records))),
+        (Topic.SCALES, find_rescaled, any(is_scaled(own) for side in notes for own in side)),
+        (Topic.SCALES, find_cut_quotients, bool(list_cut_quotients(program))),
+        (Topic.CODE, find_renumbered, all(any(own.symbols for own in side) for side in notes)),
+    )
+    if not any(is_needed for _, _, is_needed in searches):
+        return ()
+    text = ProgramText(program)
+    found = [(topic, mistake) for topic, search, is_needed in searches if is_needed for mistake in search(text)]
+    suspects = []
+    for topic, mistake in found:
+        fields = _list_concerned(program, mistake)
+        if len(fields) == 1 and _is_generated_copy(program, fields[0]) and topic is Topic.SCALES:
+            continue
+        line = program.source.count("\n", 0, mistake.at) + 1
+        reason = f"{place}, line {line}: {mistake.reason}"
+        suspects.append(Suspect(reason, _spell_hint(mistake), topic, tuple(map(Concern, fields)), mistake.correction))
+    return tuple(suspects)
+
+
+def correct_program(program: Program, suspects: Iterable[Suspect]) -> str:
+    """The text of a program with the corrections of its suspects."""
+    return apply_corrections(program.source, (suspect.correction for suspect in suspects if suspect.correction))
+
+
+def correct_expression(program: Program, suspect: Suspect, path: Path, prefix: str) -> str:
+    """The corrected expression of a field in a generated program; empty if it has none to show.
+
+    Args:
+        prefix: the name of the record that the expression reads.
+    """
+    if suspect.correction is None:
+        return ""
+    text = correct_program(program, [suspect])
+    corrected = Program(text, program.params, program.checked.returns, limits=program.limits)
+    own = rf"(?<![\w.]){program.params[0].name}"
+    return re.sub(rf"{own}\.", "", re.sub(rf"{own}(?=\[)", prefix, recover_expressions(corrected).get(path, "")))
+
+
+def _spell_hint(mistake: Mistake) -> str:
+    if mistake.correction is not None:
+        return f"{mistake.correction.hint}; {mistake.other_way}"
+    if mistake.other_way.startswith("or "):  # it lies in a structure, behind a pointer, or in bytes
+        name = ".".join(mistake.field or ())
+        return f"convert {name!r} in a line of its own; or in a step leave it to `changes`, whose copies convert it"
+    return mistake.other_way
+
+
+def _list_concerned(program: Program, mistake: Mistake) -> list[Path]:
+    """List the fields of the output whose values depend on a mistake."""
+    if mistake.field is not None:
+        return [mistake.field]
+    for node in walk(program.checked.body):
+        if node.at == mistake.at and isinstance(node, Assign | CompoundAssign) and is_of_output(node.place):
+            return [field_path(node.place)]
+    names = (field.name for field in parameter_type(program, Mode.OUT).fields)
+    return [
+        (name,) for name in names if any(node.at == mistake.at for node in walk(program.slices.sliced([name]).body))
+    ]
+
+
+def _is_generated_copy(program: Program, path: Path) -> bool:
+    """Whether a field has the very statements by which `evolve` converts it."""
+    with suppress(MorphError, KeyError):  # it is too complex to tell, or no single value
+        types = parameter_type(program, Mode.IN), parameter_type(program, Mode.OUT)
+        return find_converted(program, path, *types) is not None
+    return False
 
 
 def check_places(old: Record, new: Record, ecode: str, upgrade: Changes) -> Iterator[Suspect]:
@@ -140,7 +207,7 @@ def check_places(old: Record, new: Record, ecode: str, upgrade: Changes) -> Iter
         for path, origin in find_unconverted(program).items():
             reason = f"{'.'.join(path)!r} gets its values in another unit: {error.reason}"
             entry = json.dumps({".".join(path): f"{'.'.join(origin)} * FACTOR"}, ensure_ascii=False)
-            yield Suspect(reason, f"convert them yourself, as in changes={entry}", is_about_units=True)
+            yield Suspect(reason, f"convert them yourself, as in changes={entry}", Topic.UNITS)
 
 
 def check_step(
@@ -153,10 +220,7 @@ def check_step(
     yield from _check_changes("upgrade", upgrade or {}, old, "old", new)
     if ecode is not None:
         yield from check_text("ecode", ecode)
-        if has_units(old) and has_units(new):
-            yield from check_units("ecode", compile_transform(ecode, new, old, is_own=True))
-        if has_coded_fields(old) and has_coded_fields(new):
-            yield from _check_copies("ecode", compile_transform(ecode, new, old, is_own=True))
+        yield from check_values("ecode", compile_transform(ecode, new, old, is_own=True))
 
 
 def _check_changes(argument: str, changes: Changes, source: Record, prefix: str, target: Record) -> Iterator[Suspect]:
@@ -177,8 +241,23 @@ def _check_changes(argument: str, changes: Changes, source: Record, prefix: str,
                 reader = TermReader(part, source, prefix, field)
                 if not node_to_place(reader.tree):  # a copy converts its unit
                     read = {key: (source, own.path) for key, own in reader.mentions.items() if not own.is_tested}
-                    suspects += _check_value(place, name, field, UnitFlow(read).follow(reader.tree), part)
-        yield from (suspect._replace(concern=Concern(path, argument == "upgrade")) for suspect in suspects)
+                    suspects += _check_unit(place, name, field, UnitFlow(read).follow(reader.tree), part)
+        if not suspects and field is not None and field.notes.symbols and split_list(text) is None:
+            exact = make_exact(text, source, prefix, field)
+            suspects += () if exact.has_names else _check_names(argument, name, exact.text, source, target, prefix)
+        yield from (suspect._replace(concerns=(Concern(path, argument == "upgrade"),)) for suspect in suspects)
+
+
+def _check_names(argument: str, name: str, text: str, source: Record, target: Record, prefix: str) -> Iterator[Suspect]:
+    """An expression that names no value of its enumeration passes numbers, as a program does."""
+    with suppress(MorphError):  # it needs the other entries
+        draft = ProgramDraft(source, target, parse_fills({name: text}, argument, source, target), by_name=False)
+        program = compile_transform(draft.render(), source, target)
+        for mistake in find_renumbered(ProgramText(program)):
+            suspect = Suspect(f"{argument}[{name!r}]: {mistake.reason}", "", correction=mistake.correction)
+            meant = correct_expression(program, suspect, mistake.field or (), prefix)
+            hint = f"write `{meant}`" if meant else "write the names of the values, as in `s == OPEN ? OPEN : s`"
+            yield Suspect(suspect.reason, f"{hint}; {mistake.other_way}")
 
 
 def _list_elements(text: str) -> list[str]:
@@ -186,30 +265,12 @@ def _list_elements(text: str) -> list[str]:
     return [text] if parts is None else [element for part in parts for element in _list_elements(part)]
 
 
-def _check_value(place: str, name: str, field: Field, value: Value, text: str | None) -> Iterator[Suspect]:
-    """`text` is the expression that gives the value, or None if a program computes it."""
+def _check_unit(place: str, name: str, field: Field, value: Value, text: str) -> Iterator[Suspect]:
+    """`text` is the expression that gives the value."""
     wanted = field_to_quantity(field)
-    if wanted is None or not isinstance(value, frozenset):
-        return
-    mismatch, *others = {find_mismatch(unit, wanted) for unit in value}
-    if mismatch is None and not others:
+    if wanted is None or not (reason := explain_units(name, field, value)):
         return
     hint = f"convert each term so that the result is in {wanted}"
-    if mismatch is not None and mismatch.factor is not None and not others:
-        converted = _spell_conversion(f"({text or '...'})", mismatch.factor, mismatch.offset, field)
-        hint = f"write `{converted}` for `{text}`" if text else f"assign `{converted}`"
-        if text is None and converted.startswith("round"):
-            hint += ", with #include <math.h>"
-    units = " and ".join(sorted(set(map(str, value))))
-    reason = f"{place}: the value has the unit {units}, but the field {name!r} has {wanted}"
-    yield Suspect(reason, f"{hint}; or add 0 to say that the number is right", is_about_units=True)
-
-
-def _spell_conversion(operand: str, factor: float, offset: float, field: Field) -> str:
-    is_float = shape(field.type).core in (FLOAT32, FLOAT64)
-    operator, number = ("*", factor) if factor >= 1 else ("/", 1 / factor)
-    number = float(f"{number:.15g}")
-    text = operand if number == 1 else f"{operand} {operator} {number!r}"
-    if offset:
-        text += f" {'+' if offset > 0 else '-'} {abs(offset)!r}"
-    return text if is_float else f"round({text})"
+    if (term := convert_term(Term(f"({text})"), value, wanted)) is not None:
+        hint = f"write `{term.text if is_float(field) else f'round({term.text})'}` for `{text}`"
+    yield Suspect(f"{place}: {reason}", f"{hint}; {ADD_ZERO}", Topic.UNITS)

@@ -82,7 +82,7 @@ def find_mismatch(found: Quantity, wanted: Quantity) -> Mismatch | None:
             return None
     factor, offset = mismatches.pop()
     is_ambiguous = bool(mismatches)
-    has_zero = not found.is_copy and any(_is_temperature(unit) for unit, _ in ratio.powers)
+    has_zero = not found.is_copy and any(is_temperature(unit) for unit, _ in ratio.powers)
     if factor is None or is_ambiguous or has_zero:
         return Mismatch()
     return Mismatch(factor * shift, offset * 10**wanted.decimals)
@@ -119,7 +119,7 @@ def _measure(factor: float, reading: Sequence[str], ratio: Quantity, *, is_copy:
     return Mismatch() if is_copy else Mismatch(1)
 
 
-def _is_temperature(unit: str) -> bool:
+def is_temperature(unit: str) -> bool:
     with suppress(NotExpressibleError):
         return bool(units_to_scale(unit, "K").offset)
     return False

@@ -60,6 +60,7 @@ class UnitFlow:
 
     Attributes:
         assigned: for each place, what it has got.
+        assignments: for each place, those that have given it that.
     """
 
     def __init__(self, inputs: Mapping[str, tuple[Record, Path]]) -> None:
@@ -67,6 +68,7 @@ class UnitFlow:
         self._copied: set[Path] = set()
         """The places that have been assigned only as parts of a structure."""
         self.assigned: dict[Path, Value] = {}
+        self.assignments: dict[Path, list[syntax.Assign]] = {}
 
     def follow(self, node: syntax.Node) -> Value:
         """The units of an expression. The assignments in it, or in a statement, are noted."""
@@ -94,6 +96,7 @@ class UnitFlow:
                 return _call(name, list(map(self.follow, node.arguments)))
             case syntax.Assign():
                 self._assign(node_to_place(node.target), node.op, node.value)
+                self.assignments.setdefault(node_to_place(node.target), []).append(node)
             case syntax.InitDeclarator() if node.value is not None:
                 self._assign((node.declarator.name,), "", node.value)
             case _:

@@ -15,7 +15,6 @@ from morph.compatibility import compatibility
 from morph.evolution.complete import complete_transform
 from morph.evolution.renames import known_renames
 from morph.evolution.suggest import changes_to_json, suggest_changes
-from morph.shortform.recovery import warn_of_scales
 from morph.suspects.find import check_step, check_stored
 from morph.units import record_to_paths
 from pbio_spark.base.errors import PbioError
@@ -241,7 +240,7 @@ class _Gate:
             self.losses += 1
             yield f"  {'LOSS':8}old readers reject the records: {printable(found.rejection)}"
         stored = (self._graph.program(hop) for hop in found.route if not hop.is_own)
-        of_stored = (warning for program in stored for warning in (*warn_of_scales(program), *check_stored(program)))
+        of_stored = (warning for program in stored for warning in check_stored(program))
         for warning in (*self._warnings, *of_stored):
             yield f"  {'warning':8}{warning}"
         yield from (f"  {'unused':8}{problem}" for problem in found.problems)

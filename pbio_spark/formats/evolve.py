@@ -38,7 +38,7 @@ from morph.suspects.find import check_places, check_step
 from morph.units import Path
 from morph.versions import IMPLIED
 from pbio_spark.base.doubt_kinds import DoubtKind
-from pbio_spark.base.doubts import Doubt, Strict, report_doubt
+from pbio_spark.base.doubts import Doubt, Strict, report_doubt, resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.keywords import check_keywords
 from pbio_spark.base.option_values import StrictValue, parse_strict, respell_flag
@@ -88,7 +88,7 @@ def evolve(
             copied from the one of its name, and converted if its unit differs, unless `ecode` writes it.
         upgrade: for a new field, an expression over the old fields. Copies, and linear functions into floating-point
             fields, need none: they are inverted. If `new` already has its step to `old`, the upgrade is added to that.
-        strict: with False, a doubt about an expression is a warning, and not an error.
+        strict: with False, a doubt about an expression or a program is a warning, and not an error.
 
     Raises:
         MorphError: MORPH_BAD_CHANGES, also for an old field that nothing fills; MORPH_BAD_TRANSFORM with all mistakes
@@ -139,12 +139,20 @@ def evolve(
         new = _with_blocks(new, tuple(block for block in new.structs[0].opt_info if block not in own))
     misplaced = list(check_places(old.record, new.record, transform.ecode, dict(transform.upgrade)))
     for suspect in suspects_to_doubts([*check_step(old.record, new.record, changes, ecode, upgrade), *misplaced]):
-        report_doubt(suspect, strict, log=log)
+        _report(suspect, strict)
     return with_transforms(new, [transform], history)
 
 
 def _report_scale(path: Path, doubt: ScaleDoubt, *, strict: Strict | None) -> None:
-    report_doubt(Doubt(DoubtKind.DOUBTFUL_SCALE, doubt.reason, doubt.hint, ".".join(path)), strict, log=log)
+    _report(Doubt(DoubtKind.DOUBTFUL_SCALE, doubt.reason, doubt.hint, ".".join(path)), strict)
+
+
+def _report(doubt: Doubt, strict: Strict | None) -> None:
+    """A correction gives the version another ID, which a sender that has shipped it may not want."""
+    if resolve_strict(strict):
+        shipped = "to make a version that has shipped, with its ID, keep the text and give"
+        doubt = replace(doubt, hint=f"{doubt.hint}; {shipped} strict=False")
+    report_doubt(doubt, strict, log=log)
 
 
 def with_implied_step(bare: Format, old: Format) -> Format:

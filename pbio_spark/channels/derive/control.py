@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ecode.support.suggest import did_you_mean
-from morph.suspects.find import check_text, check_units
+from morph.suspects.find import check_text, check_values
 from pbio_spark.base.doubts import Strict, report_doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.quantities import Duration, span_to_microseconds
@@ -128,7 +128,7 @@ class Control:
     def check_given_code(self, modulator: Modulator, checked: Checked) -> None:
         """Report what is suspect in the programs that a call gives."""
         for what, program in checked.programs.items():
-            suspects = (*check_text(what, getattr(modulator, what) or ""), *check_units(what, program))
+            suspects = (*check_text(what, getattr(modulator, what) or ""), *check_values(what, program))
             for doubt in suspects_to_doubts(suspects):
                 report_doubt(doubt, self.strict, log=log)
 

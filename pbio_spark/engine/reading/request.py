@@ -234,10 +234,10 @@ class ReadRequest:
 
 
 class StepDoubt(NamedTuple):
-    """A doubt about a written step of the option `transforms`; with a `concern`, about one of its expressions."""
+    """A doubt about a written step; with `concerns`, about some of its expressions."""
 
     step: Transform
-    concern: Concern | None
+    concerns: tuple[Concern, ...]
     doubt: Doubt
 
 

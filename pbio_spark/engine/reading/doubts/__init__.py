@@ -17,6 +17,7 @@ These find doubts, which `base.doubts` reports:
 
 reader_splits  a field of `readerFormat` that a sender has renamed without a step
 assumed        a column that passes by name, although the steps keep only some of its values
-expressions    likely mistakes in `transforms`, as far as the query's columns take those expressions
+expressions    likely mistakes in steps, as far as the query's columns take those expressions
+stored         those of a stored step, with the entry of `transforms` that corrects them
 code           the reader's own programs
 """

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from morph import Rejection
-from morph.suspects.find import check_text, check_units
+from morph.suspects.find import check_text, check_values
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.plan import ReadPlan
 from pbio_spark.formats import Format
@@ -25,4 +25,4 @@ def find_program_doubts(plan: ReadPlan, formats: Sequence[Format]) -> Iterator[D
         routes = (plan.router.find_route(form) for form in read)
         programs = dict.fromkeys(route.transform for route in routes if not isinstance(route, Rejection))
         for program in filter(None, programs):
-            yield from suspects_to_doubts(check_units("transform", program))
+            yield from suspects_to_doubts(check_values("transform", program))

@@ -1,4 +1,6 @@
-"""Selects the doubts about the option `transforms` that bear on a query: those about the code that its columns take.
+"""Selects the doubts about steps that bear on a query: those about the code that its columns take.
+
+The steps are stored ones, or entries of `transforms`. Records take no step to their own version, which always opens.
 
 Say that an entry renames `rh`, and that the new type has one more member of the enumeration `state`. That member makes
 a bad record on the way to the old type. So it is a doubt for a read as the old type, if it selects `state` and meets
@@ -15,14 +17,18 @@ from morph.transforms import Route, Transform, TransformGraph
 from morph.units import Path, overlaps
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.engine.reading.doubts.query import ReadQuery
+from pbio_spark.engine.reading.doubts.stored import find_stored_doubts
 
 
 def find_expression_doubts(query: ReadQuery) -> Iterator[Doubt]:
-    if not query.request.step_doubts:
-        return
-    uses = _list_uses(query)
-    for step, concern, doubt in query.request.step_doubts:
-        if _is_used(query.planner.history.graph, step, concern, uses):
+    graph = query.planner.history.graph
+    plans = (query.planner.plan(form.id.hex()).plan for form in query.formats)
+    routes = dict.fromkeys(source.route for plan in plans for source in plan.sources.values() if source.route)
+    steps = dict.fromkeys(step for route in routes for step in route if not step.is_own)
+    doubts = [*query.request.step_doubts, *(doubt for step in steps for doubt in find_stored_doubts(query, step))]
+    uses = _list_uses(query) if doubts else {}
+    for step, concerns, doubt in doubts:
+        if any(_is_used(graph, step, concern, uses) for concern in concerns or [None]):
             yield doubt
 
 

@@ -197,8 +197,8 @@ def _link(
 def _finding_to_doubt(step: Transform, finding: StepWarning | Suspect) -> StepDoubt:
     place = "in the option transforms, "
     if isinstance(finding, Suspect):
-        return StepDoubt(step, finding.concern, *suspects_to_doubts([finding], place))
-    return StepDoubt(step, finding.concern, Doubt(DoubtKind.DOUBTFUL_SCALE, place + finding.reason, finding.hint))
+        return StepDoubt(step, finding.concerns, *suspects_to_doubts([finding], place))
+    return StepDoubt(step, (finding.concern,), Doubt(DoubtKind.DOUBTFUL_SCALE, place + finding.reason, finding.hint))
 
 
 @lru_cache(maxsize=1 << 11)

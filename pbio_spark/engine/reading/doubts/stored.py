@@ -1,0 +1,59 @@
+"""The doubts about a stored step that gives a number another scale, unit or name.
+
+A file keeps its program, so the hint is an entry of `transforms` that replaces the step by a corrected one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+
+from ecode.support.remedies import Remedies, Remedy
+from morph.errors import MorphError
+from morph.suspects.find import Suspect, check_values, correct_expression, correct_program
+from morph.transforms import BY_NAME, Transform
+from morph.units import overlaps
+from pbio_spark.engine.reading.doubts.query import ReadQuery
+from pbio_spark.engine.reading.doubts.steps import spell_entry, with_other_entries
+from pbio_spark.engine.reading.request import StepDoubt
+from pbio_spark.formats.suspects import suspects_to_doubts
+
+
+def find_stored_doubts(query: ReadQuery, taken: Transform) -> Iterator[StepDoubt]:
+    """Give the doubts about a step that a query takes in either direction, whichever columns it needs."""
+    graph = query.planner.history.graph
+    step = taken.invert() if taken.is_derived else taken
+    if step.ecode == BY_NAME:
+        return
+    with suppress(MorphError):  # a route that needs the program reports it
+        program = graph.program(step)
+        suspects = list(check_values("its program", program))
+        ecode, upgrade = correct_program(program, suspects), dict(step.upgrade)
+        if taken.is_derived and upgrade:
+            inverse = graph.program(step.invert())
+            given = [tuple(name.split(".")) for name in upgrade]
+            for suspect in check_values("its upgrade", inverse):
+                if concerns := [
+                    one._replace(is_upgrade=True) for one in suspect.concerns if overlaps(one.field, given)
+                ]:
+                    meant = correct_expression(inverse, suspect, concerns[0].field, "old")
+                    upgrade |= {".".join(concerns[0].field): meant} if meant else {}
+                    suspects.append(suspect._replace(concerns=tuple(concerns)))
+        entry = {"ecode": ecode, "upgrade": upgrade} if upgrade else {"ecode": ecode}
+        for suspect in suspects:
+            context = f"in the stored step from {query.label(step.source)} to {query.label(step.target)}, "
+            (doubt,) = suspects_to_doubts([suspect._replace(hint=_spell_hint(query, step, suspect, entry))], context)
+            yield StepDoubt(step, suspect.concerns, doubt)
+
+
+def _spell_hint(query: ReadQuery, step: Transform, suspect: Suspect, entry: Mapping[str, object]) -> str:
+    advice = suspect.hint if suspect.correction is None else suspect.correction.hint
+    how = "which has that line" if suspect.correction else "with that correction"
+    replacement = Remedy("to replace the step, give {transforms}={}, {}", spell_entry(query, (step,), entry), how)
+    return Remedies(
+        advice,
+        with_other_entries(query, replacement),
+        "or read each record in its own version",
+        Remedy("or, if the step is right, give {strict}=false"),
+        by="; ",
+    )

@@ -1,0 +1,188 @@
+"""A program that gives a number another scale, unit or name is a doubt, whose hint has the corrected line."""
+
+import json
+import re
+from datetime import UTC, datetime
+from decimal import Decimal
+
+import pytest
+
+import pbio_spark as pbio
+from tests.evolution.test_tables import write
+
+MONEY = "decimal(12,2)"
+
+
+def states(*names):
+    return {"type": "enumeration32", "symbols": {name: number for number, name in enumerate(names)}}
+
+
+def of_unit(unit, type_="float64"):
+    return {"type": type_, "units": unit}
+
+
+NUMBERS = {"price": MONEY, "weight": MONEY, "fee": "decimal(12,4)", "rate": "float64", "n": "int32", "ok": "int32"}
+OTHERS = {"start": "timestamp", "end": "timestamp", "m": of_unit("m"), "km": of_unit("km"), "lines": "line[2]"}
+NEW = {"sale": NUMBERS | OTHERS | {"s": states("FAULT", "IDLE", "RUN")}, "line": {"price": MONEY, "weight": MONEY}}
+LINE = {"price": Decimal("1.50"), "weight": Decimal("2.00")}
+START, END = (datetime(2024, 5, 1, 23, minute, tzinfo=UTC) for minute in (0, 10))
+ROW = LINE | {"fee": Decimal("0.25"), "rate": 19.99, "n": 40, "ok": 1, "start": START, "end": END, "m": 500.0}
+ROW |= {"km": 2.0, "lines": [LINE, LINE], "s": "FAULT"}
+STATE = states("IDLE", "RUN", "FAULT")
+EACH = "int i; for (i = 0; i < 2; i++)"
+
+
+def older(type_):
+    return {"sale": {"ok": "int32", "x": type_}}
+
+
+def program(text):
+    return f"{{ old.ok = new.ok; {text} }}"
+
+
+def paste(text, hint):
+    meant, written = re.search(r"write `(.*?)` for `(.*?)`", hint).groups()
+    assert written in text
+    return text.replace(written, meant)
+
+
+def read_x(path, type_, **options):
+    return pbio.read_arrow(path, readerFormat=older(type_), **options)["x"].to_pylist()
+
+
+WRONG = [
+    (MONEY, "old.x = new.price * new.weight;", Decimal(3)),
+    ("float64", "old.x = new.price;", 1.5),
+    ("float64", "old.x = new.n / 100;", 0.4),
+    (STATE, "int s = 0; if (new.ok) s = new.s; old.x = s;", "FAULT"),
+    (of_unit("km"), "old.x = new.m + new.km;", 2.5),
+]
+MORE_WRONG = [
+    (MONEY, "old.x = new.rate;", Decimal("19.99")),
+    (MONEY, "old.x = new.n;", Decimal(40)),
+    (MONEY, "old.x = new.fee;", Decimal("0.25")),
+    (MONEY, "old.x = (new.price + new.fee) * 2;", Decimal("3.5")),
+    (MONEY, "old.x = new.ok ? new.price : new.fee;", Decimal("1.5")),
+    (MONEY, "old.x = new.price + 1.25;", Decimal("2.75")),
+    (MONEY, "old.x = new.price; old.x *= new.weight;", Decimal(3)),
+    (MONEY, "old.x = new.weight / new.price;", Decimal("1.33")),
+    (MONEY, "long v; if (new.ok) v = new.price; else v = new.weight; old.x = v * new.weight;", Decimal(3)),
+    (MONEY, f"{EACH} old.x += new.lines[i].price * new.lines[i].weight;", Decimal(6)),
+    ("float64", f"double sum = 0; {EACH} sum += new.lines[i].price; old.x = sum;", 3.0),
+    ("float64", "line *p = &new.lines[1]; old.x = p->price;", 1.5),
+    ("float64", "line l; l = new.lines[1]; old.x = l.price;", 1.5),
+    ("float64", "old.x = new.price / new.n;", 0.0375),
+    ("float64", "old.x = new.price / 100;", 1.5),
+    ("float64", "double v = new.ok / new.n; old.x = v * 100;", 2.5),
+    ("float64", "if (new.ok) { old.x = new.price; return; } old.x = 0;", 1.5),
+    ("int32", "old.x = new.weight;", 2),
+    ("int32", "if (new.price > new.fee) old.x = 1; else old.x = 0;", 1),
+    (of_unit("s"), "old.x = new.end - new.start;", 600),
+    (of_unit("km"), "old.x = new.m;", 0.5),
+    (of_unit("m", "int32"), "old.x = new.km;", 2000),
+    (STATE, "old.x = new.s;", "FAULT"),
+    (STATE, "old.x = new.s + 0;", "FAULT"),
+    (STATE, "old.x = new.ok ? new.s : 0;", "FAULT"),
+    (STATE, "int s = new.s; if (s == 1) s = 0; old.x = s;", "FAULT"),
+    (STATE, "old.x = new.s; if (new.s == 2) old.x = 1;", "FAULT"),
+]
+
+
+@pytest.mark.parametrize(
+    ("type_", "text", "meant"), [*WRONG, *(pytest.param(*case, marks=pytest.mark.more) for case in MORE_WRONG)]
+)
+def test_evolve_refuses_a_program_and_the_line_in_the_hint_gives_what_was_meant(tmp_path, type_, text, meant):
+    with pytest.raises(pbio.PbioError, match="strict=False") as caught:
+        pbio.evolve(older(type_), NEW, program(text))
+    write(tmp_path / "1.ffs", pbio.evolve(older(type_), NEW, program(paste(text, caught.value.hint))), ROW)
+    assert read_x(tmp_path, type_) == [meant]
+
+
+@pytest.mark.parametrize(
+    ("type_", "text"),
+    [
+        (MONEY, "old.x = new.price * new.weight / 100;"),
+        (MONEY, "old.x = new.price * new.weight; old.x /= 100;"),
+        (MONEY, "old.x = new.price * new.n + 500;"),
+        (MONEY, "old.x = new.price * new.rate + 0.5;"),
+        (MONEY, "old.x = new.price > 10000 ? 10000 : new.price;"),
+        (MONEY, "old.x = (long) new.n;"),
+        (MONEY, "old.x = (long) (new.price + new.fee);"),
+        (MONEY, "long k = 1; int i; for (i = 0; i < 2; i++) k *= 10; old.x = new.fee / k;"),
+        (MONEY, "long v = new.fee; int i; for (i = 0; i < 2; i++) v /= 10; old.x = v;"),
+        (MONEY, f"long sum = 0; int n = 0; {EACH} {{ sum += new.lines[i].price; n++; }} old.x = sum / n;"),
+        (MONEY, f"long sum = 0; {EACH} sum = sum + new.lines[i].price * new.lines[i].weight; old.x = sum / 100;"),
+        ("float64", "old.x = (double) new.price;"),
+        ("float64", "double cent = 0.01; old.x = new.price * cent;"),
+        ("float64", "old.x = new.price / 100.0 * 1.19 + new.fee / 10000.0;"),
+        ("float64", "long v = new.fee; v = new.n; old.x = v;"),
+        ("float64", "old.x = (int) (new.n / 7);"),
+        ("float64", "old.x = new.n / 100 + new.n % 100 / 60.0;"),
+        ("float64", "old.x = new.n / 10 * 10;"),
+        ("float64", "old.x = new.lines[new.n / 40].price / 100.0;"),
+        ("int64", "old.x = new.end - new.start;"),
+        ("int32", "old.x = new.s;"),
+        ("int32", "old.x = new.price > 0;"),
+        (STATE, "old.x = (int) new.s;"),
+        (STATE, "old.x = (new.s + 2) % 3;"),
+        (STATE, "old.x = new.s == 0 ? 2 : new.s - 1;"),
+        (STATE, "old.x = new.s - 1; if (!new.s) old.x = 2;"),
+        (STATE, "int numbers[3] = {2, 0, 1}; old.x = numbers[new.s];"),
+    ],
+)
+def test_a_right_program_and_a_cast_are_silent(caplog, type_, text):
+    pbio.evolve(older(type_), NEW, program(text))
+    assert not caplog.text
+
+
+def test_an_expression_that_passes_the_number_of_a_name_is_refused(tmp_path):
+    with pytest.raises(pbio.PbioError, match="'FAULT' becomes 'IDLE'") as caught:
+        pbio.evolve(older(STATE), NEW, changes={"x": "ok ? s : 0"})
+    (meant,) = re.findall("write `(.*?)`", caught.value.hint)
+    write(tmp_path / "1.ffs", pbio.evolve(older(STATE), NEW, changes={"x": meant}), ROW)
+    assert read_x(tmp_path, STATE) == ["FAULT"]
+
+
+def find_entries(error):
+    return json.JSONDecoder().raw_decode(error.hint[error.hint.index("[{") :])[0]
+
+
+@pytest.mark.parametrize(
+    ("type_", "step", "meant"),
+    [
+        (MONEY, {"changes": {"x": "price * weight"}}, Decimal(3)),
+        pytest.param(MONEY, {"changes": {"x": "round(price * weight * 1.5)"}}, Decimal("4.5"), marks=pytest.mark.more),
+        *(pytest.param(t, {"ecode": program(text)}, meant, marks=pytest.mark.more) for t, text, meant in WRONG),
+    ],
+)
+def test_a_stored_step_stops_only_the_reads_that_take_it_for_the_column(tmp_path, type_, step, meant):
+    shipped = pbio.evolve(older(type_), NEW, **step, strict=False)
+    write(tmp_path / "1.ffs", shipped, ROW)
+    assert pbio.read_arrow(tmp_path, readerFormat=shipped, columns=["price"]).num_rows == 1
+    assert pbio.read_arrow(tmp_path, readerFormat=older(type_), columns=["ok"]).to_pylist() == [{"ok": 1}]
+    with pytest.raises(pbio.PbioError, match="in the stored step from sale@2 to sale@1") as caught:
+        read_x(tmp_path, type_)
+    assert read_x(tmp_path, type_, transforms=find_entries(caught.value)) == [meant]
+
+
+@pytest.mark.parametrize(
+    "step", [{"ecode": "old.x = new.price;"}, {"changes": {"x": "0"}, "upgrade": {"price": "x * 2"}}]
+)
+def test_the_inverse_of_a_stored_step_and_its_upgrade_are_doubted_too(tmp_path, step):
+    old, new = {"sale": {"x": "decimal(12,1)"}}, {"sale": {"price": MONEY}}
+    shipped = pbio.evolve(old, new, **step, strict=False)
+    write(tmp_path / "1.ffs", old, {"x": Decimal("1.5")})
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        pbio.read_arrow(tmp_path, readerFormat=shipped)
+    if "upgrade" in step:
+        table = pbio.read_arrow(tmp_path, readerFormat=shipped, transforms=find_entries(caught.value))
+        assert table["price"].to_pylist() == [Decimal(3)]
+
+
+def test_the_transform_of_a_read_is_doubted(tmp_path):
+    write(tmp_path / "1.ffs", NEW, ROW)
+    options = {"schema": "x DOUBLE"}
+    text = "{ output.x = input.price; }"
+    with pytest.raises(pbio.PbioError, match="PBIO_DOUBTFUL_SCALE") as caught:
+        pbio.read_arrow(tmp_path, transform=text, **options)
+    assert pbio.read_arrow(tmp_path, transform=paste(text, caught.value.hint), **options).to_pylist() == [{"x": 1.5}]

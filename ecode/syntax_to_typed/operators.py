@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ecode.semantics.arithmetic import is_floating, promote, usual
+from ecode.syntax_to_typed.char_arrays import compare_text, is_comparison_of_text
 from ecode.syntax_to_typed.context import Context
 from ecode.syntax_to_typed.conversions import called, is_integer, is_null, number_type, to_index, to_number
 from ecode.typed import (
@@ -62,6 +63,8 @@ def binary(context: Context, op: str, left: Expression, right: Expression, at: i
     """All binary operators except assignment and comma."""
     if op in ("&&", "||"):
         return Logical(at, INT32, op, truth(context, left), truth(context, right))
+    if op in _COMPARISONS and is_comparison_of_text(left, right):
+        return compare_text(context, op, left, right, at)
     if isinstance(left.type, Pointer) or isinstance(right.type, Pointer):
         return _with_pointer(context, op, left, right, at)
     if STRING in (left.type, right.type):

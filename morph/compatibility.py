@@ -27,8 +27,9 @@ from morph.planning.planner import Decision, FormatPlanner
 from morph.planning.reader import ReaderSpec
 from morph.refusals import MISFIT, NOT_NULLABLE, RESULT_MISFIT, declare_types, list_refusals
 from morph.resolution import Rejection, Resolution
-from morph.transforms import Key, Route, TransformGraph
-from morph.units import Path, field_at, record_to_fields, units_match
+from morph.suspects.renumbered import list_stopping_names
+from morph.transforms import Key, Route, TransformGraph, list_hops
+from morph.units import Path, field_at, record_to_fields, record_to_leaves, units_match
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,7 +89,7 @@ def _of_plan(plan: FormatPlan, wanted: Record, history: History) -> Iterator[Fie
         if (old := field_at(wanted, path)) is not None and source.number is None:
             column = path, source, old, plan.record
             changes = list(_of_source(*column, history.graph)) or list(_of_refusals(*column, history.graph))
-            yield from changes or _of_original(*column, history)
+            yield from changes or list(_of_names(*column, history.graph)) or _of_original(*column, history)
 
 
 def _of_source(
@@ -125,6 +126,18 @@ def _of_refusals(
                 yield FieldChange(ChangeKind.RETYPED, path, old, new, f"{TOO_WIDE}: {reason}")
                 return
         needed = {read for own in needed for read in effect_at(graph.effects((hop,)), own).sources}
+
+
+def _of_names(
+    path: Path, source: ColumnSource, old: Field, stored: Record, graph: TransformGraph
+) -> Iterator[FieldChange]:
+    """The names of an enumeration for which the transforms give an old one no name."""
+    programs = [graph.program(hop) for step in source.route or () for hop in list_hops(step) if old.notes.symbols]
+    for origin in sorted(source.effect.sources & record_to_leaves(stored).keys()) if programs else ():
+        new = record_to_leaves(stored)[origin]
+        if new.notes.symbols and (names := list_stopping_names(programs, origin, source.field or path)):
+            loss = f"the transform gives {', '.join(names)} no old name, so such a record stops old readers"
+            yield FieldChange(ChangeKind.RETYPED, path, old, new, loss)
 
 
 def _of_original(

@@ -193,6 +193,9 @@ def _type_loss(old: Field, new: Field) -> str:
     if old.notes.symbols and new.notes.symbols:  # which are read by their names
         kept = {name for name, number in new.notes.symbols if number.bit_length() <= (new.notes.bits or 64)}
         gone = [name for name, _ in old.notes.symbols if name not in kept]
+        added = [name for name, _ in new.notes.symbols if name in kept and name not in dict(old.notes.symbols)]
+        if added and old.notes.default is None:
+            return f"old readers lack {', '.join(added)}, and have no default, so such a record stops them"
         return f"narrowed: old readers no longer get {', '.join(gone)}" if gone else ""
     if old.notes.symbols:
         return "old readers lose the names of the values"

@@ -38,7 +38,7 @@ from morph.shortform.scales import is_scaled
 from morph.shortform.terms import Term
 from morph.shortform.writer import NO_SOURCE, ProgramDraft
 from morph.stored_steps.inner_units import convert_inner_units, find_unconverted
-from morph.suspects.lines import Correction, Mistake, ProgramText, apply_corrections
+from morph.suspects.lines import Correction, ProgramText, ValueMistake, apply_corrections
 from morph.suspects.other_units import ADD_ZERO, convert_term, explain_units, find_other_units, is_float
 from morph.suspects.quotients import find_cut_quotients, list_cut_quotients
 from morph.suspects.renumbered import find_renumbered
@@ -50,7 +50,7 @@ from morph.units import Path, field_at, has_units, record_to_fields, with_inner_
 _CASTS = [f"{word}) " for word in ("char", "short", "int", "long", "double")]
 
 
-class Topic(Enum):
+class SuspectTopic(Enum):
     """What a suspect is about."""
 
     CODE = auto()
@@ -82,7 +82,7 @@ class Suspect(NamedTuple):
 
     reason: str
     hint: str
-    topic: Topic = Topic.CODE
+    topic: SuspectTopic = SuspectTopic.CODE
     concerns: tuple[Concern, ...] = ()
     correction: Correction | None = None
 
@@ -98,15 +98,13 @@ def check_text(
         yield _warning_to_suspect(place, warning)
 
 
-def check_stored(program: Program) -> Iterator[Suspect]:
-    """The suspects of a stored step."""
-    place = "the stored transform"
+def check_stored_text(place: str, program: Program) -> Iterator[Suspect]:
+    """`check_text` for a stored step, parts of which may be generated."""
     for warning in find_suspects(program.source):
         # Where `evolve` adds a cast or a check, it spells the expression anew, without the brackets that C can spare.
         may_be_rewritten = any(mark in warning.excerpt for mark in (OVERFLOW, TRAP, *_CASTS))
         if not (may_be_rewritten and warning._is_about_brackets):
             yield _warning_to_suspect(place, warning)
-    yield from check_values(place, program)
 
 
 def _warning_to_suspect(place: str, warning: Diagnostic) -> Suspect:
@@ -121,10 +119,10 @@ def check_values(place: str, program: Program) -> tuple[Suspect, ...]:
         return ()
     notes = [[field.notes for struct in record.structs for field in struct.fields] for record in records]
     searches = (
-        (Topic.UNITS, find_other_units, all(map(has_units, records))),
-        (Topic.SCALES, find_rescaled, any(is_scaled(own) for side in notes for own in side)),
-        (Topic.SCALES, find_cut_quotients, bool(list_cut_quotients(program))),
-        (Topic.CODE, find_renumbered, all(any(own.symbols for own in side) for side in notes)),
+        (SuspectTopic.UNITS, find_other_units, all(map(has_units, records))),
+        (SuspectTopic.SCALES, find_rescaled, any(is_scaled(own) for side in notes for own in side)),
+        (SuspectTopic.SCALES, find_cut_quotients, bool(list_cut_quotients(program))),
+        (SuspectTopic.CODE, find_renumbered, all(any(own.symbols for own in side) for side in notes)),
     )
     if not any(is_needed for _, _, is_needed in searches):
         return ()
@@ -133,7 +131,7 @@ def check_values(place: str, program: Program) -> tuple[Suspect, ...]:
     suspects = []
     for topic, mistake in found:
         fields = _list_concerned(program, mistake)
-        if len(fields) == 1 and _is_generated_copy(program, fields[0]) and topic is Topic.SCALES:
+        if len(fields) == 1 and _is_generated_copy(program, fields[0]) and topic is SuspectTopic.SCALES:
             continue
         line = program.source.count("\n", 0, mistake.at) + 1
         reason = f"{place}, line {line}: {mistake.reason}"
@@ -160,7 +158,7 @@ def correct_expression(program: Program, suspect: Suspect, path: Path, prefix: s
     return re.sub(rf"{own}\.", "", re.sub(rf"{own}(?=\[)", prefix, recover_expressions(corrected).get(path, "")))
 
 
-def _spell_hint(mistake: Mistake) -> str:
+def _spell_hint(mistake: ValueMistake) -> str:
     if mistake.correction is not None:
         return f"{mistake.correction.hint}; {mistake.other_way}"
     if mistake.other_way.startswith("or "):  # it lies in a structure, behind a pointer, or in bytes
@@ -169,7 +167,7 @@ def _spell_hint(mistake: Mistake) -> str:
     return mistake.other_way
 
 
-def _list_concerned(program: Program, mistake: Mistake) -> list[Path]:
+def _list_concerned(program: Program, mistake: ValueMistake) -> list[Path]:
     """List the fields of the output whose values depend on a mistake."""
     if mistake.field is not None:
         return [mistake.field]
@@ -207,7 +205,7 @@ def check_places(old: Record, new: Record, ecode: str, upgrade: Changes) -> Iter
         for path, origin in find_unconverted(program).items():
             reason = f"{'.'.join(path)!r} gets its values in another unit: {error.reason}"
             entry = json.dumps({".".join(path): f"{'.'.join(origin)} * FACTOR"}, ensure_ascii=False)
-            yield Suspect(reason, f"convert them yourself, as in changes={entry}", Topic.UNITS)
+            yield Suspect(reason, f"convert them yourself, as in changes={entry}", SuspectTopic.UNITS)
 
 
 def check_step(
@@ -273,4 +271,4 @@ def _check_unit(place: str, name: str, field: Field, value: Value, text: str) ->
     hint = f"convert each term so that the result is in {wanted}"
     if (term := convert_term(Term(f"({text})"), value, wanted)) is not None:
         hint = f"write `{term.text if is_float(field) else f'round({term.text})'}` for `{text}`"
-    yield Suspect(f"{place}: {reason}", f"{hint}; {ADD_ZERO}", Topic.UNITS)
+    yield Suspect(f"{place}: {reason}", f"{hint}; {ADD_ZERO}", SuspectTopic.UNITS)

@@ -42,7 +42,7 @@ class Correction(NamedTuple):
         return f"write `{self.meant}` for `{self.written}`"
 
 
-class Mistake(NamedTuple):
+class ValueMistake(NamedTuple):
     """A place at which a program gives a value another meaning.
 
     Attributes:

@@ -17,7 +17,7 @@ from ecode.syntax import tree as syntax
 from ecode.types import FLOAT32, FLOAT64, Field, Record
 from morph.comparison.convertible import shape
 from morph.shortform.terms import RANKS, Term, join
-from morph.suspects.lines import Correction, Mistake, ProgramText
+from morph.suspects.lines import Correction, ProgramText, ValueMistake
 from morph.suspects.quantities import Mismatch, Quantity, find_mismatch, is_temperature
 from morph.suspects.unit_flow import UnitFlow, Value, field_to_quantity
 from morph.units import field_at
@@ -25,7 +25,7 @@ from morph.units import field_at
 ADD_ZERO = "or add 0 to say that the number is right"
 
 
-def find_other_units(text: ProgramText) -> Iterator[Mistake]:
+def find_other_units(text: ProgramText) -> Iterator[ValueMistake]:
     records = {param: param.type for param in text.program.params if isinstance(param.type, Record)}
     outputs = {param.name: record for param, record in records.items() if param.mode is Mode.OUT}
     flow = UnitFlow({param.name: (record, ()) for param, record in records.items() if param.mode is Mode.IN})
@@ -37,10 +37,10 @@ def find_other_units(text: ProgramText) -> Iterator[Mistake]:
         nodes = flow.assignments.get(place, [])
         corrections = {node.at: one for node in nodes if (one := _correct(text, flow, node, field))}
         for at, correction in corrections.items():
-            yield Mistake(at, place[1:], reason, correction, ADD_ZERO)
+            yield ValueMistake(at, place[1:], reason, correction, ADD_ZERO)
         if not corrections:
             other_way = f"convert each term so that the result is in {field.notes.units}; {ADD_ZERO}"
-            yield Mistake(nodes[-1].at if nodes else text.body.at, place[1:], reason, None, other_way)
+            yield ValueMistake(nodes[-1].at if nodes else text.body.at, place[1:], reason, None, other_way)
 
 
 def explain_units(name: str, field: Field, value: Value) -> str:

@@ -21,7 +21,7 @@ from morph.units import Path, record_to_leaves
 
 
 @dataclass(frozen=True, eq=False, slots=True)
-class Write[V]:
+class HeldValue[V]:
     """
     Attributes:
         part: if a whole structure is assigned, the path of this value inside it.
@@ -32,7 +32,7 @@ class Write[V]:
     part: Path = ()
 
 
-type _State[V] = dict[Path, tuple[Write[V], ...]]
+type _State[V] = dict[Path, tuple[HeldValue[V], ...]]
 
 
 class ProgramFlow[V](ABC):
@@ -70,11 +70,11 @@ class ProgramFlow[V](ABC):
     def decide(self, condition: syntax.Expression) -> bool | None:
         """Return whether a condition holds; None if that is not known."""
 
-    def store(self, node: Assignment, value: syntax.Expression) -> Sequence[Write[V]]:
+    def store(self, node: Assignment, value: syntax.Expression) -> Sequence[HeldValue[V]]:
         """Return what a place holds after an assignment. `value` is its new value, also for `+=` and its like."""
-        return [Write(node, self.evaluate(value))]
+        return [HeldValue(node, self.evaluate(value))]
 
-    def run(self) -> Iterator[tuple[Path, Field, Write[V]]]:
+    def run(self) -> Iterator[tuple[Path, Field, HeldValue[V]]]:
         """Follow the program, and give each write that may remain in a field of the output, with the field's path."""
         self._follow(self.text.body)
         self._arrive("return", None)
@@ -87,10 +87,10 @@ class ProgramFlow[V](ABC):
         place = node_to_place(node)
         return (*self._pointers.get(place[0], place[:1]), *place[1:]) if place else ()
 
-    def find_writes(self, place: Path) -> tuple[Write[V], ...]:
+    def find_writes(self, place: Path) -> tuple[HeldValue[V], ...]:
         return (self._state or {}).get(place, ())
 
-    def assign(self, node: Assignment) -> Sequence[Write[V]]:
+    def assign(self, node: Assignment) -> Sequence[HeldValue[V]]:
         """Follow an assignment or the first value of a variable, and return what the place then holds."""
         target = node.target if isinstance(node, syntax.Assign) else syntax.Name(node.at, 1, node.declarator.name)
         if self._state is None or node.value is None or isinstance(node.value, syntax.InitList):
@@ -115,7 +115,7 @@ class ProgramFlow[V](ABC):
     def reads(self, value: syntax.Expression, place: Path) -> bool:
         return any(self.find_place(part) == place for part in walk_syntax(value))
 
-    def _has_target(self, write: Write[V], target: syntax.Expression) -> bool:
+    def _has_target(self, write: HeldValue[V], target: syntax.Expression) -> bool:
         if not isinstance(write.node, syntax.Assign):
             return False
         return bool(write.part) or self.text.quote(write.node.target) == self.text.quote(target)
@@ -128,7 +128,7 @@ class ProgramFlow[V](ABC):
         size = len(origin)
         parts: _State[V] = {key[size:]: writes for key, writes in (self._state or {}).items() if key[:size] == origin}
         for place in (place for place in self.inputs if place[:size] == origin):
-            parts[place[size:]] = (Write(node, self.read_input(place, value), place[size:]),)
+            parts[place[size:]] = (HeldValue(node, self.read_input(place, value), place[size:]),)
         return parts
 
     def _follow(self, node: syntax.Node | None) -> None:

@@ -19,7 +19,7 @@ from ecode import Program
 from ecode.semantics.arithmetic import is_floating
 from ecode.syntax import tree as syntax
 from ecode.typed import Arithmetic, Call, Choice, Compare, Convert, Negate, Read, Typed, children, walk
-from morph.suspects.lines import Correction, Mistake, ProgramText, apply_corrections, walk_syntax
+from morph.suspects.lines import Correction, ProgramText, ValueMistake, apply_corrections, walk_syntax
 
 _CAST = "or cast the quotient, as in `(long) (a / b)`, to drop the remainder"
 
@@ -51,7 +51,7 @@ def _list_quotients(node: Typed) -> Iterator[int]:
             yield from _list_quotients(value)
 
 
-def find_cut_quotients(text: ProgramText) -> Iterator[Mistake]:
+def find_cut_quotients(text: ProgramText) -> Iterator[ValueMistake]:
     if not (offsets := set(list_cut_quotients(text.program))):
         return
     nodes = list(walk_syntax(text.body))
@@ -70,7 +70,7 @@ def find_cut_quotients(text: ProgramText) -> Iterator[Mistake]:
             written = text.program.source[start:end]
             meant = apply_corrections(written, (edit._replace(start=edit.start - start) for edit in edits))
             reason = f"`{text.quote(inside[0]).text}` divides integers, so that 40 / 100 would give 0.0"
-            yield Mistake(node.at, None, reason, Correction(start, written, meant), _CAST)
+            yield ValueMistake(node.at, None, reason, Correction(start, written, meant), _CAST)
 
 
 def _are_equal(text: ProgramText, first: syntax.Expression, second: syntax.Expression) -> bool:

@@ -24,14 +24,16 @@ from functools import reduce
 from itertools import product
 from typing import NamedTuple
 
+from ecode import Mode, Program
 from ecode.semantics.arithmetic import plain, wrap
 from ecode.syntax import tree as syntax
 from ecode.types import INT64, Basic, Field
 from morph.comparison.convertible import shape
+from morph.effects import parameter_type
 from morph.refusals import TRAP
-from morph.suspects.lines import Assignment, Correction, Mistake, ProgramText, walk_syntax
-from morph.suspects.program_flow import ProgramFlow, Write
-from morph.units import Path
+from morph.suspects.lines import Assignment, Correction, ProgramText, ValueMistake, walk_syntax
+from morph.suspects.program_flow import HeldValue, ProgramFlow
+from morph.units import Path, record_to_leaves
 
 _OPERATORS: Mapping[str, Callable[[int, int], int]] = {
     "+": operator.add,
@@ -62,11 +64,13 @@ class _Number(NamedTuple):
         number: None if it is unknown.
         read: if it is computed from the enumeration's number, the expression that has read that.
         site: the assignment that has this expression.
+        is_refused: whether it divides by zero, as a program does to make a bad record.
     """
 
     number: int | None = None
     read: syntax.Expression | None = None
     site: Assignment | None = None
+    is_refused: bool = False
 
 
 type _Value = Sequence[_Number]
@@ -88,10 +92,10 @@ class _NameFlow(ProgramFlow[_Value]):
         truths = {None if one.number is None else bool(one.number) for one in self.evaluate(condition)}
         return truths.pop() if len(truths) == 1 else None
 
-    def store(self, node: Assignment, value: syntax.Expression) -> Sequence[Write[_Value]]:
+    def store(self, node: Assignment, value: syntax.Expression) -> Sequence[HeldValue[_Value]]:
         numbers = [one._replace(site=one.site or node) if one.read else one for one in self.evaluate(value)]
         is_counter = self.loops and isinstance(node, syntax.Assign) and self.reads(value, self.find_place(node.target))
-        return [Write(node, _UNKNOWN if is_counter and not any(one.read for one in numbers) else numbers)]
+        return [HeldValue(node, _UNKNOWN if is_counter and not any(one.read for one in numbers) else numbers)]
 
     def evaluate(self, node: syntax.Expression) -> _Value:
         if (place := self.find_place(node)) in self.inputs:
@@ -107,7 +111,7 @@ class _NameFlow(ProgramFlow[_Value]):
                 one = syntax.NumberLiteral(node.at, 1, 1, "", True)
                 self.assign(syntax.Assign(node.at, node.depth, node.op, node.operand, one))
             case syntax.Cast():
-                return [_Number(one.number) for one in self.evaluate(node.operand)]
+                return [_Number(one.number, is_refused=one.is_refused) for one in self.evaluate(node.operand)]
             case syntax.Unary(op="+" | "-" | "!"):
                 return _apply("==" if node.op == "!" else node.op, [_Number(0)], self.evaluate(node.operand))
             case syntax.Binary():
@@ -133,7 +137,7 @@ class _NameFlow(ProgramFlow[_Value]):
         return [*numbers, *self.evaluate(last)]
 
 
-def _join(writes: Sequence[Write[_Value]]) -> _Value:
+def _join(writes: Sequence[HeldValue[_Value]]) -> _Value:
     return _limit([one for write in writes for one in write.value]) or _UNKNOWN
 
 
@@ -153,7 +157,9 @@ def _compute(op: str, left: _Number, right: _Number) -> _Number:
         truths = {None if side.number is None else bool(side.number) for side in (left, right)}
         deciding = op == "||"
         return _Number(int(deciding) if deciding in truths else None if None in truths else int(not deciding))
-    if left.number is None or right.number is None or (op in "/%" and not right.number):
+    if op in ("/", "%") and right.number == 0:
+        return _Number(is_refused=True)
+    if left.number is None or right.number is None:
         return (left if left.read else right)._replace(number=None) if op in _OPERATORS else _Number()
     if op in _COMPARISONS:
         return _Number(int(_COMPARISONS[op](left.number, right.number)))
@@ -167,10 +173,10 @@ class _Arrival(NamedTuple):
 
     name: str
     number: _Number
-    write: Write[_Value]
+    write: HeldValue[_Value]
 
 
-def find_renumbered(text: ProgramText) -> Iterator[Mistake]:
+def find_renumbered(text: ProgramText) -> Iterator[ValueMistake]:
     fields = _NameFlow(text)
     targets = {place[1:]: field for place, field in fields.outputs.items() if field.notes.symbols}
     for source, field in fields.inputs.items():
@@ -188,10 +194,35 @@ def find_renumbered(text: ProgramText) -> Iterator[Mistake]:
             yield _describe(text, source[1:], field, path, targets[path], wrong)
 
 
-def _follow(text: ProgramText, source: Path, number: int | None) -> Iterator[tuple[Path, _Number, Write[_Value]]]:
+def _follow(text: ProgramText, source: Path, number: int | None) -> Iterator[tuple[Path, _Number, HeldValue[_Value]]]:
     flow = _NameFlow(text)
     flow.source, flow.number = source, number
     return ((path, one, write) for path, _, write in flow.run() for one in write.value if one.read)
+
+
+def list_stopping_names(programs: Sequence[Program], origin: Path, path: Path) -> list[str]:
+    """List the names of a field for which some steps in turn make a bad record, or give `path` a number without a name."""
+    texts = list(map(ProgramText, programs))
+    source = record_to_leaves(parameter_type(programs[0], Mode.IN))[origin]
+    return [name for name, number in _list_numbers(source).items() if _stops(texts, origin, number, path)]
+
+
+def _stops(texts: Sequence[ProgramText], origin: Path, number: int, path: Path) -> bool:
+    flow = _NameFlow(texts[0])
+    flow.source, flow.number = next((place for place in flow.inputs if place[1:] == origin), ()), number
+    results: defaultdict[tuple[Path, Field], list[_Number]] = defaultdict(list)
+    for reached, field, write in flow.run():
+        if field.notes.symbols and (len(texts) > 1 or reached == path):
+            results[reached, field] += write.value
+    for (reached, field), numbers in results.items():
+        if all(one.is_refused for one in numbers):
+            return True
+        known = {one.number for one in numbers if one.number is not None and (one.read or len(numbers) == 1)}
+        if len(texts) == 1 and not known <= {*_list_numbers(field).values()}:
+            return True
+        if len(texts) > 1 and any(_stops(texts[1:], reached, own, path) for own in known):
+            return True
+    return False
 
 
 def _list_numbers(field: Field) -> dict[str, int]:
@@ -218,7 +249,7 @@ def _is_wrong(name: str, number: int | None, source: Field, target: Field) -> bo
 
 def _describe(
     text: ProgramText, origin: Path, source: Field, path: Path, target: Field, arrivals: Sequence[_Arrival]
-) -> Mistake:
+) -> ValueMistake:
     before, after = _list_numbers(source), _list_numbers(target)
     name, number, write = arrivals[0]
     becomes = next((repr(other) for other in after if after[other] == number.number), f"the number {number.number}")
@@ -226,11 +257,11 @@ def _describe(
     default = target.notes.default
     lacking = TRAP if default is None else after.get(default, default) if isinstance(default, str) else default
     numbers = {before[arrival.name]: after.get(arrival.name, lacking) for arrival in arrivals}
-    return Mistake(write.node.at, path, reason, _correct(text, number, write, numbers), _CAST)
+    return ValueMistake(write.node.at, path, reason, _correct(text, number, write, numbers), _CAST)
 
 
 def _correct(
-    text: ProgramText, number: _Number, write: Write[_Value], results: Mapping[int, object]
+    text: ProgramText, number: _Number, write: HeldValue[_Value], results: Mapping[int, object]
 ) -> Correction | None:
     """Convert the number where it is read. If a variable holds it for tests too, do so where it is stored."""
     site, read = number.site, number.read

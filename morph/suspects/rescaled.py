@@ -32,8 +32,8 @@ from morph.shortform.factors import units_to_scale
 from morph.shortform.numbers import count_decimals
 from morph.shortform.scales import KEEPING, PER_SECOND, Amount, ScaleFollower, is_scaled, list_scales
 from morph.shortform.terms import Term, join
-from morph.suspects.lines import Assignment, Mistake, ProgramText
-from morph.suspects.program_flow import ProgramFlow, Write
+from morph.suspects.lines import Assignment, ProgramText, ValueMistake
+from morph.suspects.program_flow import HeldValue, ProgramFlow
 from morph.units import Path, units_differ
 
 _CAST = "or cast the value to say that its stored number is meant"
@@ -41,7 +41,7 @@ _FLOAT_RANGE = re.compile(r" > -[\d.e+]+ && [^&]* < [\d.]+(?:e\+\d+)?$")
 """How `evolve` checks a float before it casts that to an integer."""
 
 
-def find_rescaled(text: ProgramText) -> Iterator[Mistake]:
+def find_rescaled(text: ProgramText) -> Iterator[ValueMistake]:
     for has_times in (False, True):
         flow = _ScaleFlow(text, has_times=has_times)
         if any(map(flow.is_stored, (*flow.inputs.values(), *flow.outputs.values()))):
@@ -54,12 +54,12 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
     def __init__(self, text: ProgramText, *, has_times: bool) -> None:
         ScaleFollower.__init__(self, has_times=has_times)
         ProgramFlow.__init__(self, text)
-        self._mistakes: dict[tuple[int, Path], Mistake] = {}
+        self._mistakes: dict[tuple[int, Path], ValueMistake] = {}
 
     def is_stored(self, field: Field) -> bool:
         return field.notes.logical in PER_SECOND if self._has_times else count_decimals(field.notes) > 0
 
-    def find_mistakes(self) -> Iterator[Mistake]:
+    def find_mistakes(self) -> Iterator[ValueMistake]:
         for path, field, write in self.run():
             if not self._fits(write.value, wanted := self._measure_field(field, "")):
                 self._note(write, self.align(write.value, wanted), self._explain(path, write.value, wanted), path)
@@ -72,7 +72,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         stored = (f"{float(scale):g}" for scale in (want.scale, have.scale))
         return "{!r} stores {} as {}, but the value has it as {}".format(".".join(path), one, *stored)
 
-    def _note(self, write: Write[Amount], meant: Amount, reason: str = "", path: Path | None = None) -> None:
+    def _note(self, write: HeldValue[Amount], meant: Amount, reason: str = "", path: Path | None = None) -> None:
         node, term = write.node, meant.term
         correction = None
         op = node.op if isinstance(node, syntax.Assign) else ""
@@ -84,7 +84,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
             if isinstance(node, syntax.Assign) and op not in ("", "+", "-"):
                 correction = self.text.correct(node, f"{self.text.quote(node.target).text} = {value}", node)
         reason = reason or "the program sees stored numbers, whose scales do not match"
-        self._mistakes[node.at, write.part] = Mistake(node.at, path, reason, correction, _CAST)
+        self._mistakes[node.at, write.part] = ValueMistake(node.at, path, reason, correction, _CAST)
 
     # Statements
 
@@ -99,12 +99,12 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         if self.has_corrected:
             reason = "the condition compares stored numbers, whose scales do not match"
             correction = self.text.correct(condition, meant, condition)
-            self._mistakes[condition.at, ()] = Mistake(condition.at, None, reason, correction, _CAST)
+            self._mistakes[condition.at, ()] = ValueMistake(condition.at, None, reason, correction, _CAST)
 
     @override
-    def store(self, node: Assignment, value: syntax.Expression) -> Sequence[Write[Amount]]:
+    def store(self, node: Assignment, value: syntax.Expression) -> Sequence[HeldValue[Amount]]:
         """The terms of a running sum stay apart, so that each is corrected in its own line."""
-        earlier: Sequence[Write[Amount]] = ()
+        earlier: Sequence[HeldValue[Amount]] = ()
         place = self.find_place(node.target) if isinstance(node, syntax.Assign) else ()
         if isinstance(node, syntax.Assign) and node.op in ("+", "-"):
             earlier, value = self.find_writes(place), node.value
@@ -113,7 +113,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
         is_product = isinstance(value, syntax.Binary) and value.op in ("*", "/")
         if self.loops and place and is_product and self.reads(value, place):  # once for each round
             amount = Amount(amount.term, is_open=True)
-        write = Write(node, amount)
+        write = HeldValue(node, amount)
         if self.has_corrected:
             self._note(write, amount)
         self.has_corrected = False
@@ -181,7 +181,7 @@ class _ScaleFlow(ScaleFollower, ProgramFlow[Amount]):
             is_number &= field.notes.logical not in PER_SECOND and (core != CHAR or is_scaled(field.notes))
         return replace(amount, is_stored=self.is_stored(field)) if is_number else Amount(amount.term, is_open=True)
 
-    def _join(self, writes: Sequence[Write[Amount]], term: Term) -> Amount:
+    def _join(self, writes: Sequence[HeldValue[Amount]], term: Term) -> Amount:
         """Return the amount of a variable. A write in another scale than the rest is corrected where it stands."""
         if len(writes) <= 1:
             return replace(writes[0].value, term=term, constant="") if writes else Amount(term, is_open=True)

@@ -73,15 +73,10 @@ class DoubtKind(Enum):
     DOUBTFUL_SCALE = DoubtRow(
         DoubtSubject.STEPS,
         "PBIO_DOUBTFUL_SCALE",
-        "An expression of a step mixes scales, or has a constant beside a decimal or a time. Or an entry without "
-        "`from` and `to` risks a value otherwise, as by cutting off a fraction or guessing a unit.",
-        "Make the correction in the hint, or write a cast.",
-    )
-    SUSPECT_SCALE = DoubtRow(
-        DoubtSubject.STEPS,
-        "PBIO_DOUBTFUL_SCALE",
-        "A step's program is written to copy between decimals of different scales.",
-        "Leave the field to `changes`, or write a cast.",
+        "An expression or a program mixes scales, copies between a decimal and a plain number, or divides integers into "
+        "a float; an expression has a constant beside a decimal or a time. Or an entry without `from` and `to` risks a "
+        "value otherwise, as by cutting off a fraction or guessing a unit.",
+        "Make the correction in the hint, or write a cast. For a stored step, give the entry in the hint.",
     )
     SUSPECT_UNIT = DoubtRow(
         DoubtSubject.STEPS,
@@ -99,18 +94,6 @@ class DoubtKind(Enum):
     )
 
     # Values
-    ENUMERATION_RENUMBERED = DoubtRow(
-        DoubtSubject.VALUES,
-        "PBIO_DOUBTFUL_CODE",
-        "A read meets a number that a program copies into an enumeration where it has another name.",
-        "Read the sender's version, or correct the step.",
-    )
-    NUMBER_RESCALED = DoubtRow(
-        DoubtSubject.VALUES,
-        "PBIO_DOUBTFUL_SCALE",
-        "A read meets a value that a program copies between decimals of different scales.",
-        "Read the sender's version, or correct the step.",
-    )
 
     # Sinks of streams
     CHECKPOINT_BEHIND_TABLE = DoubtRow(

@@ -15,8 +15,10 @@ from morph.compatibility import compatibility
 from morph.evolution.complete import complete_transform
 from morph.evolution.renames import known_renames
 from morph.evolution.suggest import changes_to_json, suggest_changes
-from morph.suspects.find import check_step, check_stored
-from morph.units import record_to_paths
+from morph.shortform.exact import ScaleDoubt
+from morph.suspects.find import Concern, Suspect, check_step, check_stored_text, check_values
+from morph.units import Path, record_to_paths
+from pbio_spark.base.doubts import resolve_strict
 from pbio_spark.base.errors import PbioError
 from pbio_spark.cli.console import printable, printable_lines, report
 from pbio_spark.cli.matching import (
@@ -42,6 +44,7 @@ if TYPE_CHECKING:
     from pbio_spark.explore.evidence.samples import Profiler
 
 BREAKING, MISUSE = 1, 2
+_STORED = "the stored transform"
 
 
 @with_query(*OF_TABLES)
@@ -55,7 +58,8 @@ def check(
     query: TableFlags,
 ) -> None:
     """Say whether readers of OLD lose anything of records of NEW: a field that is removed, renamed, narrowed or not
-    written by a transform, or another unit. Transforms that NEW carries count.
+    written by a transform, another unit, or a name that an old enumeration lacks. Transforms that NEW carries count.
+    A doubt about a transform is a loss too, unless PBIO_STRICT is false.
 
     Each is a C header (FILE.h or FILE.h#STRUCT), JSON or a file of JSON, a file or folder of records, or a format
     store; #NAME, #NAME@VERSION or #ID chooses among several types.
@@ -145,6 +149,7 @@ class _Gate:
         self._graph = formats_to_graph(formats)
         self._old, self._new, self._allowed, self._ids = old[0], new[0], allowed, ids
         self._warnings: list[object] = []
+        self._doubts: list[Suspect] = []
         self.rescaled: dict[str, tuple[str, str]] = {}
         self.losses, self._has_allowed_loss = 0, False
         known = {".".join(path) for form in self._old for path in record_to_paths(form.record)} if allowed else set()
@@ -159,13 +164,17 @@ class _Gate:
             hint = "choose them with #NAME@VERSION or #ID; `pbio formats` lists them"
             raise PbioError("PBIO_SEVERAL_FORMATS", "--transform needs one old and one new record type", hint=hint)
         source, target = (new or self._new)[0], self._old[0]
+
+        def note(path: Path, doubt: ScaleDoubt) -> None:
+            self._doubts.append(Suspect(*doubt, concerns=(Concern(path),)))
+
         ecode, upgrade = complete_transform(
-            target.record, source.record, text.changes, text.ecode, text.upgrade, self._warnings.append
+            target.record, source.record, text.changes, text.ecode, text.upgrade, self._warnings.append, note
         )
         transform = Transform(source.id.hex(), target.id.hex(), ecode, is_own=True, upgrade=upgrade)
         self._graph.add_transform(transform)
         self._graph.program(transform)
-        self._warnings += check_step(target.record, source.record, text.changes, text.ecode, text.upgrade)
+        self._doubts += check_step(target.record, source.record, text.changes, text.ecode, text.upgrade)
 
     def _written(self) -> list[Format]:
         """The new types, without those that OLD has too, or that are described only as the targets of transforms."""
@@ -226,21 +235,28 @@ class _Gate:
     def _label(self, form: Format) -> str:
         return f"{form.name} ({self._ids.get(form, form.id).hex()})"
 
+    def _is_allowed(self, path: Path) -> bool:
+        return any(".".join(path[:n]) in self._allowed for n in range(1, len(path) + 1))
+
     def _report(self, old: Format, new: Format) -> Iterator[str]:
         found = compatibility(old.id.hex(), new.id.hex(), self._graph)
         through = f", through {len(found.route)} transform{'s' * (len(found.route) > 1)}" if found.route else ""
         yield printable(f"readers of {self._label(old)}, records of {self._label(new)}{through}")
         before = self.losses
         for change in found.changes:
-            is_allowed = any(".".join(change.path[:n]) in self._allowed for n in range(1, len(change.path) + 1))
+            is_allowed = self._is_allowed(change.path)
             self.losses += bool(change.loss) and not is_allowed
             self._has_allowed_loss |= bool(change.loss) and is_allowed
             yield f"  {'ok' if not change.loss else 'allowed' if is_allowed else 'LOSS':8}{printable(str(change))}"
         if found.rejection and (self.losses == before or old.name != new.name):
             self.losses += 1
             yield f"  {'LOSS':8}old readers reject the records: {printable(found.rejection)}"
-        stored = (self._graph.program(hop) for hop in found.route if not hop.is_own)
-        of_stored = (warning for program in stored for warning in check_stored(program))
-        for warning in (*self._warnings, *of_stored):
+        stored = [self._graph.program(hop) for hop in found.route if not hop.is_own]
+        for doubt in (*self._doubts, *(doubt for program in stored for doubt in check_values(_STORED, program))):
+            is_allowed = bool(doubt.concerns) and all(self._is_allowed(concern.field) for concern in doubt.concerns)
+            counts = resolve_strict(None) and not is_allowed
+            self.losses += counts
+            yield f"  {'DOUBT' if counts else 'warning':8}{doubt}"
+        for warning in (*self._warnings, *(one for program in stored for one in check_stored_text(_STORED, program))):
             yield f"  {'warning':8}{warning}"
         yield from (f"  {'unused':8}{problem}" for problem in found.problems)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from morph.suspects.find import Suspect, Topic
+from morph.suspects.find import Suspect, SuspectTopic
 from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 
 _KINDS = {
-    Topic.CODE: DoubtKind.SUSPECT_CODE,
-    Topic.SCALES: DoubtKind.DOUBTFUL_SCALE,
-    Topic.UNITS: DoubtKind.SUSPECT_UNIT,
+    SuspectTopic.CODE: DoubtKind.SUSPECT_CODE,
+    SuspectTopic.SCALES: DoubtKind.DOUBTFUL_SCALE,
+    SuspectTopic.UNITS: DoubtKind.SUSPECT_UNIT,
 }
 
 

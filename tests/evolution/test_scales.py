@@ -66,7 +66,8 @@ def test_the_corrected_expression_gives_what_was_meant(tmp_path, caplog, type_, 
         *(("timestamp", text) for text in ("(long) start + 5", "start + 3600 * 1000000")),
         ("int64", "(end - start) / 60000000"),
         *(("int32", text) for text in ("(long) price", "(long) price * 2 + 1", "(long) price - (long) weight")),
-        (MONEY, "(long) n"),
+        *((MONEY, text) for text in ("(long) n", "(long) fee", "(long) (price * weight)")),
+        ("float64", "(double) price"),
         ("timestamp", "n * 1000"),
         ("int8", "end > start"),
         (WIDE, "n ? big : 0"),
@@ -89,9 +90,8 @@ def test_matching_scales_give_no_warning(caplog, type_, text):
         ("int32", "n * 0.37"),
         (MONEY, "(long) price * weight"),
         (MONEY, "(long) n * n"),
-        (MONEY, "(long) fee"),
         ("int64", "(long) price + (long) fee"),
-        ("float64", "(double) price"),
+        ("float64", "(double) price / n"),
     ],
 )
 def test_a_doubtful_scale_is_an_error_or_without_strict_one_warning(caplog, monkeypatch, type_, text):
@@ -128,13 +128,13 @@ def test_wide_decimals_have_no_arithmetic(type_, text):
 
 
 @pytest.mark.more
-def test_check_warns_of_a_given_step_and_of_a_stored_one(tmp_path, capsys):
+def test_check_fails_for_a_given_step_and_for_a_stored_one(tmp_path, capsys):
     old, step = typed(x=MONEY), {"changes": {"x": "price * weight"}}
     write(tmp_path / "1.ffs", pbio.evolve(old, SALE, **step, strict=False), ROW | {"big": Decimal(1)})
     for new in ([json.dumps(SALE), "--transform", json.dumps(step)], [str(tmp_path / "1.ffs")]):
-        with patch("sys.argv", ["pbio", "check", json.dumps(old), *new]), pytest.raises(SystemExit):
+        with patch("sys.argv", ["pbio", "check", json.dumps(old), *new]), pytest.raises(SystemExit, match="1"):
             cli.main()
-        assert "round(price * weight / 100.0)" in capsys.readouterr().out
+        assert re.search(r"DOUBT .*price \* (new\.)?weight / 100\.0", capsys.readouterr().out)
 
 
 def test_a_date_becomes_a_timestamp_and_a_temperature_loses_its_prefix(tmp_path):

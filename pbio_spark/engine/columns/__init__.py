@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from pbio_spark.engine.columns.decode.decoded import Int64s as Int64s
     from pbio_spark.engine.columns.decode.decoded import rows_of as rows_of
     from pbio_spark.engine.columns.decode.decoder import Decoder as Decoder
-    from pbio_spark.engine.columns.decode.explain import beyond_to_text as beyond_to_text
+    from pbio_spark.engine.columns.decode.explain import ASK_FOR_NUMBERS as ASK_FOR_NUMBERS
     from pbio_spark.engine.columns.decode.explain import explain as explain
     from pbio_spark.engine.columns.decode.one_call import OneCallDecoder as OneCallDecoder
     from pbio_spark.engine.columns.decode.plan import Absent as Absent

@@ -6,12 +6,14 @@ its column, and the record's status says which.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import pyarrow as pa
 
 from ecode.support.remedies import Remedies, Remedy
+from ecode.types import Record
 from morph.linear import may_overflow_float32
+from morph.units import record_to_leaves
 from pbio_spark.base.encodings import WIDE_ORDERS, codec_of_chars
 from pbio_spark.base.errors import PbioError
 from pbio_spark.engine.columns.decode.decoded import EXPANDS, NULL_KEY
@@ -31,6 +33,10 @@ from pbio_spark.engine.columns.decode.plan import (
 from pbio_spark.formats import Format
 from pbio_spark.wire import decode, room_of
 from pbio_spark.wire.foreign import unknown_format
+from pbio_spark.wire.images import Value
+
+ASK_FOR_NUMBERS = "ask for the numbers: BIGINT"
+"""The hint for a number of an enumeration that has no name."""
 
 
 def explain(
@@ -50,7 +56,7 @@ def explain(
         return unknown_format(record, hint, file=file, offset=offset)
     try:
         codec = None if encoding == "binary" else codec_of_chars(encoding).lower()
-        decode(form, record, text=codec, file=file, offset=offset + 8)
+        values = decode(form, record, text=codec, file=file, offset=offset + 8)
     except PbioError as error:
         return error
     node, path = _find_blamed(plan, status)
@@ -76,8 +82,19 @@ def explain(
         return PbioError("PBIO_BAD_STRING", reason, file=file, offset=offset, format=form.name, field=path, hint=hint)
     if isinstance(node, Scalar) and (node.bounds or may_overflow_float32(node.operations)):
         reason, hint = _explain_step(node)
+    elif isinstance(node, Scalar) and not node.symbols:
+        reason, hint = beyond_to_text(node.type)
+    elif unnamed := _find_unnamed(form.record, values, node.symbols if isinstance(node, Scalar) else (), path):
+        field, number = unnamed
+        reason, hint = f"the number {number} of the enumeration {field!r} has no name", ASK_FOR_NUMBERS
+        path = path or f"$.{field}"
     elif isinstance(node, Scalar):
-        reason, hint = beyond_to_text(node.type, is_named=bool(node.symbols))
+        reason, hint = "a number of the enumeration has no name", ASK_FOR_NUMBERS
+    elif node is None and plan is None:
+        reason = (
+            "a program gives a value that its column cannot hold, such as a number without a name, or too large a row"
+        )
+        hint = "select fewer columns to find it; or read the record's own version"
     else:
         reason = "the record does not fit into a batch"
         hint = "it has pointers with shared targets, or is too large"
@@ -96,11 +113,38 @@ def explain_null_key(path: str | None) -> PbioError:
     return PbioError("PBIO_UNEXPECTED_NULL", "a key of the map is null", field=path, hint=hint)
 
 
-def beyond_to_text(want: pa.DataType, *, is_named: bool) -> tuple[str, str]:
+def beyond_to_text(want: pa.DataType) -> tuple[str, str]:
     """Return the reason and the hint for a number that does not fit its column."""
-    if is_named:
-        return "a number of the enumeration has no name", "ask for the numbers: BIGINT"
     return f"the value does not survive as {want}", "ask for a type that has all values of the field"
+
+
+def _find_unnamed(
+    record: Record, values: Value, symbols: Sequence[tuple[str, int]], column: str | None
+) -> tuple[str, int] | None:
+    """Find a field of a record, and a number in it that has no name.
+
+    Args:
+        symbols, column: of the column to blame, if that is known. Its field comes first, unless it is renamed.
+    """
+    fields = record_to_leaves(record)
+    name = (column or "").rstrip("[]").rpartition(".")[2]
+    for path in sorted(fields, key=lambda path: path[-1] != name):
+        is_blamed = bool(symbols) and path[-1] == name
+        if known := {number for _, number in (symbols if is_blamed else fields[path].notes.symbols)}:
+            for number in _list_numbers(values, path):
+                if number not in known:
+                    return ".".join(path), number
+    return None
+
+
+def _list_numbers(value: Value, path: Sequence[str]) -> Iterator[int]:
+    if isinstance(value, list):
+        for item in value:
+            yield from _list_numbers(item, path)
+    elif isinstance(value, dict) and path:
+        yield from _list_numbers(value.get(path[0]), path[1:])
+    elif isinstance(value, int):
+        yield value
 
 
 def _explain_step(node: Scalar) -> tuple[str, str]:

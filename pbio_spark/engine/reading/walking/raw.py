@@ -23,7 +23,7 @@ from pbio_spark.base.doubt_kinds import DoubtKind
 from pbio_spark.base.doubts import Doubt
 from pbio_spark.base.errors import PbioError
 from pbio_spark.base.remedies import spell_hint
-from pbio_spark.engine.columns import Plan, beyond_to_text, explain
+from pbio_spark.engine.columns import ASK_FOR_NUMBERS, Plan, explain
 from pbio_spark.engine.reading.request import BatchLimits
 from pbio_spark.engine.reading.walking.chunks import DAMAGE, JUNK, Chunk, read_into
 from pbio_spark.engine.reading.walking.raw_repeats import StructBytes, make_struct_bytes
@@ -383,7 +383,7 @@ class RawLayout:
         image = memory[: ends[0] - starts[0]].tobytes()
         error = explain(header_to_bytes(form, len(image)) + image, form, plan, status, encoding, "", 0)
         error.file = error.offset = None
-        if (error.reason, error.hint) == beyond_to_text(None, is_named=True):
+        if error.hint == ASK_FOR_NUMBERS:
             error.hint = Remedy("{cEnumsAs}=number reads the numbers")
         error.hint = Remedies(recall_hint(error), Remedy("if the record should be valid, {}", SIZE_HINT))
         return error
